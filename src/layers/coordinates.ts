@@ -11,6 +11,9 @@ import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
 /** Most members whose coordinates are remembered. The ones that answered last are kept. */
 export const COORDINATES_MAX = 16_384;
 
+/** After this many round trips our own coordinate has found its place. */
+const SETTLING_TRIPS = 300;
+
 /** What we know about the place of another member. */
 interface Place {
   readonly coordinate: Coordinate;
@@ -59,6 +62,7 @@ class Coordinates implements Layer {
   readonly #vivaldi: Vivaldi;
   /** By name. The member that answered last is at the end. */
   readonly #places = new Map<string, Place>();
+  #trips = 0;
 
   constructor(port: LayerPort) {
     this.#port = port;
@@ -73,6 +77,10 @@ class Coordinates implements Layer {
     return this.#places.get(name)?.isSerf ? encodeSerfCoordinate(this.#vivaldi.own) : undefined;
   }
 
+  wantsAck({ name }: MemberRef): boolean {
+    return this.#trips < SETTLING_TRIPS || (!this.#places.has(name) && this.#places.size < COORDINATES_MAX);
+  }
+
   acked(_: number, { name }: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void {
     if (payload.length === 0) return;
     const coordinate = isPlain ? parseSerfCoordinate(payload) : parseCoordinate(payload);
@@ -81,6 +89,7 @@ class Coordinates implements Layer {
       this.#port.refuse();
       return;
     }
+    this.#trips++;
     this.#places.delete(name);
     this.#places.set(name, { coordinate, lately, isSerf: isPlain });
     if (this.#places.size > COORDINATES_MAX) this.#places.delete(this.#places.keys().next().value as string);

@@ -31,6 +31,8 @@ export interface Layer {
    * `isPlain` the member does not run hearsay, and `payload` is the whole payload of its ack.
    */
   acked?(nowMs: number, member: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void;
+  /** While nothing happens, the fast profile skips most probes. Return true to have this member probed. */
+  wantsAck?(member: MemberRef): boolean;
   /**
    * Our state. It is sent to a member after we have exchanged the lists of members with it. `isJoin`: we have
    * just joined through it.

@@ -271,6 +271,15 @@ export class Layers {
     }
   }
 
+  /** True when a layer needs an ack of this member. */
+  wantsAck(nowMs: number, slot: number): boolean {
+    for (const running of this.#ackReaders) {
+      if (running.layer?.wantsAck === undefined) continue;
+      if (this.#call(nowMs, running, (layer) => layer.wantsAck?.(this.#refs.at(slot)))) return true;
+    }
+    return false;
+  }
+
   /** We exchanged the lists of members with a member. Now send it the states of the layers. */
   onExchanged(nowMs: number, slot: number, isJoin: boolean): void {
     for (const running of this.#running) this.#sendState(nowMs, running, slot, isJoin ? STATE_FLAG.join : 0);

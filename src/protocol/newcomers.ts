@@ -88,8 +88,8 @@ export class Newcomers {
       from.changeCount = roster.changeCount;
       return;
     }
-    // In a crowd, most senders are new as well, and a list will tell us of all.
-    let left = this.#rounds.isCrowded(nowMs) ? 0 : ANSWERS_MAX;
+    const isCrowded = this.#rounds.isCrowded(nowMs);
+    let left = ANSWERS_MAX;
     for (let i = first, isStranger = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isNewcomer(record)) continue;
@@ -97,7 +97,10 @@ export class Newcomers {
       if (!isStranger && roster.slotAt(from) >= 0) return;
       isStranger = true;
       record.refuse();
-      if (left > 0 && this.#ask(nowMs, record)) left--;
+      // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
+      // member that is back at another address.
+      const isListed = isCrowded && roster.find(record.name) < 0;
+      if (left > 0 && !isListed && this.#ask(nowMs, record)) left--;
       else this.#context.stats.newcomersRefused++;
     }
   }

@@ -170,12 +170,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     });
   const pace = new ProbePace(context);
   const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct };
-  const prober = new Prober(
-    probing,
-    streamPing,
-    (...roundTrip) => layers.acked(...roundTrip),
-    () => ring.predecessor,
-  );
+  const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing);
   membership.onNamesake((...claim) => nameClaim.onContested(...claim));
   const phi = new PhiMonitor(probing);

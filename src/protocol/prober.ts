@@ -44,8 +44,12 @@ export type StreamPing = (
   report: (ok: boolean) => void,
 ) => void;
 
-/** Reports that a member answered a probe directly: the round-trip time, and the payload of its ack. */
-export type RoundTripReport = (nowMs: number, slot: number, roundTripUs: number, payload: Uint8Array) => void;
+/** Those who use the acks of probes: the layers. */
+interface AckReaders {
+  /** A member has answered a probe directly. */
+  acked(nowMs: number, slot: number, roundTripUs: number, payload: Uint8Array): void;
+  wantsAck(nowMs: number, slot: number): boolean;
+}
 
 /** If any packet arrived within this many probe intervals, the link is lossy, not dead. */
 const DOUBT_INTERVALS = 5;
@@ -124,7 +128,7 @@ export class Prober {
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #streamPing: StreamPing;
-  readonly #onRoundTrip: RoundTripReport;
+  readonly #readers: AckReaders;
   readonly #pace: ProbePace;
   readonly #predecessor: () => number;
   /** Number of periods at rest, and of others. */
@@ -141,7 +145,7 @@ export class Prober {
   constructor(
     { context, membership, outbox, pace, sequences }: ProbeParts,
     streamPing: StreamPing,
-    onRoundTrip: RoundTripReport,
+    readers: AckReaders,
     predecessor: () => number,
   ) {
     this.#context = context;
@@ -149,7 +153,7 @@ export class Prober {
     this.#outbox = outbox;
     this.#sequences = sequences;
     this.#streamPing = streamPing;
-    this.#onRoundTrip = onRoundTrip;
+    this.#readers = readers;
     this.#pace = pace;
     this.#predecessor = predecessor;
     this.#shedding = new Shedding(context, SHED_PERIODS_MAX);
@@ -188,17 +192,18 @@ export class Prober {
 
   /**
    * A period at rest. The walk goes on as if no period was skipped. Members outside of the fast profile are
-   * probed as always, and end the rest.
+   * probed as always, and end the rest. So are members whose ack a layer needs.
    */
   #rest(nowMs: number): void {
     const { strangers } = this.#context;
-    const isWalkDue = ++this.#rests % WALK_RESTS === 0;
+    let isWalkDue = ++this.#rests % WALK_RESTS === 0;
     for (let i = 0; i < REST_PERIODS; i++) {
       const slot = this.#membership.nextProbe(nowMs, 1, (one) => this.#isProbed(one));
       if (slot < 0) continue;
-      const isFast = areBothFast(this.#context, slot);
-      if (!isFast || (isWalkDue && i === 0)) this.probe(nowMs, slot, 0);
-      if (!isFast) {
+      const isNeeded = !areBothFast(this.#context, slot) || this.#readers.wantsAck(nowMs, slot);
+      if (isNeeded || isWalkDue) this.probe(nowMs, slot, 0);
+      isWalkDue = false;
+      if (isNeeded) {
         this.#pace.disturb(nowMs);
         return;
       }
@@ -267,7 +272,7 @@ export class Prober {
     if (probe.stage === STAGE.direct) {
       const tookUs = this.#nowUs(nowMs) - probe.startUs;
       countRoundTrip(stats, tookUs / 1000);
-      if (this.#isSameMember(probe)) this.#onRoundTrip(nowMs, probe.slot, tookUs, payload);
+      if (this.#isSameMember(probe)) this.#readers.acked(nowMs, probe.slot, tookUs, payload);
       if (config.probeEvents && this.#isSameMember(probe)) {
         this.#context.emit({
           type: 'probe',

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { EngineConfig } from '../../src/protocol/config.ts';
 import { ringPosition } from '../../src/protocol/ring.ts';
 import type { EngineStats } from '../../src/protocol/stats.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 
@@ -49,6 +49,19 @@ describe('a calm cluster', () => {
       // The next member on the ring probes it within four seconds. The verdict takes one and a half.
       sim.until(() => status() === STATUS.dead, 6000);
     }
+  });
+
+  it('members rest when their coordinates have settled, and still measure the way to a newcomer', async () => {
+    const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
+    sim.addNodes(20, 'n');
+    sim.joinAll();
+    expect(rate(sim, 'probesSent', 200_000)).toBeGreaterThan(0.9);
+    sim.run(200_000);
+    expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
+    sim.addNode('late');
+    sim.joinAll();
+    sim.run(50_000);
+    for (let i = 0; i < 20; i++) expect(await sim.cluster(`n${i}`).rtt('late')).toBeDefined();
   });
 
   it('members of other profiles are probed as often as always', () => {
