@@ -151,13 +151,17 @@ export class SharedTableReader {
     return members;
   }
 
+  /**
+   * Copies views, not arenas. A slice of an arena would be shared memory too. The garbage collector does not
+   * count such memory, so hundreds of megabytes of old copies would stay.
+   */
   #copy(): TableCopy {
     const { table, names, profiles, rowsOffset, orderOffset } = this.#arenas;
     const live = this.#header[HEADER.live / 4] as number;
     const rowTop = this.#header[TABLE.rowTop / 4] as number;
     return {
-      rows: new Uint32Array(table.slice(rowsOffset, rowsOffset + rowTop * ROW.stride)),
-      order: new Uint32Array(table.slice(orderOffset, orderOffset + live * 4)),
+      rows: new Uint32Array(table, rowsOffset, rowTop * ROW_WORDS).slice(),
+      order: new Uint32Array(table, orderOffset, live).slice(),
       names: copyInterner(names),
       profiles: copyInterner(profiles),
     };
@@ -179,11 +183,9 @@ interface InternerCopy {
 function copyInterner(arena: Arena): InternerCopy {
   const { entriesOffset, heapOffset } = internerSections(arena);
   const words = new Uint32Array(arena, 0, INTERNER.headsOffset / 4);
-  const entriesEnd = entriesOffset + (words[INTERNER.idTop / 4] as number) * INTERNER_ENTRY.stride;
-  const heapEnd = heapOffset + (words[INTERNER.heapTop / 4] as number);
   return {
-    entries: new Uint32Array(arena.slice(entriesOffset, entriesEnd)),
-    heap: new Uint8Array(arena.slice(heapOffset, heapEnd)),
+    entries: new Uint32Array(arena, entriesOffset, (words[INTERNER.idTop / 4] as number) * ENTRY_WORDS).slice(),
+    heap: new Uint8Array(arena, heapOffset, words[INTERNER.heapTop / 4]).slice(),
   };
 }
 

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host.ts';
 import { resolveOptions } from '../../src/cluster/resolve-options.ts';
-import { SharedTableReader } from '../../src/cluster/shared-table.ts';
+import { type SharedArenas, SharedTableReader } from '../../src/cluster/shared-table.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
@@ -111,3 +111,12 @@ for (const backend of ['js', 'auto'] as const) {
     });
   });
 }
+
+it('a reader makes no copies in shared memory, which the garbage collector does not count', async () => {
+  const { host, join } = await sharedHost('js');
+  join(0, 10);
+  const slice = vi.spyOn(SharedArrayBuffer.prototype, 'slice');
+  expect(new SharedTableReader(host.arenas() as SharedArenas).read()).toHaveLength(11);
+  expect(slice).not.toHaveBeenCalled();
+  slice.mockRestore();
+});
