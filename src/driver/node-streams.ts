@@ -59,6 +59,17 @@ export class NodeStreams {
     else done(step);
   }
 
+  /** Prepares a request, one turn at a time. `done` is not called in the same cases as by complete(). */
+  prepare(request: StreamRequest, isOver: () => boolean, done: () => void): void {
+    if (request.preparation?.next().done !== false) {
+      done();
+      return;
+    }
+    this.#pace.next(() => {
+      if (!this.isStopped && !isOver()) this.prepare(request, isOver, done);
+    });
+  }
+
   /**
    * Works on an answer, one turn at a time, until it is complete. `done` is not called when `isOver` returns
    * true or the node has stopped.

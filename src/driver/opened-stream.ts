@@ -52,7 +52,11 @@ export class OpenedStream {
       this.#streams.read(this.#reader, chunk, (result) => this.#hear(result));
     });
     connection.onEnd((error) => this.#hearEnd(error));
-    this.#makeBytes((bytes) => this.#write(bytes));
+    this.#streams.prepare(
+      this.#request,
+      () => this.#isOver,
+      () => this.#makeBytes((bytes) => this.#write(bytes)),
+    );
   }
 
   #makeBytes(done: (bytes: Uint8Array | Error) => void): void {

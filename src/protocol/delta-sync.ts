@@ -1,4 +1,5 @@
 import { grownDigestArena } from '../kernels/arenas/digest.ts';
+import type { Digest } from '../kernels/contract.ts';
 import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../kernels/layout.ts';
 import { type Address, formatAddress } from '../util/address.ts';
 import { EXT } from '../wire/constants.ts';
@@ -27,6 +28,8 @@ const RANGE_BITS = 8;
 const CROWD_ROWS = 256;
 /** New hashes of names are calculated for this many members in a turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
+/** After this many turns of others, a conversation that did not go on has lost its stream. */
+const PATIENCE_TURNS = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 /** Most addresses that are remembered for a full exchange next time. */
@@ -52,6 +55,15 @@ interface Conversation {
   readonly key: Uint32Array;
   readonly salt: number;
 }
+
+/** The conversation that has used a digest last. Others wait for it for so many of their turns. */
+interface DigestUse {
+  readonly conversation: Conversation;
+  patience: number;
+}
+
+/** The engines of a thread share their digest. */
+const uses = new WeakMap<Digest, DigestUse>();
 
 /**
  * What one or several exchanges begin with: a description of our table, and the rows that the other side
@@ -125,14 +137,16 @@ export class DeltaSync {
     stats.pushPullsStarted++;
     stats.syncsStarted++;
     const conversation = { with: slot, key: announcement.key, salt: announcement.salt };
+    const preparation = this.#prepare(conversation, announcement);
     this.#streams.start({
       to,
       expectsReply: true,
       deadlineMs: nowMs + config.tcpTimeoutMs,
+      preparation,
       message: () => {
-        announcement.opening ??= this.#open(conversation, announcement.crowd);
+        atOnce(preparation);
         const place = announcement.isWhole ? -1 : announcement.crowd.indexOf(slot);
-        return this.#counted(encodeOpening(announcement.opening, place));
+        return this.#counted(encodeOpening(announcement.opening as Opening, place));
       },
       reply: (reply) => this.#receive(reply, conversation),
       finish: (atMs, reply, error) => {
@@ -167,8 +181,14 @@ export class DeltaSync {
     return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, isWhole, opening: undefined };
   }
 
+  *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
+    if (announcement.opening !== undefined) return;
+    yield* this.#hashInTurns(conversation);
+    announcement.opening ??= this.#open(conversation, announcement.crowd);
+  }
+
+  /** The table must have been hashed for this conversation. */
   #open(conversation: Conversation, slots: Uint32Array): Opening {
-    this.#hash(conversation);
     const message = this.#message(1, conversation);
     const crowd: Uint8Array[] = [];
     for (let at = 0; at < slots.length; at += CROWD_ROWS)
@@ -251,7 +271,7 @@ export class DeltaSync {
     const unheard = has(SYNC_PART.wantsAll) ? this.#rows.unheard(merged.heard) : NO_WORDS;
     // Each step may go through a hundred thousand rows.
     if (unheard.length > HASHED_ROWS) yield;
-    if (wants.length > 0) this.#hash(conversation);
+    if (wants.length > 0) yield* this.#hashInTurns(conversation);
     const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
     const slots = this.#rows.union(merged.better, unheard, wanted);
     // Nothing to send: what they asked for is gone by now, or they sent the last message. But an initiator
@@ -293,6 +313,7 @@ export class DeltaSync {
     this.#context.stats.syncsWhole++;
     this.#updateEstimate(ITEMS_MIN);
     message.parts |= SYNC_PART.rows | SYNC_PART.wantsAll;
+    if (message.items > HASHED_ROWS) yield;
     message.blocks = yield* this.#rows.encode(this.#context.roster.slots());
     return message;
   }
@@ -372,14 +393,25 @@ export class DeltaSync {
     message.userState = userState;
   }
 
-  /** Names keep their hashes until the key changes, so the last turn does not calculate them again. */
+  /**
+   * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table
+   * is compared in a later turn. Other conversations wait meanwhile, because they may have another key.
+   */
   *#hashInTurns(conversation: Conversation): Turns<void> {
-    const { u32 } = this.#context.kernels.table;
-    for (let rows = HASHED_ROWS; rows < (u32[TABLE.rowTop >>> 2] as number); rows += HASHED_ROWS) {
+    const { sync, table } = this.#context.kernels;
+    const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
+    if (rowTop <= HASHED_ROWS) {
+      this.#hash(conversation);
+      return;
+    }
+    for (let use = uses.get(sync.digest); use && use.patience-- > 0; use = uses.get(sync.digest)) yield;
+    for (let rows = HASHED_ROWS; rows < rowTop + HASHED_ROWS; rows += HASHED_ROWS) {
       this.#hash(conversation, rows);
+      uses.set(sync.digest, { conversation, patience: PATIENCE_TURNS });
       yield;
     }
-    this.#hash(conversation);
+    if (uses.get(sync.digest)?.conversation !== conversation) this.#hash(conversation);
+    uses.delete(sync.digest);
   }
 
   #hash({ key, salt }: Conversation, rowsMax?: number): void {
@@ -391,6 +423,7 @@ export class DeltaSync {
     digest.u32.set(key, DIGEST.key >>> 2);
     digest.u32[DIGEST.salt >>> 2] = salt;
     digest.hashTable(table, rowsMax);
+    uses.delete(digest);
   }
 
   /** Uses their key from now on if it is smaller than ours. */

@@ -289,6 +289,7 @@ export class Membership {
     // some of them separately. These may be nearly all, so go round the whole list, but only once.
     const isSparse = strangers.isWary || scope.isPart;
     for (let left = isSparse ? roster.count + 1 : steps; left > 0; left--) {
+      left -= strangers.skipDoubtful();
       const slot = kernels.table.nextProbe(nowMs, this.#reapAfterMs);
       if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, undefined);
       if (slot >= 0 && !strangers.isDoubtful(slot) && scope.has(slot) && !isProbed(slot)) return slot;

@@ -127,6 +127,18 @@ export class Strangers {
     new Float64Array(arena)[(rowsOffset + slot * ROW.stride + ROW.statusSinceMs) >>> 3] = -1;
   }
 
+  /** While we are wary, moves the walk of probes past the next strangers. Returns their number. */
+  skipDoubtful(): number {
+    if (!this.#isWary) return 0;
+    const { orderOffset, u32 } = this.#kernels.table;
+    const count = u32[HEADER.live >>> 2] as number;
+    const first = u32[TABLE.probeIndex >>> 2] as number;
+    let next = first;
+    while (next < count && this.isStranger(u32[(orderOffset >>> 2) + next] as number)) next++;
+    u32[TABLE.probeIndex >>> 2] = next;
+    return next - first;
+  }
+
   /** A protocol period begins. */
   tick(): void {
     if (this.#isWary) this.countHeard();

@@ -25,6 +25,8 @@ export interface Exchange {
   readonly deadlineMs: number;
   /** Makes the plain message. Called when the driver is about to send it. */
   readonly message: () => Uint8Array;
+  /** A part of the work of message(), which the driver may have done in earlier turns. */
+  readonly preparation?: Turns<void>;
   /** Compression would not make it shorter. */
   readonly isDense?: boolean;
   /** Set when the message is our whole state. */
@@ -52,12 +54,19 @@ class Request implements StreamRequest {
   readonly expectsReply: boolean;
   readonly deadlineMs: number;
   readonly state: WantedState | undefined;
+  readonly preparation: Turns<void> | undefined;
   readonly #make: () => Made;
   #made: Made | undefined;
 
-  constructor(id: number, { to, expectsReply, deadlineMs, state }: Exchange, mayDefer: boolean, make: () => Made) {
+  constructor(
+    id: number,
+    { to, expectsReply, deadlineMs, state, preparation }: Exchange,
+    mayDefer: boolean,
+    make: () => Made,
+  ) {
     this.id = id;
     this.state = mayDefer ? state : undefined;
+    this.preparation = preparation;
     this.to = to;
     this.expectsReply = expectsReply;
     this.deadlineMs = deadlineMs;

@@ -86,6 +86,8 @@ export interface StreamRequest {
   readonly pack?: PackJob | undefined;
   /** For a driver that may defer, instead of both: write our whole state. */
   readonly state?: WantedState | undefined;
+  /** For a driver that may defer: take these steps in separate turns. Then `bytes` need less time. */
+  readonly preparation?: Iterator<undefined> | undefined;
   readonly expectsReply: boolean;
   readonly deadlineMs: number;
 }

@@ -447,7 +447,21 @@ test('names of a large table are hashed in one turn, and compared in a later one
     answer = answer.rest(++group.nowMs);
     turns.push(`${hash.mock.calls.length - calls} ${engine.stats.syncsWhole}`);
   }
-  expect(turns.slice(0, 2)).toEqual(['1 0', '1 1']);
+  expect(turns.slice(0, 3)).toEqual(['1 0', '1 0', '0 1']);
+  hash.mockRestore();
+});
+
+test('a member with a large table opens an exchange in several turns, also when another one comes between', () => {
+  const group = new Group({ backend: 'js' });
+  const [a, b] = [group.add('a', QUIET), group.add('b', QUIET)];
+  group.joinAll();
+  for (const node of [a, b]) tell(group, node, ghosts(17_000));
+  const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
+  group.act(a, (engine, now) => [engine.exchange(now, 'b'), engine.exchange(now, 'b')]);
+  group.run(1000);
+  // Each side hashes twice for each exchange, and never the whole table anew.
+  expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual([...Array(4).fill(16_384), ...Array(4).fill(32_768)]);
+  expect(b.engine.stats.syncsEqual).toBe(2);
   hash.mockRestore();
 });
 

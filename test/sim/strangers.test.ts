@@ -70,7 +70,7 @@ describe('thousands of invented members', () => {
     const [{ engine }] = nodes as [SimNode];
     sim.until(() => nodes.slice(1).every(({ name }) => sees(nodes[0] as SimNode, name) !== STATUS.alive), 300_000);
     const periods = engine.stats.waryPeriods;
-    const looks = vi.spyOn(Strangers.prototype, 'isDoubtful');
+    const looks = vi.spyOn(Strangers.prototype, 'isStranger');
     sim.run(60_000);
     const looksPerPeriod = looks.mock.calls.length / (engine.stats.waryPeriods - periods);
     expect(looksPerPeriod).toBeGreaterThan(MADE_UP / 2);

@@ -106,24 +106,28 @@ export class MemberOrder {
    */
   #reap(nowMs: number, reapAfterMs: number): void {
     const rows = this.#rows;
-    let position = 0;
-    while (position < rows.live && !rows.isOutFull()) {
-      const slot = rows.slotAt(position);
-      const row = rows.at(slot);
-      const status = rows.u8[row + ROW.status] as number;
-      const isSelf = rows.word(TABLE.selfSlot) === slot + 1;
+    const { sections, u32, u8 } = rows;
+    const order = sections.orderOffset >>> 2;
+    const self = rows.word(TABLE.selfSlot) - 1;
+    // Members that stay cost no call: there may be a hundred thousand.
+    for (let position = 0, { live } = rows; position < live; ) {
+      const slot = u32[order + position] as number;
+      const row = sections.rowsOffset + slot * ROW.stride;
+      const status = u8[row + ROW.status] as number;
       if (
         status <= STATUS.suspect ||
-        isSelf ||
+        slot === self ||
         !isOlder(rows.f64[(row + ROW.statusSinceMs) >>> 3] as number, nowMs, reapAfterMs)
       ) {
         position++;
         continue;
       }
+      if (rows.isOutFull()) return;
       rows.listChange(CHANGE_KIND.reap, slot, status, rows.u32[(row + ROW.incarnation) >>> 2] as number, NO_RECORD, 0);
       this.#names.release(rows.u32[(row + ROW.nameId) >>> 2] as number);
       this.#profiles.release(rows.u32[(row + ROW.profileId) >>> 2] as number);
       rows.remove(position);
+      live--;
     }
   }
 
