@@ -110,7 +110,9 @@ export class Gate {
     const source = record.source() ?? from;
     if (member !== undefined && sameEndpoint(source, member)) return { address: member, isMember: true };
     const address = sameHost(source.ip, from.ip) ? source : from;
-    return { address, isMember: roster.slotAt(address) >= 0 };
+    // Whoever gives a name that we do not know is not worth a search. While thousands join, most askers do.
+    const isUnknown = slot < 0 && record.from.length > 0;
+    return { address, isMember: (isUnknown ? roster.recentSlotAt(address) : roster.slotAt(address)) >= 0 };
   }
 
   /** True when the member of this name, or else any other member, has this address. */

@@ -1,5 +1,6 @@
+import { internerEntry } from '../kernels/arenas/interner.ts';
 import { type EngineKernels, PROFILE } from '../kernels/contract.ts';
-import { HEADER, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
+import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../util/address.ts';
 import { latin1, textOf } from '../util/bytes.ts';
 import { EXT, STATUS, type Status } from '../wire/constants.ts';
@@ -264,7 +265,7 @@ export class Roster {
     const key = addressKey(address);
     if (this.#guests.has(key)) return -1;
     let found = -1;
-    for (let slot = 0; slot < this.slotsEnd; slot++) {
+    for (let slot = this.#nextLike(0, address); slot >= 0; slot = this.#nextLike(slot + 1, address)) {
       if (!this.#isAt(slot, address)) continue;
       found = slot;
       if (this.status(slot) > STATUS.suspect) continue;
@@ -277,6 +278,28 @@ export class Roster {
     this.#searchedAt = changeCount;
     this.#found = found;
     return found;
+  }
+
+  /**
+   * The first slot from `from` on whose address ends with the same bytes in its IP and its port; -1 when
+   * there is none. The loop makes no calls, because each packet of a stranger may need it.
+   */
+  #nextLike(from: number, { ip, port }: Address): number {
+    const { profiles, table } = this.#kernels;
+    const { u8, u32 } = profiles;
+    const rows = table.u32;
+    const entries = internerEntry(u32, 1) + (INTERNER_ENTRY.offset >>> 2);
+    const heap = internerEntry(u32, profiles.capacity + 1) << 2;
+    const last = ip[ip.length - 1];
+    const end = this.#word(TABLE.rowTop);
+    for (let slot = from, row = (this.#at(from) + ROW.profileId) >>> 2; slot < end; slot++, row += ROW.stride >>> 2) {
+      const id = rows[row] as number;
+      if (id === 0) continue;
+      const at = heap + (u32[entries + (id - 1) * (INTERNER_ENTRY.stride >>> 2)] as number);
+      const ipEnd = at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
+      if (u8[ipEnd - 1] === last && u8[at + PROFILE.port + 1] === (port & 255)) return slot;
+    }
+    return -1;
   }
 
   /** The same without a search: -1 also when nobody has asked for this address lately. */
