@@ -6,6 +6,9 @@ import type { RawPacket } from '../util/raw-packet.ts';
 const PACKET_BYTES_MAX = 232;
 /** The packet that a member expects, after some numbers. One row has few cache lines. */
 const ROW = { length: 0, fromIp: 4, fromPort: 8, patienceMs: 12, heardMs: 16, packet: 24, stride: 256 } as const;
+/** Most silences that one call of tend() reports, and by how much their lengths may differ, ms. */
+const SILENCES_MAX = 8;
+const SAME_AGE_MS = 50;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** What tend() asks for. */
@@ -114,13 +117,25 @@ export class BeatBoard {
     return true;
   }
 
-  /** Does what is due. Call this every few ms, and after the packets that have arrived. */
+  /**
+   * Does what is due. Call this every few ms, and after the packets that have arrived.
+   *
+   * When the machine falls behind, thousands of beats are late at once. To probe all their senders would make
+   * more beats late, without an end. So a call reports only the longest silences: those of the dead.
+   */
   tend(nowMs: number, work: BeatWork): void {
     const { length } = this.#sendMs;
+    let oldestMs = NEVER;
     for (let row = 0; row < length; row++) {
       if ((this.#sendMs[row] as number) <= nowMs) this.#send(row, nowMs, work);
+      if ((this.#dueMs[row] as number) < oldestMs) oldestMs = this.#dueMs[row] as number;
+    }
+    if (oldestMs > nowMs) return;
+    const untilMs = Math.min(nowMs, oldestMs + SAME_AGE_MS);
+    for (let row = 0, left = SILENCES_MAX; row < length && left > 0; row++) {
       const dueMs = this.#dueMs[row] as number;
-      if (dueMs > nowMs) continue;
+      if (dueMs > untilMs) continue;
+      left--;
       this.#dueMs[row] = NEVER;
       work.onSilence(row, dueMs);
     }

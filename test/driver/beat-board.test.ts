@@ -126,3 +126,17 @@ describe('a board of beats', () => {
     expect(beats).toBe(0);
   });
 });
+
+it('when a thousand beats are late at once, a board reports the longest silence first and few at a time', () => {
+  const board = new BeatBoard(1000);
+  const from = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
+  for (let row = 0; row < 1000; row++) board.keeper(row).listen(Uint8Array.of(1), from, row === 700 ? 0 : 250, 280);
+  const silent: number[] = [];
+  const tend = (): void => board.tend(1000, { send: () => {}, onSilence: (row) => silent.push(row) });
+  tend();
+  expect(silent).toEqual([700]);
+  tend();
+  expect(silent).toHaveLength(9);
+  for (let i = 0; i < 200; i++) tend();
+  expect(silent).toHaveLength(1000);
+});
