@@ -58,6 +58,7 @@ const YOUNG_MB = 128;
  */
 const JOINS_AT_ONCE = 32;
 const REHEARSAL_NODES = 10;
+const REHEARSAL_SETTLES = 3;
 const REHEARSAL_MS_MAX = 30_000;
 
 /** Approximate memory for this many nodes, bytes. */
@@ -246,7 +247,8 @@ class LoadFleet implements Stage {
     const { scenario } = this.#options;
     if (scenario.rehearse) await scenario.rehearse(this);
     else await this.#failAndRestart();
-    await this.wait(this.#options.settleMs);
+    // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
+    await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
     this.#casualties.reset();
     this.#trace.length = 0;

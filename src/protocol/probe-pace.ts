@@ -32,16 +32,20 @@ export class ProbePace {
 
   /** Plans the next period. Returns true when we rest until then. */
   next(nowMs: number): boolean {
-    const { awareness, config, roster, self, strangers } = this.#context;
+    const { awareness, config, prng, roster, self, strangers } = this.#context;
     const periodMs = scaledProbeIntervalMs(config.probeIntervalMs, awareness.score);
     this.#beganMs = nowMs;
+    const wasResting = this.#isResting;
     this.#isResting =
       self.isFast &&
       awareness.score === 0 &&
       !strangers.isWary &&
       roster.hasTargets &&
       nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs;
-    this.#schedule(nowMs + (this.#isResting ? REST_PERIODS : 1) * periodMs);
+    let periods = 1;
+    // All members have heard the last news together. A first rest of random length spreads their work again.
+    if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);
+    this.#schedule(nowMs + periods * periodMs);
     return this.#isResting;
   }
 

@@ -1,5 +1,5 @@
 import { mixBits } from '../util/hash.ts';
-import { STATUS } from '../wire/constants.ts';
+import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { Context } from './context.ts';
 import { transmitLimit } from './math.ts';
 import { NewsBatch } from './news-batch.ts';
@@ -13,7 +13,7 @@ const DIRECT_MEMBERS = 32;
 const PAUSE_MS = 20;
 /** While news keeps coming, the pause doubles up to this limit. */
 const PAUSE_MAX_MS = 40;
-/** The limit while many members join, so that packets get full. */
+/** The limit while many members join or the processor is overloaded, so that packets get full. */
 const CROWDED_PAUSE_MAX_MS = 160;
 /**
  * After leaders have sent news to everybody, it is gossiped only this often, to fill gaps. Of the members
@@ -26,6 +26,9 @@ const CROWDED_PAUSE_MAX_MS = 160;
 const REPAIR_TRANSMITS = 10;
 const FEW_SHARE = 20;
 export const COUNTED_MS = 2000;
+/** So many of our own verdicts are repeated to a new leader, for so long after the last one. */
+const VERDICTS_KEPT = 16;
+const VERDICT_KEPT_MS = 5000;
 /** Fewer joins than this are no crowd, however small the cluster is. */
 export const CROWD_MIN = 32;
 /** After a crowd of joins, members find out about the last of them for so long. */
@@ -104,6 +107,11 @@ export class Slices {
   #untold = 0;
   /** Leaders by slice, when we have had news of our own. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
+  /** Our latest verdicts, until when we repeat them, and the slots of the members that we have told. */
+  #verdicts: Uint8Array[] = [];
+  #verdictsUntilMs = 0;
+  #toldLeaders: readonly number[] = [];
+  #hasLostLeader = false;
   /** Recent urgent news: failures and joins. */
   readonly #failures = new RecentCount();
   readonly #joins = new RecentCount();
@@ -120,21 +128,42 @@ export class Slices {
    * bytes[start, end). Returns how many transmits by gossip this replaces.
    */
   spread(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number {
-    const { config, self, scope, timers } = this.#context;
+    const { config, self, scope } = this.#context;
     if (!config.urgentNews || !self.isFast) return 0;
     const isOwn = isOwnNews(urgency);
     const isLeader = this.isLeader();
     let isTold = true;
     if (isOwn) isTold = this.#forLeaders.add(bytes, start, end);
     else if (isLeader && urgency !== URGENCY.suspicion) isTold = this.#forSlice.add(bytes, start, end);
-    if ((!this.#forLeaders.isEmpty || !this.#forSlice.isEmpty) && !this.#isWaiting) {
-      this.#isWaiting = true;
-      if (!this.#isPaused) timers.schedule(nowMs, TIMER.urgentNews, 0);
-    }
+    if (isOwn && bytes[start] === MESSAGE.dead) this.#keepVerdict(nowMs, bytes.slice(start, end));
+    if ((isOwn || isLeader) && !(this.#forLeaders.isEmpty && this.#forSlice.isEmpty)) this.#plan(nowMs);
     const isJoin = urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn;
     (isJoin ? this.#joins : this.#failures).note(nowMs);
     if (!isTold || this.#untold * FEW_SHARE > scope.memberCount || this.isHeadless(nowMs)) return 0;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
+  }
+
+  #plan(nowMs: number): void {
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    if (!this.#isPaused) this.#context.timers.schedule(nowMs, TIMER.urgentNews, 0);
+  }
+
+  #keepVerdict(nowMs: number, message: Uint8Array): void {
+    if (nowMs >= this.#verdictsUntilMs) this.#verdicts = [];
+    this.#verdictsUntilMs = nowMs + VERDICT_KEPT_MS;
+    if (this.#verdicts.push(message) > VERDICTS_KEPT) this.#verdicts.shift();
+  }
+
+  /** A leader was dead when we told it our verdicts, so its slice has missed them. Tells the new leaders. */
+  #repeatVerdicts(): void {
+    const leaders = this.#leaders();
+    const untold = leaders.filter((slot) => !this.#toldLeaders.includes(slot));
+    const batch = new NewsBatch();
+    for (const message of this.#verdicts) batch.add(message, 0, message.length);
+    this.#context.stats.urgentPackets += batch.send(this.#outbox, untold);
+    this.#toldLeaders = leaders;
+    this.#hasLostLeader = false;
   }
 
   /** True when spread() sends news of this urgency. Otherwise it only counts the news, and needs no bytes. */
@@ -169,10 +198,15 @@ export class Slices {
     }
     this.#isWaiting = false;
     this.#isPaused = true;
+    if (this.#context.overload.isOn(nowMs) && !this.#forSlice.isEmpty) this.#pauseMs = CROWDED_PAUSE_MAX_MS;
     this.#context.timers.schedule(nowMs + this.#pauseMs, TIMER.urgentNews, 0);
     this.#pauseMs = Math.min(2 * this.#pauseMs, this.isCrowded(nowMs) ? CROWDED_PAUSE_MAX_MS : PAUSE_MAX_MS);
     const { stats } = this.#context;
-    if (!this.#forLeaders.isEmpty) stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#leaders());
+    if (this.#hasLostLeader) this.#repeatVerdicts();
+    if (!this.#forLeaders.isEmpty) {
+      this.#toldLeaders = this.#leaders();
+      stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#toldLeaders);
+    }
     if (!this.#forSlice.isEmpty) stats.urgentPackets += this.#forSlice.send(this.#outbox, this.#slice());
   }
 
@@ -227,8 +261,12 @@ export class Slices {
   }
 
   /** Something about this member has changed. Updates the leaders. */
-  onMemberChange(slot: number): void {
+  onMemberChange(nowMs: number, slot: number): void {
     const { roster } = this.#context;
+    if (nowMs < this.#verdictsUntilMs && roster.status(slot) === STATUS.dead && this.#toldLeaders.includes(slot)) {
+      this.#hasLostLeader = true;
+      this.#plan(nowMs);
+    }
     if (this.#all !== undefined && roster.isUsed(slot))
       this.#updateLeaders(this.#all, Math.log2(this.#all.length), slot);
     if (this.#leader.slot < 0) return;
