@@ -3,8 +3,8 @@
 //
 //   node bench/attack/price.mjs [--pairs 9] [--write]
 //
-// Each measurement runs in its own process, and both kinds take turns. The lowest processor time of each
-// counts, so other programs hardly matter. --write puts the table into docs/internals/hardening.md.
+// Each measurement runs in its own process, and both kinds take turns. The table has medians of processor
+// times, and of the pairs' ratios. --write puts the table into docs/internals/hardening.md.
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -70,10 +70,11 @@ if (values.run) {
 }
 const run = (kind) => JSON.parse(execFileSync(process.execPath, [fileURLToPath(import.meta.url), '--run', kind], { encoding: 'utf8' }));
 const pairs = Array.from({ length: Number(values.pairs) }, () => ({ without: run('without'), with: run('with') }));
-// The lowest value is the one that other programs have disturbed least.
+const median = (of) => pairs.map(of).sort((a, b) => a - b)[pairs.length >> 1];
 const rows = Object.keys(KINDS).map((name, i) => {
-  const us = { without: Math.min(...pairs.map((pair) => pair.without[i])), with: Math.min(...pairs.map((pair) => pair.with[i])) };
-  return `| ${name} | ${us.without.toFixed(2)} | ${us.with.toFixed(2)} | ${(100 * (us.with / us.without - 1)).toFixed(1)} % |`;
+  const us = (kind) => median((pair) => pair[kind][i]).toFixed(2);
+  const ratio = median((pair) => pair.with[i] / pair.without[i]);
+  return `| ${name} | ${us('without')} | ${us('with')} | ${(100 * (ratio - 1)).toFixed(1)} % |`;
 });
 const head = ['| datagram of a member | without limits, us | with limits, us | more |', '|---|---:|---:|---:|'];
 const lines = [...head, ...rows, '', methodLine(`node bench/attack/price.mjs --pairs ${values.pairs}`)];

@@ -14,8 +14,8 @@ export const PASS_PACKETS = 2 * BEHIND_PACKETS;
 const DEFERRALS_MAX = 12;
 
 /**
- * Decides when the timers of a shard wait for its packets. As in production, packets come first: an ack in the
- * socket is more important than the timer that reports its absence.
+ * Decides when the timers of a shard wait for its packets. As in production, packets come first: an ack in
+ * the socket is more important than the timer that reports its absence.
  */
 export class Backlog {
   /** For all engines of the shard. It is also on when packets have been waiting for long. */

@@ -3,7 +3,9 @@
  * late.
  */
 const LATE_MS = 50;
-/** An overload counts for this long after its last sign, ms. Otherwise shed work would bring it back at once. */
+/**
+ * An overload counts for this long after its last sign, ms. Otherwise shed work would bring it back at once.
+ */
 const LASTS_MS = 1000;
 
 /** Tells whether a thread has more work than it can do (protocol §24.6). Its engines may share one object. */
