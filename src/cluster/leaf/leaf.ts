@@ -325,18 +325,29 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   member: 'a leaf holds no list of members; find() says where another leaf is',
   owners: 'a leaf holds no list of members; ask() a member',
   oldest: 'a leaf holds no list of members; ask() a member',
+  zones: 'a leaf holds no list of members; ask() a member',
   join: 'a leaf finds its core members itself; pass more `seeds` to start()',
   answer: 'nobody asks a leaf; answer a message with send()',
   setMeta: 'a leaf has no metadata; write into a map()',
   setTags: 'a leaf has no tags; write into a map()',
   callLayer: 'a leaf runs no layers; ask() a member that does',
 };
-for (const [method, advice] of Object.entries(ELSEWHERE)) {
-  Object.defineProperty(Leaf.prototype, method, {
-    value: () => {
-      throw new HearsayError('ERR_LEAF_UNABLE', `${method}: ${advice} (docs/leaves.md)`);
-    },
-  });
+refuseCalls(Leaf.prototype, ELSEWHERE);
+refuseCalls(LeafRegistry.prototype, {
+  upstream: 'a leaf holds no list of services; choose one of instances()',
+  ready: 'a leaf holds no list of services; call instances() until there is one',
+  watch: 'a leaf hears of no changes; call instances() again',
+});
+refuseCalls(LeafMap.prototype, { on: 'a leaf hears of no changes; call get() again, or let the writer broadcast()' });
+
+function refuseCalls(prototype: object, advices: Readonly<Record<string, string>>): void {
+  for (const [method, advice] of Object.entries(advices)) {
+    Object.defineProperty(prototype, method, {
+      value: () => {
+        throw new HearsayError('ERR_LEAF_UNABLE', `${method}: ${advice} (docs/leaves.md)`);
+      },
+    });
+  }
 }
 
 function sealOf({ keys, label }: LeafSettings): PacketSeal {

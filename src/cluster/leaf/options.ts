@@ -58,11 +58,15 @@ const OPTIONS: Record<keyof LeafOptions, true> = {
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
 export function leafSettings(options: LeafOptions): LeafSettings {
   const given: Readonly<Record<string, unknown>> = isRecord(options) ? options : {};
-  const problems = unknownKeys('', given, Object.keys(OPTIONS)).map((problem) => `${problem} (of a leaf)`);
+  const { role = 'leaf', bind, zone, ...others } = given;
+  const problems = unknownKeys('', others, Object.keys(OPTIONS)).map((problem) => `${problem} (of a leaf)`);
+  if (bind !== undefined) problems.push('bind: a leaf has only a `port`');
+  if (zone !== undefined) problems.push('zone: only members have a zone; leave it out');
   const refuse = (field: string, expected: string): void => {
     problems.push(complaint(field, given[field], expected));
   };
   const { seeds, port = 0, name, keys = [], label = '', requireJoin = false, signal, unref = false } = given;
+  if (role !== 'leaf') refuse('role', "'leaf', or no role for a member (what a member does goes into `tags`)");
   if (Array.isArray(seeds) && seeds.length > 0) problems.push(...seedProblems(seeds));
   else refuse('seeds', 'at least one core member, because a leaf attaches to core members');
   if (!isIntegerWithin(port, 0, 65_535)) refuse('port', 'a whole number from 0 to 65535');
