@@ -580,6 +580,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     else if (layer === 'leaves') void this.#leafDesk.answer(data);
     else if (layer === 'zones') {
       const event = zoneEventOf(data);
+      this.#registry?.onZoneChange(event.zone, event.type === 'zoneUnreachable');
       logZone(this.#logger, this.name, event);
       this.#streams.publish(this.name, event);
       this.emit(event.type, event.zone);

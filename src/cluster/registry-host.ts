@@ -2,6 +2,7 @@ import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../registry/record.ts';
 import { Registry, type RegistryHost, type RegistryOptions } from '../registry/registry.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
+import { zoneOf } from '../wire/zone.ts';
 import type { ClusterSettings } from './attachment.ts';
 import type { Cluster } from './cluster.ts';
 import type { HostLink } from './link.ts';
@@ -48,11 +49,13 @@ export function openRegistry(
     members: () => link.members(),
     distances: async () => pairsOf(await distancesTo(link.members(), cluster)),
     abroad: abroadReader(link, cluster.name),
+    zoneOf: (meta) => zoneOf(meta)?.name,
     explain: (member, key) => clock.during(questions.explain(member, key)),
     warn: tell,
   };
   const registry = new Registry(host, options);
   questions.explainer = (key) => registry.explainOwn(key);
+  if (host.abroad().size > 0) void noteLostZones(cluster, registry);
   if (profile !== 'fast' && !tuning.ringIntervalMs) {
     tell(
       'HEARSAY_SLOW_REGISTRY',
@@ -61,4 +64,11 @@ export function openRegistry(
     );
   }
   return registry;
+}
+
+/** Tells a new registry of the zones that are lost already. */
+async function noteLostZones(cluster: Cluster, registry: Registry): Promise<void> {
+  // A cluster that has stopped meanwhile does not answer.
+  const zones = await cluster.zones().catch(() => []);
+  for (const { name, isReachable } of zones) if (!isReachable) registry.onZoneChange(name, true);
 }

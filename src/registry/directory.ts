@@ -9,7 +9,11 @@ export interface RegistryMember {
   readonly address: Address;
   readonly status: Status;
   readonly stalled: boolean;
+  readonly meta: Uint8Array;
 }
+
+/** Reads the name of a zone from the metadata of a member. */
+export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
 interface Entry {
   readonly owner: string;
@@ -36,10 +40,13 @@ export class Directory {
   /** Live members, and lost ones whose instances are still offered. */
   readonly #members = new Map<string, RegistryMember>();
   readonly #changed: (name: string) => void;
+  readonly #zoneOf: ZoneReader;
+  readonly #lostZones = new Set<string | undefined>();
   /** Number of records that were unreadable, or beyond the limit for one member. */
   refused = 0;
 
-  constructor(changed: (name: string) => void) {
+  constructor(changed: (name: string) => void, zoneOf: ZoneReader = () => undefined) {
+    this.#zoneOf = zoneOf;
     this.#changed = changed;
   }
 
@@ -85,6 +92,13 @@ export class Directory {
     if (this.#members.delete(name)) this.#touchOwner(name);
   }
 
+  /** A zone cannot be reached, or can be reached again. */
+  setZone(zone: string, isLost: boolean): void {
+    if (isLost) this.#lostZones.add(zone);
+    else this.#lostZones.delete(zone);
+    for (const { name, meta } of this.#members.values()) if (this.#zoneOf(meta) === zone) this.#touchOwner(name);
+  }
+
   /** Names of the services that a member has registered. */
   servicesOf(member: string): Set<string> {
     return new Set([...(this.#byOwner.get(member)?.values() ?? [])].map(({ record }) => record.name));
@@ -113,10 +127,14 @@ export class Directory {
     for (const [id, entry] of this.#services.get(name)?.entries ?? []) {
       const member = this.#members.get(entry.owner);
       if (!member) continue;
-      entry.instance ??= toInstance(id, entry.record, member);
+      entry.instance ??= toInstance(id, entry.record, member, this.#isStale(member));
       instances.push(entry.instance);
     }
     return instances;
+  }
+
+  #isStale({ status, meta }: RegistryMember): boolean {
+    return status === STATUS.dead || (this.#lostZones.size > 0 && this.#lostZones.has(this.#zoneOf(meta)));
   }
 
   #remove(own: Map<string, Entry>, owner: string, key: string, { record }: Entry): void {
@@ -143,15 +161,19 @@ export class Directory {
 
 const LISTS_MAX = 100;
 
-function toInstance(id: string, record: ServiceRecord, { name, address, status, stalled }: RegistryMember): Instance {
-  const isStale = status === STATUS.dead;
+function toInstance(
+  id: string,
+  record: ServiceRecord,
+  { name, address, status, stalled }: RegistryMember,
+  isStale: boolean,
+): Instance {
   return Object.freeze({
     id,
     name: record.name,
     member: name,
     host: record.host || socketHost(address.ip),
     port: record.port,
-    status: worse(record.status, stalled || status !== STATUS.alive ? 'warning' : 'passing'),
+    status: worse(record.status, stalled || isStale || status !== STATUS.alive ? 'warning' : 'passing'),
     ownStatus: record.status,
     tags: record.tags,
     meta: record.meta,

@@ -4,7 +4,7 @@ import { HearsayError, type WarningCode } from '../util/errors.ts';
 import { STATUS } from '../wire/constants.ts';
 import { differences } from './changes.ts';
 import type { Check } from './check.ts';
-import { Directory, type RegistryMember } from './directory.ts';
+import { Directory, type RegistryMember, type ZoneReader } from './directory.ts';
 import { Distances } from './distances.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
@@ -33,6 +33,7 @@ export interface RegistryHost {
   distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
   /** Names of the living members in other zones. Empty in a cluster without zones. */
   abroad(): ReadonlySet<string>;
+  readonly zoneOf: ZoneReader;
   /** Asks a member for the problem of one of its instances. */
   explain(member: string, key: string): Promise<string>;
   /** Warns the operators of this node about something that only they can correct. */
@@ -87,7 +88,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** Created by Cluster.registry(). */
   constructor(host: RegistryHost, { massLoss = {} }: RegistryOptions = {}) {
     this.#host = host;
-    this.#directory = new Directory((name) => this.#touched(name));
+    this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
     this.#guard = massLoss ? new MassLossGuard(massLoss, (member) => this.#directory.servicesOf(member)) : undefined;
     for (const member of host.members()) this.onMemberChange(member);
@@ -273,6 +274,11 @@ export class Registry<S extends ServicesOf<S> = Services> {
     else if (this.#guard?.noteDead(this.#host.clock.now(), member)) this.#beginMassLoss(this.#guard);
     if (status === STATUS.dead && this.#guard?.isActive) this.#directory.setMember(member);
     else this.#directory.removeMember(name);
+  }
+
+  /** For the cluster: a zone cannot be reached, or can be reached again. */
+  onZoneChange(zone: string, isLost: boolean): void {
+    this.#directory.setZone(zone, isLost);
   }
 
   /** For the cluster: it has stopped. */

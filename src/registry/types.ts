@@ -38,6 +38,7 @@ export interface Instance<M = Meta> {
   readonly since: number;
   /**
    * Its member seems to be gone. But so many are that this node suspects its own network (docs/services.md).
+   * Or its zone cannot be reached (docs/datacenters.md).
    */
   readonly isStale: boolean;
 }

@@ -146,7 +146,7 @@ export class Upstream<M = Meta> {
    * less than half.
    */
   #candidates(): readonly Instance<M>[] {
-    const all = this.#instances();
+    const all = this.#reachable();
     const nowMs = this.#host.clock.now();
     for (const [id, untilMs] of this.#ejected) {
       if (untilMs > nowMs) break;
@@ -164,6 +164,14 @@ export class Upstream<M = Meta> {
     return 2 * passing.length >= all.length ? passing : working;
   }
 
+  /** The instances outside of lost zones. When there are none, those of lost zones may be worth a try. */
+  #reachable(): readonly Instance<M>[] {
+    const all = this.#instances();
+    const abroad = this.#host.abroad();
+    const some = abroad.size === 0 ? all : all.filter(({ isStale, member }) => !(isStale && abroad.has(member)));
+    return some.length > 0 ? some : all;
+  }
+
   #near(all: readonly Instance<M>[]): readonly Instance<M>[] {
     const to = this.#distances.reader();
     const limitMs = NEAR_FACTOR * Math.min(...all.map(({ member }) => to(member))) + NEAR_MS;
@@ -175,7 +183,7 @@ export class Upstream<M = Meta> {
    * The earliest failure is forgotten first.
    */
   #eject(id: string): void {
-    const all = new Set(this.#instances().map((instance) => instance.id));
+    const all = new Set(this.#reachable().map((instance) => instance.id));
     this.#ejected.delete(id);
     this.#ejected.set(id, this.#host.clock.now() + EJECT_MS);
     for (const other of this.#ejected.keys()) if (!all.has(other)) this.#ejected.delete(other);

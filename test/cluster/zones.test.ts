@@ -106,3 +106,28 @@ test('an invalid zone is refused with advice', () => {
   );
   expect(resolveOptions({ zone: 'paris' }).settings.zone).toBe('paris');
 });
+
+test('calls avoid the instances of a lost zone, also in a registry that is opened after the loss', async () => {
+  const { sim, lines } = zonedCluster({ sizes: [5, 3, 3] });
+  const offer = (name: string) => sim.cluster(name).registry().register({ name: 'web', port: 80 });
+  const [inOslo] = await Promise.all(['oslo-1', 'rome-1', 'rome-2'].map(offer));
+  const called = (name: string): string[] => {
+    const web = sim.cluster(name).registry().upstream('web');
+    return [...new Set(Array.from({ length: 12 }, () => web.pick().instance.member))].sort();
+  };
+  const registry = sim.cluster('paris-3').registry();
+  await sim.runAsync(30_000);
+  lines.cut.add('rome');
+  await sim.runAsync(10_000);
+  sim.cluster('paris-4').registry();
+  await sim.runAsync(2000);
+  expect(registry.instances('web').map(({ isStale }) => isStale)).toEqual([false, true, true]);
+  for (const name of ['paris-3', 'paris-4']) expect(called(name)).toEqual(['oslo-1']);
+  inOslo?.set('critical');
+  await sim.runAsync(10_000);
+  expect(called('paris-3')).toEqual(['rome-1', 'rome-2']);
+  inOslo?.set('passing');
+  lines.cut.clear();
+  await sim.runAsync(10_000);
+  expect(called('paris-3')).toEqual(['oslo-1', 'rome-1', 'rome-2']);
+});

@@ -9,6 +9,7 @@ const member = (name: string, last = 1) => ({
   address: { ip: Uint8Array.of(10, 0, 0, last), port: 7946 },
   status: STATUS.alive,
   stalled: false,
+  meta: new Uint8Array(0),
 });
 const record = (since: number): Uint8Array =>
   bytesOf(

@@ -16,7 +16,7 @@ export function zonesRoute({ cluster }: AgentContext): Route {
 /** `12 members` and `31 ms away`. */
 export function placeOf({ members, isOwn, isReachable, roundTripMs }: ZoneInfo): string[] {
   const count = `${members} ${members === 1 ? 'member' : 'members'}`;
-  if (isOwn) return [count, 'this one too'];
+  if (isOwn) return [count, 'this agent is here'];
   if (!isReachable) return [count, 'out of reach'];
   return roundTripMs === undefined ? [count] : [count, `${roundTripMs} ms away`];
 }

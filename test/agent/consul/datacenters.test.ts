@@ -29,7 +29,7 @@ test('the datacenters of Consul are the zones of the cluster, and one without a 
   expect(network.trips[0]?.[1]).toBeGreaterThanOrEqual(0);
   const { Stats } = (await read('/v1/agent/self')) as { Stats: { zones: object } };
   expect(Stats.zones).toEqual({
-    north: '1 member, this one too',
+    north: '1 member, this agent is here',
     south: expect.stringMatching(/^1 member, \d+ ms away$/),
   });
   const lone = await serve(await startNode('c'));
