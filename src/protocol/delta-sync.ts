@@ -26,8 +26,10 @@ const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
 /** Rows in a block of a crowd. Members get only the blocks that they lack. */
 const CROWD_ROWS = 256;
-/** New hashes of names are calculated for this many members in a turn: 5 ms without C++. */
+/** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
+/** Members of a larger table that get new hashes in one turn. */
+const STEP_ROWS = { first: 2048, most: 8192 } as const;
 /** After this many turns of others, a conversation that did not go on has lost its stream. */
 const PATIENCE_TURNS = 256;
 const NO_BYTES = new Uint8Array(0);
@@ -405,7 +407,9 @@ export class DeltaSync {
       return;
     }
     for (let use = uses.get(sync.digest); use && use.patience-- > 0; use = uses.get(sync.digest)) yield;
-    for (let rows = HASHED_ROWS; rows < rowTop + HASHED_ROWS; rows += HASHED_ROWS) {
+    for (let rows = 0; rows < rowTop; ) {
+      // The first steps are short, because V8 may not have compiled the hashes yet.
+      rows += Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
       this.#hash(conversation, rows);
       uses.set(sync.digest, { conversation, patience: PATIENCE_TURNS });
       yield;

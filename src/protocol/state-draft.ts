@@ -14,6 +14,11 @@ const SLOTS_PER_TURN = 2048;
 const HEADER_BYTES_MAX = 64;
 /** Reserve when the buffer grows, relative to the estimate from the members written so far. */
 const SPARE = 1.1;
+/**
+ * A larger buffer gets the largest size at once. To copy it later would stop the engine, and memory that is
+ * never written costs nothing.
+ */
+const COPIED_BYTES_MAX = 4 * 1048576;
 
 /**
  * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred
@@ -115,7 +120,8 @@ export class StateDraft {
     if (need > this.#bytesMax) return false;
     const done = Math.min(top, this.#slot + SLOTS_PER_TURN);
     const all = done === top ? need : Math.ceil((need / done) * top * SPARE);
-    this.#resize(Math.min(all, this.#bytesMax) + this.#ownUserState.length);
+    const bytes = all > COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
+    this.#resize(bytes + this.#ownUserState.length);
     return true;
   }
 

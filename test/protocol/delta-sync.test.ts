@@ -447,7 +447,7 @@ test('names of a large table are hashed in one turn, and compared in a later one
     answer = answer.rest(++group.nowMs);
     turns.push(`${hash.mock.calls.length - calls} ${engine.stats.syncsWhole}`);
   }
-  expect(turns.slice(0, 3)).toEqual(['1 0', '1 0', '0 1']);
+  expect(turns.slice(0, 6)).toEqual([...Array(5).fill('1 0'), '0 1']);
   hash.mockRestore();
 });
 
@@ -459,8 +459,9 @@ test('a member with a large table opens an exchange in several turns, also when 
   const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
   group.act(a, (engine, now) => [engine.exchange(now, 'b'), engine.exchange(now, 'b')]);
   group.run(1000);
-  // Each side hashes twice for each exchange, and never the whole table anew.
-  expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual([...Array(4).fill(16_384), ...Array(4).fill(32_768)]);
+  // Both sides take the same steps for each exchange, and never hash the whole table anew.
+  const steps = [2048, 4096, 8192, 16_384, 24_576].flatMap((rows) => Array(4).fill(rows));
+  expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual(steps.sort());
   expect(b.engine.stats.syncsEqual).toBe(2);
   hash.mockRestore();
 });
