@@ -21,7 +21,6 @@ import { Prng } from '../util/prng.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import { STATUS } from '../wire/constants.ts';
 import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
-import { Backlog, PASS_PACKETS } from './backlog.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { Faults } from './faults.ts';
 import { introduction, stateOf } from './introduction.ts';
@@ -65,13 +64,15 @@ export class Shard {
   /** The node whose packets are in the shared codec. */
   #collecting: LoadNode | undefined;
   #isTurnPlanned = false;
-  readonly #backlog = new Backlog();
   readonly #faults = new Faults();
   readonly #tally = new Tally();
   readonly #broadcasts = new Broadcasts();
   readonly #late = new Lateness();
   #dropsBefore = 0;
   #sentBefore = 0;
+  /** Packets since timers were last handled, and how often timers had to wait for more packets. */
+  #received = 0;
+  #deferrals = 0;
   #pendingJoins: LoadNode[] = [];
   readonly #rejoiner: NodeJS.Timeout;
   #stopped = false;
@@ -178,7 +179,6 @@ export class Shard {
       compression: false,
       layers: [{ kind: broadcast }],
       sharesProcess: true,
-      overload: this.#backlog.overload,
       beats: this.#sockets.length === 1 ? this.#beats.keeper(index) : undefined,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
@@ -363,7 +363,7 @@ export class Shard {
       take: (packet) => {
         if (this.#isLost(indexOfWord(packet.fromIp), indexOfWord(packet.localIp))) return true;
         const isBeat = this.#beats.take(this.#now(), packet);
-        if (isBeat) this.#backlog.notePacket();
+        if (isBeat) this.#received++;
         return isBeat;
       },
       packet: (from, bytes, localIp) => {
@@ -387,7 +387,7 @@ export class Shard {
   }
 
   #receive(from: Address, bytes: Uint8Array, index: number): void {
-    this.#backlog.notePacket();
+    this.#received++;
     const node = this.#byIndex[index];
     const nowMs = this.#now();
     if (!node?.isUp) return;
@@ -500,7 +500,12 @@ export class Shard {
 
   /** Returns true when there are more. */
   #fireTimers(now: number): boolean {
-    if (this.#backlog.defersTimers(now)) return true;
+    // As in production, handle packets first: an ack in the socket is more important than the timer that
+    // reports its absence.
+    const isBehind = this.#received >= BEHIND_PACKETS;
+    this.#received = 0;
+    if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
+    this.#deferrals = 0;
     this.#beats.tend(now);
     for (let left = WAKES_PER_TURN; left > 0; ) {
       const node = this.#wheel.pop(now);
@@ -572,6 +577,18 @@ const BUFFER_BYTES = 256 * 1024 * 1024;
 const REJOIN_LOOK_MS = 500;
 /** Time limit for merging all nodes, ms. */
 const MERGE_MS_MAX = 30_000;
+/**
+ * After this many packets the timers are checked. The socket may contain more packets, but timers wait only a
+ * limited number of times.
+ */
+const BEHIND_PACKETS = 256;
+/**
+ * So many packets are handled before timers, however long it takes. When the system lets other processes run
+ * for some ms in between, a time limit alone would let timers fire while the acks for them wait in the
+ * socket.
+ */
+const PASS_PACKETS = 2 * BEHIND_PACKETS;
+const DEFERRALS_MAX = 12;
 /** How often timers are checked, ms. */
 const STEP_MS = 4;
 /** Most timers per turn. */

@@ -8,7 +8,6 @@ import type { BeatKeeper } from './beat-keeper.ts';
 import { parseCidr } from './cidr.ts';
 import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
 import type { LayerSetup } from './layer.ts';
-import type { Overload } from './overload.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
 
@@ -101,8 +100,6 @@ export interface EngineConfig extends TuningValues {
    * news from all to all at the same moment.
    */
   readonly sharesProcess: boolean;
-  /** Engines of one thread share this, so that each knows of late timers of the others. Default: its own. */
-  readonly overload: Overload | undefined;
   /** Deals with beats of the fast profile without the engine. Not used with keys. Default none. */
   readonly beats: BeatKeeper | undefined;
 }
@@ -146,7 +143,6 @@ const COMMON = {
   layers: [],
   stopwatch: undefined,
   sharesProcess: false,
-  overload: undefined,
   beats: undefined,
 } as const;
 
@@ -195,7 +191,6 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     verifyOutgoing: config.verifyOutgoing,
     retransmitMult: config.retransmitMult,
     // All others.
-    overload: config.overload,
     name: config.name,
     address: config.address,
     meta: config.meta,

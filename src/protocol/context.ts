@@ -6,7 +6,6 @@ import type { Awareness } from './awareness.ts';
 import type { EngineConfig } from './config.ts';
 import type { MemberEventName } from './events.ts';
 import type { NewsMemory } from './news-memory.ts';
-import type { Overload } from './overload.ts';
 import type { Roster } from './roster.ts';
 import type { Scope } from './scope.ts';
 import type { Self } from './self.ts';
@@ -31,7 +30,6 @@ export interface Context {
   readonly timers: Timers;
   readonly prng: Prng;
   readonly awareness: Awareness;
-  readonly overload: Overload;
   readonly stats: EngineStats;
   readonly newsMemory: NewsMemory;
   readonly suspicionLog: SuspicionLog;

@@ -455,16 +455,15 @@ export class GossipEngine {
   #fire(nowMs: number, timer: Timer): void {
     const lateMs = nowMs - timer.dueMs;
     this.#parts.pauses.note(nowMs, lateMs);
-    this.#parts.overload.note(nowMs, lateMs);
     switch (timer.kind) {
       case TIMER.probeTick:
         if (this.config.phiThreshold > 0) this.#parts.phi.tick(nowMs, lateMs);
-        else this.#parts.prober.tick(nowMs);
+        else this.#parts.prober.tick(nowMs, lateMs);
         this.#parts.ring.beginPeriod(nowMs);
         this.#parts.slices.findFollowers();
         break;
       case TIMER.gossipTick:
-        this.#parts.ticks.tick(nowMs);
+        this.#parts.ticks.tick(nowMs, lateMs);
         break;
       case TIMER.ringTick:
         this.#parts.ring.tick(nowMs);

@@ -10,9 +10,8 @@ import { TIMER } from './timers.ts';
 const UNTOLD_TICKS = 16;
 /** Gossip is this many times faster while the leaders, who spread urgent news, may be dead. */
 const HURRY = 4;
-/** During an overload, news that can wait is held for this many ticks, and at most so often in a row. */
-const HELD_TICKS = 10;
-const HOLDS_MAX = 2;
+/** While timers are late, at most this many ticks in a row are skipped. */
+const SHED_TICKS_MAX = 20;
 /**
  * How long a refutation is gossiped, in suspicions of the fast profile. It must arrive before the longest
  * suspicion ends.
@@ -33,7 +32,6 @@ export class GossipTicks {
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
-  #token = 0;
   #wasHurried = false;
   /** Until this time there may be news that depends on gossip. */
   #untoldUntilMs = Number.NEGATIVE_INFINITY;
@@ -47,7 +45,7 @@ export class GossipTicks {
     this.#outbox = outbox;
     this.#slices = slices;
     this.#onHeadless = onHeadless;
-    this.#shedding = new Shedding(context, HOLDS_MAX);
+    this.#shedding = new Shedding(context, SHED_TICKS_MAX);
   }
 
   start(nowMs: number): void {
@@ -56,10 +54,13 @@ export class GossipTicks {
     this.#schedule(nowMs + 1 + prng.below(config.gossipIntervalMs));
   }
 
-  tick(nowMs: number): void {
+  /** `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number): void {
     const { config, kernels, roster, scope, strangers } = this.#context;
-    this.#queue.isHeld = false;
-    if (!this.#queue.isEmpty && this.#holds(nowMs)) return;
+    if (this.#canWait(nowMs) && this.#shedding.sheds(lateMs)) {
+      this.#schedule(nowMs + config.gossipIntervalMs);
+      return;
+    }
     const isHurried = this.#slices.isHeadless(nowMs);
     if (isHurried && !this.#wasHurried) this.#onHeadless(nowMs);
     this.#wasHurried = isHurried;
@@ -86,26 +87,11 @@ export class GossipTicks {
     return this.#isRepair(nowMs) && nowMs >= this.#defendedUntilMs;
   }
 
-  /** Puts the next tick off if the processor is overloaded and the news can wait. Returns true then. */
-  #holds(nowMs: number): boolean {
-    if (!this.#canWait(nowMs) || !this.#shedding.sheds(nowMs)) return false;
-    const { config, prng } = this.#context;
-    const heldMs = HELD_TICKS * config.gossipIntervalMs;
-    this.#queue.isHeld = true;
-    this.#schedule(nowMs + heldMs / 2 + prng.below(heldMs));
-    return true;
-  }
-
   /** Call this when news was queued. `isTold`: leaders send it to everybody, and gossip only fills gaps. */
   onNewsQueued(isTold: boolean): void {
     const { config, timers } = this.#context;
     if (!isTold) this.#untoldUntilMs = timers.nowMs + UNTOLD_TICKS * config.gossipIntervalMs;
-    if (this.#queue.isHeld && !this.#canWait(timers.nowMs)) {
-      this.#queue.isHeld = false;
-      timers.cancel(this.#token);
-      this.#schedule(timers.nowMs + config.gossipIntervalMs);
-    }
-    if (this.#isScheduled || Number.isNaN(this.#tickMs) || this.#holds(timers.nowMs)) return;
+    if (this.#isScheduled || Number.isNaN(this.#tickMs)) return;
     // Continue in the old rhythm, as if the ticks had never stopped.
     const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);
     this.#schedule(this.#tickMs + Math.max(0, missed) * config.gossipIntervalMs);
@@ -128,6 +114,6 @@ export class GossipTicks {
   #schedule(tickMs: number): void {
     this.#tickMs = tickMs;
     this.#isScheduled = true;
-    this.#token = this.#context.timers.schedule(tickMs, TIMER.gossipTick, 0);
+    this.#context.timers.schedule(tickMs, TIMER.gossipTick, 0);
   }
 }

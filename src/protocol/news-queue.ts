@@ -25,8 +25,6 @@ export class NewsQueue {
    * False when the queue is surely empty. Most members have no news, and then need not look into its memory.
    */
   #mayHoldNews = false;
-  /** True while the news waits for the end of an overload (GossipTicks). Then no packet carries it. */
-  isHeld = false;
 
   /**
    * `onFinished` is called for each broadcast with a token that was sent often enough, replaced or evicted.

@@ -159,7 +159,7 @@ export class Outbox {
       if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(sheet, this.#next++, flags));
       this.#news.flush();
       // Usually there is no news, and then the queue need not be asked.
-      if (!this.#news.isHeld && !this.#news.isEmpty) this.#fillBatch(sheet);
+      if (!this.#news.isEmpty) this.#fillBatch(sheet);
       else if (sheet.lengths[this.#next] === 0) this.#next++;
       else return this.#count(this.#sendAlone(sheet, this.#next++, flags));
     }

@@ -28,7 +28,6 @@ import { Newcomers } from './newcomers.ts';
 import { NewsMemory } from './news-memory.ts';
 import { NewsQueue } from './news-queue.ts';
 import { Outbox } from './outbox.ts';
-import { Overload } from './overload.ts';
 import { Pauses } from './pauses.ts';
 import { PhiMonitor } from './phi-monitor.ts';
 import { ProbePace } from './probe-pace.ts';
@@ -74,7 +73,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const stats = createStats();
   const rejectedFrom: (Address | undefined)[] = [];
   const awareness = new Awareness(config.awarenessMaxMultiplier);
-  const overload = config.overload ?? new Overload();
   const strangers = new Strangers(kernels);
   const roster = new Roster(kernels, strangers);
   const self = new Self(config);
@@ -93,7 +91,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     timers,
     prng,
     awareness,
-    overload,
     stats,
     newsMemory: new NewsMemory(),
     suspicionLog: new SuspicionLog(config.name, roster),
@@ -180,8 +177,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const ring = new RingProber(probing, streamPing);
   membership.onChange((nowMs, slot) => {
     ring.onMemberChange(nowMs, slot);
-    // Probes would carry the news. While it waits, a member may as well rest.
-    if (!queue.isHeld) pace.disturb(nowMs);
+    pace.disturb(nowMs);
     slices.onMemberChange(nowMs, slot);
     commands.onMemberChange();
   });
@@ -226,7 +222,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     outbox,
     queue,
     streams,
-    overload,
     pauses,
     phi,
     prober,

@@ -163,8 +163,8 @@ export class Prober {
     if (this.#context.config.probeIntervalMs > 0) this.#pace.start(nowMs);
   }
 
-  /** Starts a protocol period. */
-  tick(nowMs: number): void {
+  /** Starts a protocol period. `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number): void {
     const { roster, stats, strangers } = this.#context;
     const isResting = this.#pace.next(nowMs);
     this.#notePackets(nowMs);
@@ -173,7 +173,7 @@ export class Prober {
       this.#rest(nowMs);
       return;
     }
-    if (this.#shedding.sheds(nowMs)) return;
+    if (this.#shedding.sheds(lateMs)) return;
     if (!roster.hasTargets) {
       // There is nobody to probe, but at the end of the probe list old dead members are removed.
       this.#membership.nextProbe(nowMs);

@@ -13,7 +13,7 @@ const DIRECT_MEMBERS = 32;
 const PAUSE_MS = 20;
 /** While news keeps coming, the pause doubles up to this limit. */
 const PAUSE_MAX_MS = 40;
-/** The limit while many members join or the processor is overloaded, so that packets get full. */
+/** The limit while many members join, so that packets get full. */
 const CROWDED_PAUSE_MAX_MS = 160;
 /**
  * After leaders have sent news to everybody, it is gossiped only this often, to fill gaps. Of the members
@@ -198,7 +198,6 @@ export class Slices {
     }
     this.#isWaiting = false;
     this.#isPaused = true;
-    if (this.#context.overload.isOn(nowMs) && !this.#forSlice.isEmpty) this.#pauseMs = CROWDED_PAUSE_MAX_MS;
     this.#context.timers.schedule(nowMs + this.#pauseMs, TIMER.urgentNews, 0);
     this.#pauseMs = Math.min(2 * this.#pauseMs, this.isCrowded(nowMs) ? CROWDED_PAUSE_MAX_MS : PAUSE_MAX_MS);
     const { stats } = this.#context;
