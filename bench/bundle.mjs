@@ -1,5 +1,6 @@
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { keptConstants } from '../scripts/constants.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
@@ -21,6 +22,8 @@ export async function bundle(entry, name) {
     // This file finds the root from its own path. The same relative path is right for the bundle.
     external: ['../../scripts/markers.mjs'],
     define: { 'import.meta.url': JSON.stringify(pathToFileURL(`${root}modules/kernels/${name}.js`).href) },
+    // As in the published package.
+    plugins: [keptConstants],
     logLevel: 'warning',
   });
   return outfile;

@@ -13,6 +13,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildDashboard } from './build-dashboard.mjs';
+import { keptConstants } from './constants.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
@@ -30,7 +31,7 @@ const inputs = [
   'src',
   'package.json',
   'tsconfig.json',
-  ...['build', 'build-dashboard', 'worker'].map((name) => `scripts/${name}.mjs`),
+  ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
 const fresh = existsSync(stamp) && inputs.every((path) => newest(join(root, path)) <= statSync(stamp).mtimeMs);
 if (fresh && !process.argv.includes('--force')) process.exit(0);
@@ -128,7 +129,9 @@ const bundles = [
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
-  bundles.map((bundle) => build({ ...common, ...bundle, metafile: true, logLevel: 'warning' })),
+  bundles.map(({ plugins = [], ...bundle }) =>
+    build({ ...common, ...bundle, plugins: [...plugins, keptConstants], metafile: true, logLevel: 'warning' }),
+  ),
 );
 
 writeFileSync(

@@ -2,6 +2,8 @@
 // own modules, so that it can be copied next to an application that was bundled into one file.
 import { workerData } from 'node:worker_threads';
 import { Piscina } from 'piscina';
+// With import() esbuild would turn all constants of the engine into variables (scripts/constants.mjs).
+import { runEngineThread } from '../src/cluster/worker.ts';
 import { providePiscina } from '../src/pool/piscina.ts';
 
 export { work } from '../src/pool/worker.ts';
@@ -9,5 +11,5 @@ export { Piscina };
 
 providePiscina(Piscina);
 // A program can also load this file only for piscina. Then neither thread is meant.
-if (workerData?.hearsay === 'engine') void import('../src/cluster/worker.ts');
+if (workerData?.hearsay === 'engine') runEngineThread();
 else if (workerData?.hearsay === 'pool') void import('../node_modules/piscina/dist/worker.js');

@@ -1,0 +1,60 @@
+// Keeps constants constant in a bundle. esbuild turns each `const` at the top of a file into a `var`, and V8
+// reads a `var` again at each use. The engine uses several for each access to a row.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
+
+const sources = fileURLToPath(new URL('../src', import.meta.url));
+/** The files with tables of numbers: offsets in arenas, and values on the wire. */
+const TABLE_FILES = ['kernels/layout.ts', 'kernels/contract.ts', 'wire/constants.ts'].map((file) =>
+  join(sources, file),
+);
+const exportsByFile = new Map(await Promise.all(TABLE_FILES.map(async (file) => [file, await exportsOf(file)])));
+
+async function exportsOf(file) {
+  const { outputFiles } = await build({ entryPoints: [file], bundle: true, format: 'esm', write: false });
+  return import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
+}
+
+/** Replaces `ROW.stride` by its number when the file imports ROW from one of TABLE_FILES. */
+function withNumbers(path, text) {
+  const tables = new Map();
+  for (const [, names, from] of text.matchAll(/^import \{([^}]*)\} from '(\.[^']*)'/gm)) {
+    const exported = exportsByFile.get(join(dirname(path), from)) ?? {};
+    for (const name of names.split(',')) tables.set(name.trim(), exported[name.trim()]);
+  }
+  // The first two alternatives skip comments and texts in quotes.
+  const uses = /^ *(?:\/\/|\/?\*[* ]).*|'[^'\n]*'|(?<![.\w]|typeof )([A-Z_]+)\.(\w+)\b(?!\.)/gm;
+  return text.replace(uses, (found, table, key) => {
+    const value = tables.get(table)?.[key];
+    return typeof value === 'number' && value >= 0 ? String(value) : found;
+  });
+}
+
+/** In our own sources, only constants and classes have names that begin with a capital. */
+function withConst(bundle) {
+  return bundle
+    .split(/^(?=\/\/ \S+$)/m)
+    .map((part) =>
+      /^\/\/ (?:\S*\/)?src\/\S+\.ts\n/.test(part) ? part.replace(/^var (?=[A-Z]\w* = )/gm, 'const ') : part,
+    )
+    .join('');
+}
+
+/** A plugin for esbuild. It also writes the files. */
+export const keptConstants = {
+  name: 'kept constants',
+  setup(plugin) {
+    plugin.initialOptions.write = false;
+    plugin.onLoad({ filter: /\.ts$/ }, ({ path }) =>
+      path.startsWith(sources) ? { contents: withNumbers(path, readFileSync(path, 'utf8')), loader: 'ts' } : undefined,
+    );
+    plugin.onEnd(({ outputFiles = [] }) => {
+      for (const { path, text } of outputFiles) {
+        mkdirSync(dirname(path), { recursive: true });
+        writeFileSync(path, withConst(text), { mode: text.startsWith('#!') ? 0o777 : 0o666 });
+      }
+    });
+  },
+};
