@@ -265,6 +265,8 @@ class MemberRows {
   static void fetch(const void* at) {
 #ifdef __GNUC__
     __builtin_prefetch(at);
+    // Without this, GCC removes a loop that does nothing else.
+    asm volatile("");
 #else
     static_cast<void>(at);
 #endif
