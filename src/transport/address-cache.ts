@@ -89,7 +89,7 @@ export const peerHosts = { v4: new HostCache(false), v6: new HostCache(true) } a
 /**
  * An IPv4 address as a signed number. With keys that are no small integers a Map allocates at each access.
  */
-function v4Word(bytes: Uint8Array, at: number): number {
+export function v4Word(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) << 24) |
     ((bytes[at + 1] as number) << 16) |

@@ -1,7 +1,7 @@
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
 import type { RawPacket } from '../util/raw-packet.ts';
-import { peerAddresses } from './address-cache.ts';
+import { peerAddresses, v4Word } from './address-cache.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
 import {
   bindError,
@@ -113,9 +113,10 @@ export class BatchedSocket implements PacketSocket {
     view.setUint32(at + DESCRIPTOR.length, bytes.length, true);
     view.setUint16(at + DESCRIPTOR.peerPort, to.port, true);
     view.setUint8(at + DESCRIPTOR.peerIpLength, to.ip.length);
-    this.#out.set(to.ip, at + DESCRIPTOR.peerIp);
-    if (sourceIp !== undefined && sourceIp.length === 4) this.#out.set(sourceIp, at + DESCRIPTOR.localIp);
-    else view.setUint32(at + DESCRIPTOR.localIp, 0, true);
+    // For four bytes set() is the slower way.
+    if (to.ip.length === 4) view.setInt32(at + DESCRIPTOR.peerIp, v4Word(to.ip, 0));
+    else this.#out.set(to.ip, at + DESCRIPTOR.peerIp);
+    view.setInt32(at + DESCRIPTOR.localIp, sourceIp?.length === 4 ? v4Word(sourceIp, 0) : 0);
     this.#out.set(bytes, this.#outTop);
     this.#outTop += bytes.length;
     this.#outCount++;

@@ -221,7 +221,9 @@ export class MsgpackReader {
   skipSome(pending: number): number {
     if (this.status !== REJECT.none) return pending;
     let left = pending;
-    while (left > 0 && this.pos < this.end) {
+    while (left > 0) {
+      left = this.#skipShort(left);
+      if (left === 0 || this.pos >= this.end) break;
       const head = this.bytes[this.pos] as number;
       const header = headerBytes(head);
       if (header === 0) {
@@ -235,6 +237,20 @@ export class MsgpackReader {
       this.pos += header + payload;
       left += children - 1;
     }
+    return left;
+  }
+
+  /** Skips values whose first byte tells their length. A list of members has hardly any others. */
+  #skipShort(pending: number): number {
+    const { bytes, end } = this;
+    let { pos } = this;
+    let left = pending;
+    for (; left > 0 && pos < end; left--) {
+      const length = SHORT_BYTES[bytes[pos] as number] as number;
+      if (length === 0 || pos + length > end) break;
+      pos += length;
+    }
+    this.pos = pos;
     return left;
   }
 
@@ -414,3 +430,10 @@ const HEADER_BYTES = new Uint8Array([
 ]);
 
 const EMPTY = new Uint8Array(0);
+
+/** By first byte: the length of a number, a nil or a short text. 0 for other values. */
+const SHORT_BYTES = Uint8Array.from({ length: 256 }, (_, head) => {
+  if (head >= 0xa0 && head <= 0xbf) return 1 + (head & 31);
+  if (head >= 0xcc && head <= 0xcf) return 1 + (1 << (head - 0xcc));
+  return head < 0x80 || head === 0xc0 ? 1 : 0;
+});
