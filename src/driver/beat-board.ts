@@ -9,6 +9,8 @@ const ROW = { length: 0, fromIp: 4, fromPort: 8, patienceMs: 12, heardMs: 16, pa
 /** Most silences that one call of tend() reports, and by how much their lengths may differ, ms. */
 const SILENCES_MAX = 8;
 const SAME_AGE_MS = 50;
+/** A longer pause between two calls means that the machine is behind. Then a call reports more. */
+const USUAL_PAUSE_MS = 10;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** What tend() asks for. */
@@ -32,6 +34,9 @@ export class BeatBoard {
   readonly #everyMs: Float64Array;
   readonly #sent: Float64Array;
   readonly #taken: Float64Array;
+  /** When tend() was last called, and how far the machine was behind lately. Beats may be as late. */
+  #tendedMs = NEVER;
+  #lagMs = 0;
   readonly #packets: Uint8Array[] = [];
   readonly #receivers: Address[] = [];
 
@@ -48,48 +53,58 @@ export class BeatBoard {
 
   /** The keeper for the engine of a row. Call this once per engine. */
   keeper(row: number): BeatKeeper {
-    const board = this;
-    const at = row * ROW.stride;
-    board.stop(row);
-    board.#sent[row] = 0;
-    board.#taken[row] = 0;
-    return {
-      send(packet, to, firstMs, everyMs) {
-        board.#packets[row] = packet;
-        board.#receivers[row] = to;
-        board.#everyMs[row] = everyMs;
-        board.#sendMs[row] = firstMs;
-      },
-      rest() {
-        board.#sendMs[row] = NEVER;
-      },
-      listen(packet, { ip, port }, nowMs, patienceMs) {
-        if (packet.length > PACKET_BYTES_MAX || ip.length !== 4) return;
-        board.#bytes.set(packet, at + ROW.packet);
-        board.#bytes.set(ip, at + ROW.fromIp);
-        board.#i32[(at + ROW.fromPort) >>> 2] = port;
-        board.#i32[(at + ROW.length) >>> 2] = packet.length;
-        board.#i32[(at + ROW.patienceMs) >>> 2] = patienceMs;
-        board.#f64[(at + ROW.heardMs) >>> 3] = nowMs;
-        board.#dueMs[row] = nowMs + patienceMs;
-      },
-      ignore() {
-        board.#dueMs[row] = NEVER;
-      },
-      get isListening() {
-        return board.#dueMs[row] !== NEVER;
-      },
-      get heardMs() {
-        return board.#f64[(at + ROW.heardMs) >>> 3] as number;
-      },
-      get sent() {
-        return board.#sent[row] as number;
-      },
-      get taken() {
-        return board.#taken[row] as number;
-      },
-    };
+    this.stop(row);
+    this.#sent[row] = 0;
+    this.#taken[row] = 0;
+    return new BeatBoard.#Keeper(this, row);
   }
+
+  /** A class, because V8 keeps an object literal with getters as a slow table. */
+  static readonly #Keeper = class implements BeatKeeper {
+    readonly #board: BeatBoard;
+    readonly #row: number;
+
+    constructor(board: BeatBoard, row: number) {
+      this.#board = board;
+      this.#row = row;
+    }
+    send(packet: Uint8Array, to: Address, firstMs: number, everyMs: number): void {
+      this.#board.#packets[this.#row] = packet;
+      this.#board.#receivers[this.#row] = to;
+      this.#board.#everyMs[this.#row] = everyMs;
+      this.#board.#sendMs[this.#row] = firstMs;
+    }
+    rest(): void {
+      this.#board.#sendMs[this.#row] = NEVER;
+    }
+    listen(packet: Uint8Array, { ip, port }: Address, nowMs: number, patienceMs: number): void {
+      if (packet.length > PACKET_BYTES_MAX || ip.length !== 4) return;
+      const board = this.#board;
+      const at = this.#row * ROW.stride;
+      board.#bytes.set(packet, at + ROW.packet);
+      board.#bytes.set(ip, at + ROW.fromIp);
+      board.#i32[(at + ROW.fromPort) >>> 2] = port;
+      board.#i32[(at + ROW.length) >>> 2] = packet.length;
+      board.#i32[(at + ROW.patienceMs) >>> 2] = patienceMs;
+      board.#f64[(at + ROW.heardMs) >>> 3] = nowMs;
+      board.#dueMs[this.#row] = nowMs + patienceMs;
+    }
+    ignore(): void {
+      this.#board.#dueMs[this.#row] = NEVER;
+    }
+    get isListening(): boolean {
+      return this.#board.#dueMs[this.#row] !== NEVER;
+    }
+    get heardMs(): number {
+      return this.#board.#f64[(this.#row * ROW.stride + ROW.heardMs) >>> 3] as number;
+    }
+    get sent(): number {
+      return this.#board.#sent[this.#row] as number;
+    }
+    get taken(): number {
+      return this.#board.#taken[this.#row] as number;
+    }
+  };
 
   /** Sends and takes nothing more for this row. */
   stop(row: number): void {
@@ -130,9 +145,13 @@ export class BeatBoard {
       if ((this.#sendMs[row] as number) <= nowMs) this.#send(row, nowMs, work);
       if ((this.#dueMs[row] as number) < oldestMs) oldestMs = this.#dueMs[row] as number;
     }
-    if (oldestMs > nowMs) return;
-    const untilMs = Math.min(nowMs, oldestMs + SAME_AGE_MS);
-    for (let row = 0, left = SILENCES_MAX; row < length && left > 0; row++) {
+    const pauseMs = Math.max(0, nowMs - this.#tendedMs);
+    this.#tendedMs = nowMs;
+    this.#lagMs = Math.max(0, pauseMs - USUAL_PAUSE_MS, this.#lagMs - pauseMs / 2);
+    const untilMs = Math.min(nowMs - this.#lagMs, oldestMs + SAME_AGE_MS);
+    if (oldestMs > untilMs) return;
+    const mostSilences = SILENCES_MAX * Math.max(1, pauseMs / USUAL_PAUSE_MS);
+    for (let row = 0, left = mostSilences; row < length && left > 0; row++) {
       const dueMs = this.#dueMs[row] as number;
       if (dueMs > untilMs) continue;
       left--;
