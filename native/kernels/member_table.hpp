@@ -388,9 +388,9 @@ class MemberTable {
     const bool is_leap = incarnation != told;
     if (is_leap && now_ms < rows_.leap_ms()) return;
     const uint32_t known_status = row.status;
-    const uint32_t news_bits = (rows_.is_self(slot) ? news::self : 0) |
-                               ((row.flags & row_flag::suspicion) != 0 ? news::suspicion : 0) |
-                               (rows_.word(table::leaving) != 0 ? news::leaving : 0);
+    const uint32_t news_bits =
+        (rows_.is_self(slot) ? news::self : 0) | ((row.flags & row_flag::suspicion) != 0 ? news::suspicion : 0) |
+        (row.ext != 0 ? news::extended : 0) | (rows_.word(table::leaving) != 0 ? news::leaving : 0);
     const Verdict verdict = supersedes(known_status, row.incarnation, claim, incarnation, news_bits);
     if (is_leap && verdict != Verdict::ignore) note_leap(now_ms);
     switch (verdict) {

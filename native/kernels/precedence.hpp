@@ -16,6 +16,7 @@ inline constexpr uint32_t suspicion = 2;
 inline constexpr uint32_t leaving = 4;
 inline constexpr uint32_t bootstrap = 8;
 inline constexpr uint32_t address_update = 16;
+inline constexpr uint32_t extended = 32;
 }  // namespace news
 
 inline uint32_t counted_incarnation(uint32_t known_incarnation, uint32_t new_incarnation) {
@@ -46,7 +47,8 @@ inline Verdict supersedes(uint32_t known_status, uint32_t known_incarnation, uin
     case layout::status::left:
       if (new_incarnation < known_incarnation) return Verdict::ignore;
       if (known_status == layout::status::dead) {
-        return new_status == layout::status::left ? Verdict::accept : Verdict::ignore;
+        const bool is_later = new_incarnation > known_incarnation && (news_bits & news::extended) != 0;
+        return new_status == layout::status::left || is_later ? Verdict::accept : Verdict::ignore;
       }
       if (known_status == layout::status::left) return Verdict::ignore;
       return is_self && (news_bits & news::leaving) == 0 ? Verdict::refute : Verdict::accept;

@@ -102,6 +102,8 @@ export interface Interner extends Kernel {
   intern(bytes: Uint8Array): number;
   /** Returns the id of these bytes without adding a reference; 0 when they are unknown. */
   lookup(bytes: Uint8Array): number;
+  /** The same for a part of `bytes`. */
+  lookupAt(bytes: Uint8Array, at: number, length: number): number;
   retain(id: number): void;
   /** Removes a reference. After the last one, id and block are freed and zeroed. */
   release(id: number): void;

@@ -5,10 +5,15 @@ import type { Address } from '../util/address.ts';
  * machine.
  */
 const FIRST = 64;
+const ZERO = '0'.charCodeAt(0);
 
-export function ipOf(index: number): Uint8Array {
+export function ipOf(index: number, out = new Uint8Array(4)): Uint8Array {
   const number = index + 1;
-  return Uint8Array.of(127, FIRST + (number >>> 16), (number >>> 8) & 255, number & 255);
+  out[0] = 127;
+  out[1] = FIRST + (number >>> 16);
+  out[2] = number >>> 8;
+  out[3] = number;
+  return out;
 }
 
 /** Returns -1 when this is no node's address. */
@@ -38,5 +43,8 @@ export function addressOf(index: number, ports: readonly number[]): Address {
 
 /** Index of a node by its name. */
 export function indexOfName(name: string): number {
-  return Number(name.slice(1));
+  // Number() would need a new text for each of a million verdicts.
+  let index = 0;
+  for (let i = 1; i < name.length; i++) index = 10 * index + name.charCodeAt(i) - ZERO;
+  return index;
 }

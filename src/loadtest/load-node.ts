@@ -5,6 +5,9 @@ import type { FailedMembers } from '../protocol/failed-members.ts';
 import type { PacketSocket } from '../transport/packet-socket.ts';
 import type { Address } from '../util/address.ts';
 
+/** After any time of a load test. V8 keeps an integer of this size in the object, but not infinity. */
+export const NEVER_MS = 2 ** 31 - 1;
+
 /** One node of a load test. */
 export interface LoadNode {
   readonly index: number;
@@ -12,16 +15,18 @@ export interface LoadNode {
   driver: NodeDriver;
   kernels: EngineKernels;
   isUp: boolean;
+  /** 0 when the node has run since its last pause. */
   pausedUntilMs: number;
   /** Packets that arrived while the node was paused. */
   held: { readonly from: Address; readonly bytes: Uint8Array }[];
   /** When the engine has to be called, ms of this shard's clock. */
   dueMs: number;
-  /** When the shard will check the node. This may be earlier. */
-  wakeMs: number;
+  /** When each wheel of the scheduler will check the node. This may be earlier. */
+  urgentMs: number;
+  periodicMs: number;
+  /** True when the engine passed on urgent news at its last timer. */
+  isLeader: boolean;
   socket: PacketSocket;
-  /** True when the node got packets in this turn. */
-  hasPackets: boolean;
   /** Members that the node tries to reach again. */
   failed: FailedMembers;
   packetsBefore: number;

@@ -51,6 +51,7 @@ export interface Progress {
 const BYTES_PER_ROW = 52;
 const BYTES_PER_NODE = 40_000;
 const SAMPLE_MS = 1000;
+const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
  * Joins at the same time per shard. Each join waits for its own turns, and most of them for the node through
@@ -139,6 +140,8 @@ class LoadFleet implements Stage {
     this.#lastPackets = 0;
     this.#cpu = process.cpuUsage();
     const measuredFromMs = performance.now();
+    // The nodes stand still while their counters are read, and then have to catch up.
+    await this.wait(RESET_MS);
     await scenario.run(this, durationMs);
     const samples = await this.#sample(true);
     const measuredMs = performance.now() - measuredFromMs;

@@ -1,7 +1,6 @@
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { localJobs } from '../driver/local-jobs.ts';
 import { NodeDriver } from '../driver/node-driver.ts';
-import type { NodeWorld } from '../driver/world.ts';
 import { acquaintLike } from '../kernels/arenas/acquaint.ts';
 import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
@@ -24,17 +23,14 @@ import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { Faults } from './faults.ts';
 import { introduction, stateOf } from './introduction.ts';
-import { Lateness } from './lateness.ts';
-import type { LoadNode } from './load-node.ts';
+import { type LoadNode, NEVER_MS } from './load-node.ts';
+import { type ShardWorld, WorldOfNode } from './node-world.ts';
+import { Scheduler } from './scheduler.ts';
 import { ShardBeats } from './shard-beats.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample, ShardInput } from './types.ts';
 import { viewSizes } from './view.ts';
-import { Wheel } from './wheel.ts';
-
-/** Most packets that wait for a paused node. A socket's buffer holds about as many. */
-const PAUSED_PACKETS_MAX = 256;
 
 /**
  * Some nodes of a load test on one thread. Each node has the engine and driver of production. All share a
@@ -47,7 +43,7 @@ export class Shard {
   readonly #nodes: LoadNode[] = [];
   /** By index among the nodes of all shards. */
   readonly #byIndex: (LoadNode | undefined)[];
-  readonly #wheel: Wheel<LoadNode>;
+  readonly #scheduler: Scheduler;
   readonly #beats: ShardBeats;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
@@ -60,14 +56,14 @@ export class Shard {
   #sockets: PacketSocket[] = [];
   #ports: readonly number[] = [];
   #timer: NodeJS.Timeout | undefined;
-  #touched: LoadNode[] = [];
-  /** The node whose packets are in the shared codec. */
-  #collecting: LoadNode | undefined;
+  #world: ShardWorld | undefined;
+  /** When the present batch of packets, and the present events of a node, began to be handled. */
+  #packetsMs: number | undefined;
+  #eventsMs: number | undefined;
   #isTurnPlanned = false;
   readonly #faults = new Faults();
   readonly #tally = new Tally();
   readonly #broadcasts = new Broadcasts();
-  readonly #late = new Lateness();
   #dropsBefore = 0;
   #sentBefore = 0;
   /** Packets since timers were last handled, and how often timers had to wait for more packets. */
@@ -80,10 +76,10 @@ export class Shard {
   constructor(input: ShardInput) {
     this.#input = input;
     this.#byIndex = Array.from({ length: input.nodes });
-    this.#wheel = new Wheel(this.#now());
+    this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
     this.#beats = new ShardBeats(
       input,
-      (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index)),
+      (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
       (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
     );
     this.#backend = chooseBackend(input.backend);
@@ -130,16 +126,8 @@ export class Shard {
     const { index: first, nodes, shards } = this.#input;
     let shared: EngineKernels | undefined;
     for (let index = first; index < nodes; index += shards) {
-      const life = this.#newLife(index, 0, shared);
-      shared ??= life.kernels;
-      const node: LoadNode = {
-        index,
-        ...life,
-        pausedUntilMs: 0,
-        held: [],
-        socket: (this.#sockets.length === 1 ? this.#sockets[0] : this.#sockets[this.#nodes.length]) as PacketSocket,
-        hasPackets: false,
-      };
+      const node = this.#newLife(index, 0, shared);
+      shared ??= node.kernels;
       this.#nodes.push(node);
       this.#byIndex[index] = node;
     }
@@ -149,15 +137,22 @@ export class Shard {
   }
 
   /** Creates the engine and the driver for a start or restart of a node. */
-  #newLife(index: number, seed: number, shared: EngineKernels | undefined) {
+  #newLife(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
+    this.#world ??= this.#makeWorld(kernels);
     return {
+      index,
+      pausedUntilMs: 0,
+      held: [],
+      socket: (this.#sockets[Math.floor(index / this.#input.shards)] ?? this.#sockets[0]) as PacketSocket,
       engine,
-      driver: new NodeDriver(engine, this.#worldOf(index, kernels)),
+      driver: new NodeDriver(engine, new WorldOfNode(this.#world, index)),
       kernels,
       isUp: true,
-      dueMs: Number.POSITIVE_INFINITY,
-      wakeMs: Number.POSITIVE_INFINITY,
+      dueMs: NEVER_MS,
+      urgentMs: NEVER_MS,
+      periodicMs: NEVER_MS,
+      isLeader: false,
       failed: new FailedMembers(),
       packetsBefore: 0,
       bytesBefore: 0,
@@ -179,6 +174,9 @@ export class Shard {
       compression: false,
       layers: [{ kind: broadcast }],
       sharesProcess: true,
+      // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
+      // in the names that they share.
+      syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
       beats: this.#sockets.length === 1 ? this.#beats.keeper(index) : undefined,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
@@ -245,7 +243,7 @@ export class Shard {
       this.#tally.killed(index, atMs);
       const node = this.#byIndex[index];
       if (!node) continue;
-      node.isUp = false;
+      this.#scheduler.kill(node);
       this.#beats.stop(index);
       node.driver.stop();
     }
@@ -271,9 +269,8 @@ export class Shard {
     for (const index of indices) {
       const node = this.#byIndex[index];
       if (!node) continue;
-      node.pausedUntilMs = this.#now() + ms;
+      this.#scheduler.pause(node, this.#now() + ms);
       this.#beats.pause(index, node.pausedUntilMs);
-      this.#wheel.push(node.pausedUntilMs, node);
     }
   }
 
@@ -296,7 +293,7 @@ export class Shard {
   reset(): void {
     this.#tally.reset();
     this.#broadcasts.reset();
-    this.#late.reset();
+    this.#scheduler.lateness.reset();
     this.#delay.reset();
     this.#dropsBefore = this.#kernelDrops();
     this.#sentBefore = this.#packetsSent();
@@ -328,7 +325,7 @@ export class Shard {
       perNode: isFull ? per : undefined,
       broadcasts: isFull ? this.#broadcasts.counts : undefined,
       loopDelay: { p50: ms(this.#delay.percentile(50)), p99: ms(this.#delay.percentile(99)), max: ms(this.#delay.max) },
-      lateness: this.#late.summary,
+      lateness: this.#scheduler.lateness.summary,
     };
   }
 
@@ -347,7 +344,7 @@ export class Shard {
 
   /** The same on the clock that all threads share. */
   #shared(nowMs: number): number {
-    return performance.timeOrigin + this.#time.toClock(nowMs);
+    return TIME_ORIGIN_MS + this.#time.toClock(nowMs);
   }
 
   #packetsSent(): number {
@@ -362,7 +359,7 @@ export class Shard {
     return {
       take: (packet) => {
         if (this.#isLost(indexOfWord(packet.fromIp), indexOfWord(packet.localIp))) return true;
-        const isBeat = this.#beats.take(this.#now(), packet);
+        const isBeat = this.#beats.take(this.#arrivalMs(), packet);
         if (isBeat) this.#received++;
         return isBeat;
       },
@@ -376,71 +373,63 @@ export class Shard {
     };
   }
 
+  /** The clock is read once for a batch of packets. */
+  #arrivalMs(): number {
+    this.#packetsMs ??= this.#now();
+    return this.#packetsMs;
+  }
+
   #isLost(from: number, to: number): boolean {
-    return this.#faults.isLost(this.#now(), from, to, this.#luck);
+    return this.#faults.isLost(this.#arrivalMs(), from, to, this.#luck);
   }
 
   #onSilence(node: LoadNode, dueMs: number): void {
     const pauseMs = node.pausedUntilMs - this.#now();
     if (pauseMs > 0) this.#clock.after(pauseMs, () => this.#onSilence(node, dueMs));
-    else if (node.isUp) node.driver.turn((nowMs) => node.engine.handleSilence(nowMs, dueMs));
+    else if (node.isUp) {
+      this.#scheduler.deliver(node);
+      node.driver.turn((nowMs) => node.engine.handleSilence(nowMs, dueMs));
+    }
   }
 
   #receive(from: Address, bytes: Uint8Array, index: number): void {
     this.#received++;
     const node = this.#byIndex[index];
-    const nowMs = this.#now();
     if (!node?.isUp) return;
     this.#broadcasts.countPacket(bytes);
-    if (node.pausedUntilMs > nowMs) {
-      if (node.held.length < PAUSED_PACKETS_MAX) node.held.push({ from, bytes: bytes.slice() });
-      return;
-    }
-    if (node !== this.#collecting) {
-      this.#handleCollected();
-      this.#collecting = node;
-    }
-    node.driver.addPacket(from, bytes);
+    this.#scheduler.receive(this.#arrivalMs(), node, from, bytes);
   }
 
-  #handleCollected(): void {
-    const node = this.#collecting;
-    this.#collecting = undefined;
-    node?.driver.handlePackets();
-  }
-
-  /** The outside world for the driver of a node. */
-  #worldOf(index: number, { codec }: EngineKernels): NodeWorld {
-    const ip = ipOf(index);
-    // The node object is created after its driver.
-    const self = (): LoadNode => this.#byIndex[index] as LoadNode;
+  #makeWorld({ codec }: EngineKernels): ShardWorld {
+    const nodeAt = (index: number): LoadNode => this.#byIndex[index] as LoadNode;
     return {
-      ...this.#clock,
+      now: this.#clock.now,
+      soon: this.#clock.soon,
+      after: this.#clock.after,
       jobs: localJobs(this.#clock, codec),
-      send: (to, bytes) => self().socket.send(to, bytes, ip),
-      flush: () => {
-        const node = self();
-        if (node.hasPackets) return;
-        node.hasPackets = true;
-        this.#touched.push(node);
+      send: (index, to, bytes) => nodeAt(index).socket.send(to, bytes, ipOf(index, SOURCE_IP)),
+      flush: (index) => {
+        if (this.#sockets.length > 1) nodeAt(index).socket.flush();
       },
-      connect: (to, timeoutMs, done) => {
+      connect: (index, to, timeoutMs, done) => {
         // The system of a killed node would refuse connections, but the shard's listener would accept them.
         // So refuse here.
         if (this.#tally.isKilled(indexOf(to.ip))) setImmediate(done, new Error('connection refused'));
         else
           void this.#streams
-            .connect(to, timeoutMs, ip)
+            .connect(to, timeoutMs, ipOf(index))
             .catch((error: Error) => error)
             .then(done);
       },
-      onEvent: (event) => this.#onEvent(self(), event),
-      wakeAt: (dueMs) => {
-        const node = self();
-        node.dueMs = dueMs;
-        this.#schedule(node);
+      onEvent: (index, event) => this.#onEvent(nodeAt(index), event),
+      wakeAt: (index, dueMs) => {
+        nodeAt(index).dueMs = dueMs;
       },
-      onTurnEnd: () => this.#planTurn(),
+      onTurnEnd: (index) => {
+        this.#eventsMs = undefined;
+        this.#scheduler.schedule(nodeAt(index));
+        this.#planTurn();
+      },
     };
   }
 
@@ -465,25 +454,9 @@ export class Shard {
   }
 
   #turn(): void {
-    this.#handleCollected();
+    this.#packetsMs = undefined;
+    this.#scheduler.handleCollected();
     this.#isTurnPlanned = false;
-    this.#flush();
-  }
-
-  /**
-   * Puts the node into the wheel for its due time, unless it is there already. Otherwise a late node would be
-   * added once per packet.
-   */
-  #schedule(node: LoadNode): void {
-    if (node.dueMs < node.wakeMs) node.wakeMs = this.#wheel.push(node.dueMs, node);
-  }
-
-  #flush(): void {
-    for (const node of this.#touched) {
-      node.hasPackets = false;
-      if (this.#sockets.length > 1) node.socket.flush();
-    }
-    this.#touched.length = 0;
     if (this.#sockets.length === 1) this.#sockets[0]?.flush();
   }
 
@@ -507,25 +480,7 @@ export class Shard {
     if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
     this.#deferrals = 0;
     this.#beats.tend(now);
-    for (let left = WAKES_PER_TURN; left > 0; ) {
-      const node = this.#wheel.pop(now);
-      if (node === undefined) return false;
-      if (!node.isUp) continue;
-      if (node.pausedUntilMs > now) {
-        this.#wheel.push(node.pausedUntilMs, node);
-        continue;
-      }
-      if (node.held.length > 0) this.#release(node);
-      const { wakeMs } = node;
-      if (wakeMs > now) continue;
-      left--;
-      this.#late.add(now - wakeMs);
-      node.wakeMs = Number.POSITIVE_INFINITY;
-      // Most timers belong to probes that were answered in the meantime.
-      if (node.dueMs > now) this.#schedule(node);
-      else node.driver.wake(node.dueMs);
-    }
-    return true;
+    return this.#scheduler.run(now);
   }
 
   /**
@@ -535,21 +490,18 @@ export class Shard {
     const now = this.#now();
     const chance = REJOIN_LOOK_MS / this.#input.rejoinIntervalMs;
     for (const node of this.#nodes) {
-      if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance || node.failed.size === 0) continue;
-      node.failed.forget((name) => (node.engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect);
-      const address = node.failed.pick(this.#luck, now, node.engine.aliveCount);
+      if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance || !node.failed.mayHaveSome) continue;
+      const isBack = (name: string): boolean => (node.engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect;
+      const address = node.failed.pick(this.#luck, now, node.engine.aliveCount, isBack);
       if (address === undefined) continue;
       node.driver.turn((nowMs) => node.engine.join(nowMs, [address]));
     }
   }
 
-  #release(node: LoadNode): void {
-    for (const { from, bytes } of node.held.splice(0)) node.driver.addPacket(from, bytes);
-    node.driver.handlePackets();
-  }
-
   #onEvent(node: LoadNode, event: GossipEvent): void {
-    const nowMs = this.#now();
+    // All events of a turn are ready at the same time.
+    this.#eventsMs ??= this.#now();
+    const nowMs = this.#eventsMs;
     node.failed.onEvent(event, nowMs);
     this.#broadcasts.count(node.index, event, this.#shared(nowMs));
     if (event.type !== 'done') {
@@ -564,6 +516,9 @@ export class Shard {
   }
 }
 
+/** The sender of a packet. The socket copies it. */
+const SOURCE_IP = new Uint8Array(4);
+const TIME_ORIGIN_MS = performance.timeOrigin;
 /** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
 const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;
 /** Most streams that others may have open to the nodes of one shard. */
@@ -591,5 +546,3 @@ const PASS_PACKETS = 2 * BEHIND_PACKETS;
 const DEFERRALS_MAX = 12;
 /** How often timers are checked, ms. */
 const STEP_MS = 4;
-/** Most timers per turn. */
-const WAKES_PER_TURN = 64;

@@ -19,9 +19,9 @@ export class Tally {
    */
   faulty: ReadonlySet<number> = new Set();
   readonly #killedAtMs = new Map<number, number>();
-  #verdicts = new Uint32Array(LATENCY_BUCKETS);
-  #firsts = new Map<number, number>();
-  #accused = new Set<number>();
+  readonly #verdicts = new Uint32Array(LATENCY_BUCKETS);
+  readonly #firsts = new Map<number, number>();
+  readonly #accused = new Set<number>();
   verdictCount = 0;
   falsePositives = 0;
   #suspicions = 0;
@@ -48,9 +48,9 @@ export class Tally {
 
   /** Resets the counters. */
   reset(): void {
-    this.#verdicts = new Uint32Array(LATENCY_BUCKETS);
-    this.#firsts = new Map();
-    this.#accused = new Set();
+    this.#verdicts.fill(0);
+    this.#firsts.clear();
+    this.#accused.clear();
     this.verdictCount = 0;
     this.falsePositives = 0;
     this.#suspicions = 0;

@@ -125,6 +125,11 @@ export class Beats {
     this.#isTaken = false;
   }
 
+  /** True when the last beat came from this member. */
+  hasHeard({ nameId }: Neighbour): boolean {
+    return this.#heardName === nameId;
+  }
+
   /** When the last beat came. */
   get heardMs(): number {
     this.#catchUp();
@@ -153,7 +158,8 @@ export class Beats {
     if (this.#keeper === undefined) return;
     const { awareness, stats } = this.#context;
     const { sent, taken } = this.#keeper;
-    const [newSent, newTaken] = [sent - this.#sent, taken - this.#taken];
+    const newSent = sent - this.#sent;
+    const newTaken = taken - this.#taken;
     this.#sent = sent;
     this.#taken = taken;
     stats.ringBeatsSent += newSent;

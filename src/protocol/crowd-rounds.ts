@@ -21,11 +21,16 @@ const ROUND_MS = 1000;
 const ROUND_MS_MAX = 30_000;
 const ROUND_SHARE = 5;
 /**
+ * Each join postpones the round by this much, ms. A round costs each member a stream, and while hundreds join
+ * in a second it is out of date before its end.
+ */
+const JOIN_MS = 20;
+/**
  * Leaders pass a crowd on this much later. Then they can pass on what several members tell them together, ms.
  */
 const PAUSE_MS = 20;
 /** Whoever expects a list of a crowd does not ask others for so long, ms. */
-export const EXPECTED_MS = 30_000;
+export const EXPECTED_MS = ROUND_MS_MAX + 10_000;
 /** A leader begins a round at most this often, ms. Anybody can send it a list. */
 export const REPEAT_MS = 500;
 /** Members that we tell at the same time. */
@@ -58,7 +63,8 @@ export class CrowdRounds {
   /** The address of the member that will tell us of a crowd; undefined when it has done so. */
   #from: Address | undefined;
   #isScheduled = false;
-  /** When the next round should begin, and when it must. */
+  /** When the next round was planned, when it should begin, and when it must. */
+  #plannedMs = 0;
   #dueMs = 0;
   #latestMs = 0;
   /** When the last round began, and how long it took, ms. */
@@ -83,10 +89,12 @@ export class CrowdRounds {
     this.#joins.note(nowMs);
     const isOver = this.#own.size === 0 && nowMs >= this.#joinedMs + CROWD_MS;
     if (isOver && !this.#joins.isMany(nowMs, 0, CROWD_MIN)) return false;
-    this.#quietMs = this.#own.size === 0 ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
+    const isFirst = nowMs >= this.#joinedMs + QUIET_MS_MAX;
+    this.#quietMs = isFirst ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
     this.#joinedMs = nowMs;
     this.#own.add(slot);
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
+    this.#latestMs = Math.min(this.#latestMs + JOIN_MS, this.#plannedMs + ROUND_MS_MAX);
     return true;
   }
 
@@ -104,6 +112,11 @@ export class CrowdRounds {
   /** True after a list has come. False when we still wait for it, and may wait in vain. */
   get isTold(): boolean {
     return this.#from === undefined;
+  }
+
+  /** True when we have joined with a crowd, and most of it does not know us yet. */
+  isAwaited(nowMs: number): boolean {
+    return !this.isTold && this.isExpected(nowMs);
   }
 
   /**
@@ -169,6 +182,7 @@ export class CrowdRounds {
   #plan(nowMs: number, pauseMs: number): void {
     this.#dueMs = nowMs + pauseMs;
     if (this.#isScheduled) return;
+    this.#plannedMs = nowMs;
     this.#latestMs = nowMs + Math.min(Math.max(ROUND_MS, ROUND_SHARE * this.#tookMs), ROUND_MS_MAX);
     this.#schedule(this.#dueMs);
   }

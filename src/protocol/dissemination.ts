@@ -2,7 +2,7 @@ import { LANE } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../wire/messages.ts';
-import type { ChangeView } from './change-view.ts';
+import { ChangeView } from './change-view.ts';
 import type { Context } from './context.ts';
 import { type CrowdRounds, EXPECTED_MS } from './crowd-rounds.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
@@ -13,6 +13,7 @@ import { COUNTED_MS, type Slices, URGENCY } from './slices.ts';
 import type { ZoneNews } from './zone-news.ts';
 
 const NO_BYTES = new Uint8Array(0);
+const CHANGES = new ChangeView();
 
 /** How often we send the news that a member is dead when it probably never existed. */
 const DOUBTFUL_TRANSMITS = 3;
@@ -61,6 +62,26 @@ export class Dissemination {
   /** True when members tell us of a suspicion first, so that we inform the accused. */
   get isHerald(): boolean {
     return this.#context.config.urgentNews && this.#slices.isLeader();
+  }
+
+  /** True when we run the fast profile, and pass on the deaths of all members by gossip alone. */
+  get onlyGossips(): boolean {
+    const { config, self, strangers } = this.#context;
+    const isPlain = this.#zoneNews === undefined && !strangers.isWary;
+    return isPlain && self.isFast && config.urgentNews && !this.#slices.isLeader();
+  }
+
+  /** After the death of this member we may lead ourselves. */
+  isOurLeader(slot: number): boolean {
+    return slot === this.#slices.leaderSlot;
+  }
+
+  /** Passes on the deaths [first, end) in the table's list of changes. Needs `onlyGossips`. */
+  relayDeaths(nowMs: number, first: number, end: number): void {
+    const transmits = this.#slices.noteFailures(nowMs, end - first);
+    if (this.#slices.isCrowded(nowMs)) this.#exchangeAfterCrowd(nowMs);
+    for (let i = first; i < end; i++) this.#queue.mark(CHANGES.of(this.#context.kernels.table, i), transmits);
+    this.#ticks.onNewsQueued(transmits > 0);
   }
 
   /**

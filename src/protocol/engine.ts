@@ -40,7 +40,7 @@ const NO_BYTES = new Uint8Array(0);
 export class GossipEngine {
   readonly config: EngineConfig;
   readonly #parts: EngineParts;
-  #events: GossipEvent[] = [];
+  readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
 
@@ -79,6 +79,8 @@ export class GossipEngine {
   tableWritten(nowMs: number): void {
     this.#advance(nowMs);
     this.#parts.scope.reset();
+    this.#parts.ring.wake(nowMs);
+    this.#parts.ticks.wake();
     this.#parts.ring.findNeighbours();
     this.#parts.slices.findLeader();
     this.#parts.pushPull.scheduleRegularly(nowMs);
@@ -295,6 +297,16 @@ export class GossipEngine {
     return this.#parts.timers.nextMs();
   }
 
+  /** Other members wait for our timeouts up to this time. A driver of many engines handles those first. */
+  get urgentUntilMs(): number {
+    return this.#parts.timers.urgentUntilMs;
+  }
+
+  /** True when other members wait for us to pass on urgent news (protocol §24.4). */
+  get isLeader(): boolean {
+    return this.#parts.slices.wasLeader;
+  }
+
   /** The next event. */
   pollEvent(): GossipEvent | undefined {
     // Queue the remaining news now, so that the broadcasts that it replaces are reported in this turn.
@@ -302,7 +314,8 @@ export class GossipEngine {
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {
       if (this.#nextEvent === 0) return undefined;
-      this.#events = [];
+      // A new array would not do: the garbage collector keeps all events of an old array, even an unused one.
+      this.#events.length = 0;
       this.#nextEvent = 0;
       return undefined;
     }
@@ -481,7 +494,7 @@ export class GossipEngine {
         this.#parts.ring.probeNext(nowMs);
         break;
       case TIMER.urgentNews:
-        this.#parts.slices.tick(nowMs);
+        this.#parts.slices.tick(nowMs, lateMs);
         break;
       case TIMER.remind:
         this.#parts.membership.remind(nowMs, timer);
@@ -514,7 +527,7 @@ export class GossipEngine {
         this.#parts.commands.onPingTimeout(nowMs, timer.subject);
         break;
       case TIMER.earlyExchange:
-        this.#parts.pushPull.earlyTick(nowMs);
+        this.#parts.pushPull.earlyTick(nowMs, lateMs);
         break;
       case TIMER.mergeTurn:
         this.#parts.pushPull.mergeTurn(nowMs);

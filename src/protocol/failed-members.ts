@@ -11,6 +11,7 @@ const REMEMBER_COUNT_MAX = 1024;
  */
 const STRIDE = 3;
 const NEVER = -1;
+const FIRST_ROOM = Array.from({ length: (STRIDE * REMEMBER_COUNT_MAX) / 8 }, () => '');
 
 /**
  * Remembers failed members, so that a divided cluster becomes one again. memberlist forgets a dead member
@@ -25,7 +26,8 @@ export class FailedMembers {
    * What has happened since somebody last asked: STRIDE values for each event. Many members may fail at once,
    * and we try to reach one of them half a minute later.
    */
-  readonly #heard: (string | Address | number)[] = [];
+  #heard: (string | Address | number)[] = [];
+  #heardEnd = 0;
 
   get size(): number {
     return this.#failed.size;
@@ -33,7 +35,7 @@ export class FailedMembers {
 
   /** Faster than `size`. True also when the only members that had failed are back. */
   get mayHaveSome(): boolean {
-    return this.#heard.length > 0 || this.#known.size > 0;
+    return this.#heardEnd > 0 || this.#known.size > 0;
   }
 
   /** Adds failed members, and removes those that are back. Members that left on purpose are not added. */
@@ -41,42 +43,48 @@ export class FailedMembers {
     if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return;
     const { name, address, status } = event.member;
     const hasFailed = event.type === 'dead' && status === STATUS.dead;
-    if (!hasFailed && this.#known.size === 0 && this.#heard.length === 0) return;
-    this.#heard.push(name, address, hasFailed ? nowMs : NEVER);
-    if (this.#heard.length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
+    if (!hasFailed && !this.mayHaveSome) return;
+    if (this.#heardEnd === this.#heard.length) this.#makeRoom();
+    this.#heard[this.#heardEnd++] = name;
+    this.#heard[this.#heardEnd++] = address;
+    this.#heard[this.#heardEnd++] = hasFailed ? nowMs : NEVER;
   }
 
-  /** Removes the members that are back. For drivers that get no 'join' events. */
-  forget(isBack: (name: string) => boolean): void {
-    for (const name of this.#failed.keys()) if (isBack(name)) this.#failed.delete(name);
+  #makeRoom(): void {
+    const heard = this.#heard;
+    if (heard.length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
+    else this.#heard = heard.concat(heard.length === 0 ? FIRST_ROOM : heard);
   }
 
   get #failed(): Map<string, { readonly address: Address; readonly atMs: number }> {
-    if (this.#heard.length > 0) this.#takeHeard();
+    if (this.#heardEnd > 0) this.#takeHeard();
     return this.#known;
   }
 
   #takeHeard(): void {
     const known = this.#known;
-    for (let i = 0; i < this.#heard.length; i += STRIDE) {
+    for (let i = 0; i < this.#heardEnd; i += STRIDE) {
       const [name, address, atMs] = this.#heard.slice(i, i + STRIDE) as [string, Address, number];
       known.delete(name);
       if (atMs === NEVER) continue;
       if (known.size >= REMEMBER_COUNT_MAX) known.delete(known.keys().next().value as string);
       known.set(name, { address, atMs });
     }
-    this.#heard.length = 0;
+    this.#heardEnd = 0;
   }
 
   /**
    * Returns the address of a random failed member. Returns undefined when there is none, or when others
    * should try: of `alive` members only about as many try as have failed. So the total number of attempts
-   * does not grow with the cluster (as in Serf).
+   * does not grow with the cluster (as in Serf). `isBack` is for drivers that get no 'join' events.
    */
-  pick(prng: Prng, nowMs: number, alive: number): Address | undefined {
-    for (const [name, { atMs }] of this.#failed) if (nowMs - atMs > REMEMBER_MS) this.#failed.delete(name);
+  pick(prng: Prng, nowMs: number, alive: number, isBack?: (name: string) => boolean): Address | undefined {
+    const lot = prng.unit() * alive;
+    if (lot >= this.#known.size + this.#heardEnd / STRIDE) return undefined;
+    for (const [name, { atMs }] of this.#failed)
+      if (nowMs - atMs > REMEMBER_MS || isBack?.(name)) this.#failed.delete(name);
     const failed = [...this.#failed.values()];
-    if (prng.unit() * alive >= failed.length) return undefined;
+    if (lot >= failed.length) return undefined;
     return failed[prng.below(Math.max(1, failed.length))]?.address;
   }
 }

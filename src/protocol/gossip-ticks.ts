@@ -32,6 +32,8 @@ export class GossipTicks {
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
+  /** True when the ticks have stopped because we know nobody. News may still wait. */
+  #isAlone = false;
   #wasHurried = false;
   /** Until this time there may be news that depends on gossip. */
   #untoldUntilMs = Number.NEGATIVE_INFINITY;
@@ -65,7 +67,8 @@ export class GossipTicks {
     if (isHurried && !this.#wasHurried) this.#onHeadless(nowMs);
     this.#wasHurried = isHurried;
     this.#tickMs = nowMs + (isHurried ? Math.ceil(config.gossipIntervalMs / HURRY) : config.gossipIntervalMs);
-    this.#isScheduled = !this.#queue.isEmpty;
+    this.#isAlone = roster.count === 1;
+    this.#isScheduled = !this.#isAlone && !this.#queue.isEmpty;
     if (!this.#isScheduled) return;
     this.#schedule(this.#tickMs);
     // Half of the members may be dead, so do not waste packets on dead ones.
@@ -80,17 +83,29 @@ export class GossipTicks {
   }
 
   /**
-   * True when only deaths wait that leaders have already spread. A member that missed one can learn of it
-   * later. A refutation cannot wait: a member that misses it declares somebody dead.
+   * True when only deaths wait that leaders have already spread, or are spreading in great numbers. A member
+   * that missed one can learn of it later. A refutation cannot wait: a member that misses it declares
+   * somebody dead.
    */
   #canWait(nowMs: number): boolean {
-    return this.#isRepair(nowMs) && nowMs >= this.#defendedUntilMs;
+    return (this.#isRepair(nowMs) || this.#slices.isHeadless(nowMs)) && nowMs >= this.#defendedUntilMs;
   }
 
   /** Call this when news was queued. `isTold`: leaders send it to everybody, and gossip only fills gaps. */
   onNewsQueued(isTold: boolean): void {
     const { config, timers } = this.#context;
     if (!isTold) this.#untoldUntilMs = timers.nowMs + UNTOLD_TICKS * config.gossipIntervalMs;
+    this.#resume();
+  }
+
+  /** Call this when there may be new members. */
+  wake(): void {
+    if (this.#isAlone) this.#resume();
+  }
+
+  #resume(): void {
+    const { config, timers } = this.#context;
+    this.#isAlone = false;
     if (this.#isScheduled || Number.isNaN(this.#tickMs)) return;
     // Continue in the old rhythm, as if the ticks had never stopped.
     const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);

@@ -46,7 +46,7 @@ export class NameTexts {
     const bytes = names.bytes(id);
     const text = textOf(bytes);
     // Only ASCII has as many characters as bytes. Other texts cannot be compared byte by byte.
-    this.#known[id] = text.length === bytes.length ? text : undefined;
+    keep(this.#known, id, text.length === bytes.length ? text : undefined);
     return text;
   }
 
@@ -100,7 +100,7 @@ export class Profiles {
     const known = this.#known[id];
     // An id is reused after its profile is gone. So use the object only if the bytes are the same.
     if (known !== undefined && known.word3 === word3 && known.word4 === word4) {
-      if (known.word1 === word1 && known.word2 === word2 && isIpAt(known.address.ip, u8, at)) return known;
+      if (known.word1 === word1 && known.word2 === word2 && isIpAt(known, u8, at)) return known;
     }
     const port = ((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number);
     const end = at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
@@ -112,7 +112,7 @@ export class Profiles {
       word3,
       word4,
     };
-    this.#known[id] = made;
+    keep(this.#known, id, made);
     return made;
   }
 
@@ -126,9 +126,16 @@ export class Profiles {
   }
 }
 
+/** Writes into an array without a gap. V8 turns an array with a long gap into a slow table. */
+function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
+  while (known.length < id) known.push(undefined);
+  known[id] = value;
+}
+
 /** The words contain the whole address of IPv4. */
-function isIpAt(ip: Uint8Array, u8: Uint8Array, at: number): boolean {
-  if (ip.length === 4) return true;
+function isIpAt(profile: Profile, u8: Uint8Array, at: number): boolean {
+  if (u8[at + PROFILE.ipLength] === 4) return true;
+  const { ip } = profile.address;
   for (let i = 0; i < ip.length; i++) if (u8[at + PROFILE.ip + i] !== ip[i]) return false;
   return true;
 }

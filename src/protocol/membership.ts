@@ -8,6 +8,7 @@ import { encodeDead } from '../wire/messages.ts';
 import { Arrivals } from './arrivals.ts';
 import { ChangeView } from './change-view.ts';
 import { areBothFast, type Context } from './context.ts';
+import { Deaths } from './deaths.ts';
 import type { DirectNews } from './direct-news.ts';
 import type { Dissemination } from './dissemination.ts';
 import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
@@ -41,6 +42,11 @@ export class Membership {
   readonly #records = new RecordView();
   readonly #suspicions: Suspicions;
   readonly #arrivals: Arrivals;
+  readonly #deaths: Deaths;
+  readonly #afterDeath = (nowMs: number, slot: number, packet: number): void => {
+    this.#onToldDead?.(slot, packet);
+    this.#watch(nowMs, slot);
+  };
   /** Events that the driver wants. Others are only counted. */
   readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
   #watch: (nowMs: number, slot: number) => void = () => {};
@@ -63,6 +69,7 @@ export class Membership {
     this.#direct = direct;
     this.#suspicions = new Suspicions(context, direct);
     this.#arrivals = new Arrivals(context, news);
+    this.#deaths = new Deaths(context, news);
     this.#context = context;
     this.#queue = queue;
     this.#news = news;
@@ -324,6 +331,10 @@ export class Membership {
         i = next;
         if (i === count) break;
       }
+      if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined && this.#news.onlyGossips) {
+        i = this.#deaths.take(nowMs, codec, i, count, this.#afterDeath);
+        if (i === count) break;
+      }
       const change = this.#changes.of(table, i);
       const { slot } = change;
       scope.onMemberChange(slot);
@@ -356,7 +367,9 @@ export class Membership {
     const { scope } = this.#context;
     const isEntry = this.#source === SOURCE.packets && scope.isRelay && !scope.has(slot);
     if (isRevival && isGone(prevStatus)) return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[this.#source] as number);
-    if (record === undefined || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
+    // A suspicion that we have only heard of ends for many members at once. They must not all tell everybody.
+    const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
+    if (isOwn || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
     return kind === CHANGE_KIND.suspect ? URGENCY.suspicion : URGENCY.passedOn;
   }
 
@@ -375,7 +388,7 @@ export class Membership {
         this.#aliveEvents(nowMs, slot, prevStatus, flags);
         break;
       case CHANGE_KIND.suspect: {
-        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), this.#isWitnessed);
+        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, this.#isWitnessed);
         // This member may not exist, or may be alive. So tell only the suspect and nobody else.
         if (strangers.isDoubtful(slot)) {
           if (record === undefined) this.#direct.tellSuspect(slot, incarnation, this.#accuser(record, slot));
@@ -393,6 +406,7 @@ export class Membership {
       case CHANGE_KIND.dead: {
         news.onGone(nowMs, slot);
         this.#passOn(MESSAGE.dead, record, change, urgency, (flags & CHANGE_FLAG.self) !== 0 ? this.#token : 0);
+        if (status === prevStatus) break;
         const outcome = status === STATUS.left ? 'left' : 'failed';
         suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot));
         this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1);
@@ -514,7 +528,7 @@ export class Membership {
     const { config, roster } = this.#context;
     if (record === undefined) return config.name;
     if (record.kind === MESSAGE.pushPull) return record.status === STATUS.left ? roster.name(slot) : config.name;
-    return roster.textOf(record.from);
+    return roster.textAt(record.bytes, record.fromAt, record.fromLength);
   }
 
   /** Passes on the accusation in a record, or announces our own. `kind` is a type of MESSAGE. */

@@ -93,13 +93,14 @@ export class Newcomers {
     for (let i = first, isStranger = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isNewcomer(record)) continue;
+      // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
+      // member that is back at another address.
+      const isListed = isCrowded && roster.find(record.name) < 0;
+      isStranger ||= isListed && sameEndpoint(record.address(config.address.port), from);
       // Only now search all members for the sender. A member that has just come back is in the table as dead.
       if (!isStranger && roster.slotAt(from) >= 0) return;
       isStranger = true;
       record.refuse();
-      // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
-      // member that is back at another address.
-      const isListed = isCrowded && roster.find(record.name) < 0;
       if (left > 0 && !isListed && this.#ask(nowMs, record)) left--;
       else this.#context.stats.newcomersRefused++;
     }

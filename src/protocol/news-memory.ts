@@ -5,6 +5,7 @@ export const NEWS_KEPT = 64;
 
 /** Values of a change: its kind, the name of the member, when we heard it, and `more`. */
 const STRIDE = 4;
+const REST_OF_RING = Array.from({ length: (NEWS_KEPT - 1) * STRIDE }, () => '');
 type Change = [kind: Exclude<RecentNews['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
 
 /** The latest news that this member has received, with their times. */
@@ -13,7 +14,7 @@ export class NewsMemory {
    * These are rings: entry n is at index n modulo NEWS_KEPT. A change is STRIDE values and no object, because
    * each member notes each change of each other one.
    */
-  readonly #changes: (string | number)[] = [];
+  #changes: (string | number)[] = [];
   readonly #broadcasts: RecentNews[] = [];
   #changeCount = 0;
   #broadcastCount = 0;
@@ -25,6 +26,8 @@ export class NewsMemory {
   /** `more` is the change in the number of living members. */
   noteChange(nowMs: number, kind: Change[0], about: string, more: number): void {
     if (more !== 0) this.changedMs = nowMs;
+    // The first change is our own start. Many simulated members never see another one.
+    if (this.#changeCount === 1) this.#changes = this.#changes.concat(REST_OF_RING);
     const at = (this.#changeCount++ % NEWS_KEPT) * STRIDE;
     this.#changes[at] = kind;
     this.#changes[at + 1] = about;

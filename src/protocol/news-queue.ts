@@ -7,6 +7,7 @@ import type { Context } from './context.ts';
 /** Most broadcasts that can wait, and the average room for each. */
 export const ENTRIES_MAX = 8192;
 const ENTRY_BYTES = 256;
+const GROWTH = 3;
 /** Usual length of a piece of news. */
 const NEWS_BYTES = 100;
 
@@ -148,9 +149,11 @@ export class NewsQueue {
     const heapMax = Math.max(heapBytes, capacityMax * ENTRY_BYTES);
     // The queue uses only three quarters of its heap (see its layout).
     const isHeapFull = bytes > heapBytes - (heapBytes >>> 2);
-    const capacity = entries > queue.capacity ? Math.min(capacityMax, 2 * entries) : queue.capacity;
-    const heap = isHeapFull ? Math.min(heapMax, 2 * bytes) : heapBytes;
-    if (capacity <= queue.capacity && heap <= heapBytes) return false;
+    const mayGrow = (entries > queue.capacity && queue.capacity < capacityMax) || (isHeapFull && heapBytes < heapMax);
+    if (!mayGrow) return false;
+    // Both grow together, because each step copies the whole queue.
+    const capacity = Math.max(queue.capacity, Math.min(capacityMax, GROWTH * entries));
+    const heap = Math.max(heapBytes, Math.min(heapMax, GROWTH * bytes));
     queue.rehome(grownBroadcastQueueArena(queue.arena, { capacity, heapBytes: (heap + 7) & ~7 }));
     return true;
   }

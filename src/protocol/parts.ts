@@ -174,10 +174,11 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const nameClaim = new NameClaim(probing, streamPing);
   membership.onNamesake((...claim) => nameClaim.onContested(...claim));
   const phi = new PhiMonitor(probing);
-  const ring = new RingProber(probing, streamPing);
+  const ring = new RingProber(probing, streamPing, rounds);
   membership.onChange((nowMs, slot) => {
     ring.onMemberChange(nowMs, slot);
     pace.disturb(nowMs);
+    ticks.wake();
     slices.onMemberChange(nowMs, slot);
     commands.onMemberChange();
   });

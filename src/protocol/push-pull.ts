@@ -11,6 +11,7 @@ import type { Gate } from './gate.ts';
 import { pushPullScaleMs } from './math.ts';
 import type { Membership } from './membership.ts';
 import { type MergeReport, Merger } from './merger.ts';
+import { Shedding } from './shedding.ts';
 import { SOURCE } from './sources.ts';
 import { StateDraft } from './state-draft.ts';
 import { countReject } from './stats.ts';
@@ -31,6 +32,8 @@ const CROWD_EXCHANGES = 3;
  * member in a thousand needs more.
  */
 const RETRIES = 10;
+/** While timers are late, such an exchange is postponed at most this often. */
+const SHED_MAX = 10;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
 export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBefore: number) => void;
@@ -42,6 +45,7 @@ export class PushPull {
   readonly #sync: DeltaSync;
   readonly #merger: Merger;
   readonly #rounds: CrowdRounds;
+  readonly #shedding: Shedding;
   #tickToken = 0;
   /**
    * Number of early exchanges since the last join, and the timer of the next one with its time. Token 0: none
@@ -68,6 +72,7 @@ export class PushPull {
     this.#sync = sync;
     this.#streams = streams;
     this.#rounds = rounds;
+    this.#shedding = new Shedding(context, SHED_MAX);
     this.#merger = new Merger(context, membership, gate);
   }
 
@@ -99,6 +104,8 @@ export class PushPull {
   /** Exchanges state with one random member. */
   tick(nowMs: number): void {
     this.#tickToken = this.#context.timers.schedule(nowMs + this.#intervalMs(), TIMER.pushPullTick, 0);
+    // An exchange is planned for the time after the crowd.
+    if (this.#earlyToken !== 0 && this.#rounds.isExpected(nowMs)) return;
     this.#exchangeWithAnyone(nowMs, () => {});
   }
 
@@ -109,8 +116,13 @@ export class PushPull {
     if (!this.#rounds.isExpected(nowMs) || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
-  /** An exchange after a join or a crowd. */
-  earlyTick(nowMs: number): void {
+  /** An exchange after a join or a crowd. `lateMs` is how late the timer fired. */
+  earlyTick(nowMs: number, lateMs: number): void {
+    // What we miss may be on its way, or wait in the sockets of others.
+    if (this.#shedding.sheds(lateMs)) {
+      this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
+      return;
+    }
     const { roster } = this.#context;
     this.#earlyToken = 0;
     const isInsisting = this.#forcedExchanges > 0;

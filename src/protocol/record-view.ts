@@ -67,6 +67,12 @@ export class RecordView implements AliveParts {
   get from(): Uint8Array {
     return this.#span(RECORD.fromOffset);
   }
+  get fromAt(): number {
+    return this.#word(RECORD.fromOffset);
+  }
+  get fromLength(): number {
+    return this.#word(RECORD.fromOffset + 4);
+  }
   get ip(): Uint8Array {
     return this.#span(RECORD.ipOffset);
   }

@@ -4,6 +4,7 @@ import { EXT, MESSAGE, STATUS } from '../wire/constants.ts';
 import { encodeIndirectPing } from '../wire/messages.ts';
 import { Beats } from './beats.ts';
 import type { Context } from './context.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
 import type { DirectNews } from './direct-news.ts';
 import { scaledProbeIntervalMs } from './math.ts';
 import type { Membership } from './membership.ts';
@@ -31,6 +32,12 @@ const STREAM_PING_MS = 500;
 const WITNESSES = 2;
 /** Pings to such a member before we accuse it. */
 const DOUBT_PINGS = 3;
+/** While beats come there are no probes. So one slow answer would delay a verdict even days later. */
+const TRIPS_KEPT_MS = 5000;
+/** Time between two probes of a successor that does not know us yet. */
+const UNTOLD_MS = 2000;
+/** So many members form a ring even during a crowd. They notice when the member dies that all wait for. */
+const AWAKE_MEMBERS = 256;
 
 class RingProbe implements Waiting {
   readonly prober: RingProber;
@@ -40,11 +47,14 @@ class RingProbe implements Waiting {
   readonly startMs: number;
   seqNo = 0;
   timeoutToken = 0;
+  endMs = 0;
   endToken = 0;
   relaysAsked = 0;
   nacks = 0;
   /** Others do not hear the member either, but we still wait before we accuse it. */
   isDoubted = false;
+  /** None of the others has answered in time, so we have asked once more. */
+  isRepeated = false;
 
   constructor(prober: RingProber, slot: number, nameId: number, incarnation: number, nowMs: number) {
     this.prober = prober;
@@ -58,8 +68,8 @@ class RingProbe implements Waiting {
     this.prober.handleAck(nowMs, this, ext);
   }
 
-  onNack(): void {
-    this.nacks++;
+  onNack(nowMs: number): void {
+    if (++this.nacks === 1 && this.isRepeated) this.prober.endAt(nowMs, this);
   }
 }
 
@@ -92,7 +102,10 @@ export class RingProber {
   readonly #sequences: Sequences;
   readonly #pace: ProbePace;
   readonly #streamPing: StreamPing;
-  readonly #trips = new RoundTrips();
+  readonly #rounds: CrowdRounds;
+  /** Round trips of our probes, and when the last one was measured. */
+  #trips = new RoundTrips();
+  #measuredMs = 0;
   readonly #probes = new Map<number, RingProbe>();
   readonly #position: number;
   /** We watch the successor; the predecessor watches us. */
@@ -100,6 +113,7 @@ export class RingProber {
   readonly #predecessor: Neighbour = noNeighbour();
   /** True when the neighbours have to be searched for among all members. */
   #isStale = true;
+  #isAsleep = false;
   /** When we last knew that the successor was alive. */
   #heardMs = 0;
   #walked = 0;
@@ -107,7 +121,12 @@ export class RingProber {
   #tickToken = 0;
   #watchToken = 0;
 
-  constructor({ context, membership, outbox, pace, sequences, direct }: ProbeParts, streamPing: StreamPing) {
+  constructor(
+    { context, membership, outbox, pace, sequences, direct }: ProbeParts,
+    streamPing: StreamPing,
+    rounds: CrowdRounds,
+  ) {
+    this.#rounds = rounds;
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
@@ -129,6 +148,7 @@ export class RingProber {
   /** Sends a beat, or has the keeper of beats send the right ones. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
+    if (this.#sleeps(nowMs)) return;
     if (!this.#beats.isKept) {
       this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
       this.#walked = 0;
@@ -140,9 +160,34 @@ export class RingProber {
 
   /** A protocol period begins. Our extension word may have changed, and beats carry it. */
   beginPeriod(nowMs: number): void {
+    this.wake(nowMs);
     if (!this.#beats.isKept) return;
     this.#walked = 0;
     if (this.#tickToken === 0) this.tick(nowMs);
+  }
+
+  /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
+  #sleeps(nowMs: number): boolean {
+    if (this.#hasWork(nowMs)) return false;
+    const { timers } = this.#context;
+    this.#isAsleep = true;
+    this.forgetNeighbours();
+    this.#beats.rest();
+    timers.cancel(this.#tickToken);
+    timers.cancel(this.#watchToken);
+    return true;
+  }
+
+  #hasWork(nowMs: number): boolean {
+    const { count } = this.#context.roster;
+    return count > 1 && (count <= AWAKE_MEMBERS || !this.#rounds.isAwaited(nowMs));
+  }
+
+  /** Starts the timers again if there is work for them. */
+  wake(nowMs: number): void {
+    if (!this.#isAsleep || !this.#hasWork(nowMs)) return;
+    this.#isAsleep = false;
+    this.start(nowMs);
   }
 
   /** The member that watches us, -1 = unknown. */
@@ -161,7 +206,9 @@ export class RingProber {
   }
 
   #tickAt(ms: number): void {
-    this.#tickToken = this.#context.timers.schedule(ms, TIMER.ringTick, 0);
+    const { timers } = this.#context;
+    timers.cancel(this.#tickToken);
+    this.#tickToken = timers.schedule(ms, TIMER.ringTick, 0);
   }
 
   #watchAt(ms: number, subject: number): void {
@@ -172,6 +219,7 @@ export class RingProber {
 
   /** Checks whether we have heard the successor. */
   checkSuccessor(nowMs: number, timer: Timer): void {
+    if (this.#sleeps(nowMs)) return;
     const { awareness, config } = this.#context;
     const { graceMs } = this.#beats;
     this.#heardMs = Math.max(this.#heardMs, this.#beats.heardMs);
@@ -196,6 +244,7 @@ export class RingProber {
     stats.ringBeatsReceived++;
     const { slot, nameId } = this.#successor;
     if (slot < 0 || from !== slot || roster.nameId(slot) !== nameId) return;
+    if (this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(this.#successor)) this.#watchAt(nowMs, 0);
     this.#beats.onBeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
     awareness.apply(-1);
@@ -226,6 +275,7 @@ export class RingProber {
 
   /** Something about this member has changed. Updates the neighbours. */
   onMemberChange(nowMs: number, slot: number): void {
+    this.wake(nowMs);
     const wasSuccessor = slot === this.#successor.slot;
     if (wasSuccessor || slot === this.#predecessor.slot) {
       this.#forgetBeats();
@@ -259,7 +309,10 @@ export class RingProber {
     const { awareness, roster, stats } = this.#context;
     stats.ringProbesAcked++;
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
-    if (probe.relaysAsked === 0) this.#trips.add(nowMs - probe.startMs);
+    if (probe.relaysAsked === 0) {
+      this.#trips.add(nowMs - probe.startMs);
+      this.#measuredMs = nowMs;
+    }
     awareness.apply(-1);
     if (roster.nameId(probe.slot) === probe.nameId) {
       this.#membership.onHeard(probe.slot);
@@ -267,6 +320,9 @@ export class RingProber {
     }
     this.#endProbe(probe);
     this.#watchAgain(nowMs, probe.slot);
+    // It sends us no beats, because it waits for the list of a crowd. Its first beat ends this pause.
+    if (probe.slot === this.#successor.slot && this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(probe))
+      this.#watchAt(nowMs + UNTOLD_MS, 0);
   }
 
   /** After a doubt, a member may be our successor again. */
@@ -281,6 +337,7 @@ export class RingProber {
     this.#pace.disturb(nowMs);
     const { config, kernels, roster, scope, self } = this.#context;
     if (!this.#isSame(probe)) return;
+    if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
     this.#ping(probe.slot, probe.seqNo);
     if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
     if (probe.nacks >= WITNESSES) return;
@@ -308,6 +365,23 @@ export class RingProber {
     }
   }
 
+  /**
+   * We ask others this much too late. They still need their time. And we will read their answers late too,
+   * because we are busy.
+   */
+  #allowFor(lateMs: number, probe: RingProbe): void {
+    const { probeTimeoutMs, ringTimeoutMs } = this.#context.config;
+    if (lateMs > ringTimeoutMs >> 2) this.endAt(probe.endMs + lateMs + Math.min(lateMs, probeTimeoutMs), probe);
+  }
+
+  /** Sets the end of the present stage of a probe. */
+  endAt(endMs: number, probe: RingProbe): void {
+    const { timers } = this.#context;
+    timers.cancel(probe.endToken);
+    probe.endMs = endMs;
+    probe.endToken = timers.schedule(endMs, TIMER.ringEnd, probe.seqNo);
+  }
+
   /** The time of a probe is over, and nobody heard the member. */
   onEnd(nowMs: number, timer: Timer): void {
     const probe = this.#probes.get(timer.subject);
@@ -317,6 +391,13 @@ export class RingProber {
     const asksByStream = !config.disableTcpPings && this.#isBeating(nowMs, probe);
     if (isSame && probe.nacks > 0 && !probe.isDoubted && !asksByStream) {
       this.#doubt(nowMs, probe);
+      return;
+    }
+    if (isSame && probe.relaysAsked > 0 && probe.nacks === 0 && !probe.isRepeated) {
+      // The others may be busy or dead. A late answer of theirs still counts.
+      probe.isRepeated = true;
+      this.endAt(nowMs + config.ringIntervalMs, probe);
+      this.#scheduleTimeout(nowMs, probe);
       return;
     }
     this.#endProbe(probe);
@@ -347,9 +428,8 @@ export class RingProber {
    * successor meanwhile.
    */
   #doubt(nowMs: number, probe: RingProbe): void {
-    const { config, timers } = this.#context;
     probe.isDoubted = true;
-    probe.endToken = timers.schedule(nowMs + doubtMs(config.fastSuspicionMs), TIMER.ringEnd, probe.seqNo);
+    this.endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
     this.#scheduleTimeout(nowMs, probe);
     if (probe.slot !== this.#successor.slot) return;
     this.forgetNeighbours();
@@ -390,13 +470,10 @@ export class RingProber {
     const probe = new RingProbe(this, slot, nameId, roster.incarnation(slot), nowMs);
     probe.seqNo = this.#sequences.allocate(probe);
     this.#probes.set(probe.seqNo, probe);
+    if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
     const timeoutMs = this.#trips.timeoutMs(config.ringTimeoutMs);
     probe.timeoutToken = timers.schedule(nowMs + timeoutMs, TIMER.ringTimeout, probe.seqNo);
-    probe.endToken = timers.schedule(
-      nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)),
-      TIMER.ringEnd,
-      probe.seqNo,
-    );
+    this.endAt(nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)), probe);
     stats.ringProbesSent++;
     this.#ping(slot, probe.seqNo);
   }

@@ -1,5 +1,5 @@
 import { internerEntry } from '../kernels/arenas/interner.ts';
-import { type EngineKernels, PROFILE } from '../kernels/contract.ts';
+import { type Arena, type EngineKernels, PROFILE } from '../kernels/contract.ts';
 import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../util/address.ts';
 import { latin1, textOf } from '../util/bytes.ts';
@@ -52,6 +52,8 @@ export class Roster {
   /** Searches by IP in the second that began at #secondMs. */
   #searches = 0;
   #secondMs = Number.NEGATIVE_INFINITY;
+  /** The table's memory, and a view of it. To ask the view for its buffer is slow. */
+  #arena: Arena;
   #f64: Float64Array;
 
   constructor(kernels: EngineKernels, strangers: Strangers) {
@@ -61,6 +63,7 @@ export class Roster {
     this.#texts = textsOf(kernels.names);
     this.#nameByAddress = namesByAddress(kernels.names);
     this.#profiles = profilesOf(kernels.profiles);
+    this.#arena = kernels.table.arena;
     this.#f64 = new Float64Array(kernels.table.arena);
   }
 
@@ -118,7 +121,10 @@ export class Roster {
   }
   statusSinceMs(slot: number): number {
     const { table } = this.#kernels;
-    if (this.#f64.buffer !== table.arena) this.#f64 = new Float64Array(table.arena);
+    if (this.#arena !== table.arena) {
+      this.#arena = table.arena;
+      this.#f64 = new Float64Array(table.arena);
+    }
     return this.#f64[(this.#at(slot) + ROW.statusSinceMs) >>> 3] as number;
   }
 
@@ -155,9 +161,9 @@ export class Roster {
     return this.#texts.of(this.nameId(slot));
   }
   /** The text of a name in a message. For the names of members it is kept. */
-  textOf(name: Uint8Array): string {
-    const id = this.#kernels.names.lookup(name);
-    return id === 0 ? textOf(name) : this.#texts.of(id);
+  textAt(bytes: Uint8Array, at: number, length: number): string {
+    const id = this.#kernels.names.lookupAt(bytes, at, length);
+    return id === 0 ? textOf(bytes.subarray(at, at + length)) : this.#texts.of(id);
   }
   /** Position of the member on the ring: `ringPosition()` of its name. */
   ringPosition(slot: number): number {
@@ -219,15 +225,17 @@ export class Roster {
   }
 
   /** A copy of everything that we know about a member. */
-  info(slot: number): MemberInfo {
-    const ext = this.ext(slot);
-    const { address, vsn } = this.#profiles.of(this.#row(slot, ROW.profileId));
+  info(slot: number, name = this.name(slot)): MemberInfo {
+    const { u8, u32 } = this.#kernels.table;
+    const at = this.#at(slot);
+    const ext = u32[(at + ROW.ext) >>> 2] as number;
+    const { address, vsn } = this.#profiles.of(u32[(at + ROW.profileId) >>> 2] as number);
     return {
-      name: this.name(slot),
+      name,
       address,
       meta: this.meta(slot),
-      incarnation: this.incarnation(slot),
-      status: this.status(slot),
+      incarnation: u32[(at + ROW.incarnation) >>> 2] as number,
+      status: u8[at + ROW.status] as Status,
       stalled: (ext & EXT.stalled) !== 0,
       extended: (ext & EXT.present) !== 0,
       replicates: (ext & EXT.state) !== 0,

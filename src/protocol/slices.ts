@@ -13,6 +13,9 @@ const DIRECT_MEMBERS = 32;
 const PAUSE_MS = 20;
 /** While news keeps coming, the pause doubles up to this limit. */
 const PAUSE_MAX_MS = 40;
+/** On a busy machine the pause is this many times as long as its timer was late, so packets get fuller. */
+const BUSY_FACTOR = 6;
+const BUSY_PAUSE_MAX_MS = 200;
 /** The limit while many members join, so that packets get full. */
 const CROWDED_PAUSE_MAX_MS = 160;
 /**
@@ -28,7 +31,7 @@ const FEW_SHARE = 20;
 export const COUNTED_MS = 2000;
 /** So many of our own verdicts are repeated to a new leader, for so long after the last one. */
 const VERDICTS_KEPT = 16;
-const VERDICT_KEPT_MS = 5000;
+const VERDICT_KEPT_MS = 20_000;
 /** Fewer joins than this are no crowd, however small the cluster is. */
 export const CROWD_MIN = 32;
 /** After a crowd of joins, members find out about the last of them for so long. */
@@ -85,6 +88,8 @@ export class RecentCount {
  * the wire says who leads.
  */
 export class Slices {
+  /** The last result of isLeader(). */
+  wasLeader = false;
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #ownRank: number;
@@ -128,7 +133,7 @@ export class Slices {
    * bytes[start, end). Returns how many transmits by gossip this replaces.
    */
   spread(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number {
-    const { config, self, scope } = this.#context;
+    const { config, self } = this.#context;
     if (!config.urgentNews || !self.isFast) return 0;
     const isOwn = isOwnNews(urgency);
     const isLeader = this.isLeader();
@@ -139,7 +144,23 @@ export class Slices {
     if ((isOwn || isLeader) && !(this.#forLeaders.isEmpty && this.#forSlice.isEmpty)) this.#plan(nowMs);
     const isJoin = urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn;
     (isJoin ? this.#joins : this.#failures).note(nowMs);
-    if (!isTold || this.#untold * FEW_SHARE > scope.memberCount || this.isHeadless(nowMs)) return 0;
+    return isTold ? this.#transmitsSaved(nowMs) : 0;
+  }
+
+  /** The same for so many failures that we only have to gossip. */
+  noteFailures(nowMs: number, count: number): number {
+    this.#failures.note(nowMs, count);
+    return this.#transmitsSaved(nowMs);
+  }
+
+  /** The leader of our slice after a call of isLeader(). */
+  get leaderSlot(): number {
+    return this.#leader.slot;
+  }
+
+  #transmitsSaved(nowMs: number): number {
+    const { config, scope } = this.#context;
+    if (this.#untold * FEW_SHARE > scope.memberCount || this.isHeadless(nowMs)) return 0;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
   }
 
@@ -189,8 +210,8 @@ export class Slices {
     return this.#untold * FEW_SHARE <= scope.memberCount;
   }
 
-  /** Sends the waiting news, unless a pause is not over yet. */
-  tick(nowMs: number): void {
+  /** Sends the waiting news, unless a pause is not over yet. `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number): void {
     this.#isPaused = false;
     if (!this.#isWaiting) {
       this.#pauseMs = PAUSE_MS;
@@ -198,7 +219,8 @@ export class Slices {
     }
     this.#isWaiting = false;
     this.#isPaused = true;
-    this.#context.timers.schedule(nowMs + this.#pauseMs, TIMER.urgentNews, 0);
+    const busyMs = Math.min(BUSY_PAUSE_MAX_MS, BUSY_FACTOR * lateMs);
+    this.#context.timers.schedule(nowMs + Math.max(this.#pauseMs, busyMs), TIMER.urgentNews, 0);
     this.#pauseMs = Math.min(2 * this.#pauseMs, this.isCrowded(nowMs) ? CROWDED_PAUSE_MAX_MS : PAUSE_MAX_MS);
     const { stats } = this.#context;
     if (this.#hasLostLeader) this.#repeatVerdicts();
@@ -267,7 +289,7 @@ export class Slices {
       this.#plan(nowMs);
     }
     if (this.#all !== undefined && roster.isUsed(slot))
-      this.#updateLeaders(this.#all, Math.log2(this.#all.length), slot);
+      this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
     if (this.#leader.slot < 0) return;
     // The slot will be reused for another member.
     if (this.#followers !== undefined && !roster.isUsed(slot)) this.#followers = undefined;
@@ -275,9 +297,9 @@ export class Slices {
       if (!isEligible(this.#context, slot) || roster.nameId(slot) !== this.#leader.nameId) this.#leader.slot = -1;
       return;
     }
-    if (!isEligible(this.#context, slot)) return;
+    if (roster.status(slot) > STATUS.suspect || !roster.isUsed(slot)) return;
     const rank = sliceRank(roster.ringPosition(slot));
-    if (sliceOf(rank, this.#bits) !== sliceOf(this.#ownRank, this.#bits)) return;
+    if (sliceOf(rank, this.#bits) !== sliceOf(this.#ownRank, this.#bits) || !isEligible(this.#context, slot)) return;
     if (this.#followers?.includes(slot) === false) this.#followers.push(slot);
     if (rank < this.#leader.rank) this.#setLeader(this.#leader, slot, rank);
   }
@@ -300,7 +322,8 @@ export class Slices {
     const bits = sliceBits(scope.memberCount);
     if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
       this.#search(bits);
-    return this.#leader.slot === roster.selfSlot && scope.memberCount > DIRECT_MEMBERS;
+    this.wasLeader = this.#leader.slot === roster.selfSlot && scope.memberCount > DIRECT_MEMBERS;
+    return this.wasLeader;
   }
 
   /**

@@ -42,7 +42,7 @@ export class SuspicionLog {
    * When many members fail, each of the others has one for each of them, and objects would cost more than the
    * rest of the work.
    */
-  readonly #entries: (Suspicion | string | number)[] = [];
+  #entries: (Suspicion | string | number)[] = [];
   #count = 0;
   readonly #roster: Pick<Roster, 'name'>;
 
@@ -69,7 +69,7 @@ export class SuspicionLog {
   }
 
   /**
-   * A suspicion has ended, or a member was declared dead without a suspicion here. `by` is undefined when the
+   * A suspicion has ended, or a member has failed without one. `by` is undefined when the
    * suspect itself has ended it.
    */
   ended(
@@ -82,14 +82,18 @@ export class SuspicionLog {
     // The slot may soon belong to another member.
     const name = this.#roster.name(slot);
     if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
-      if (outcome !== 'failed') return;
-      this.#add(name, by ?? name, nowMs);
+      if (outcome === 'failed') this.failed(nowMs, name, by ?? name);
       return;
     }
     suspicion.name = name;
     suspicion.outcome = outcome;
     suspicion.endMs = nowMs;
     suspicion.endedBy = by ?? name;
+  }
+
+  /** A member was declared dead without a suspicion here. */
+  failed(nowMs: number, name: string, by: string): void {
+    this.#add(name, by, nowMs);
   }
 
   /** All suspicions, the latest first. */
@@ -103,6 +107,8 @@ export class SuspicionLog {
   }
 
   #add(entry: Suspicion | string, by: string, heardMs: number): void {
+    // An array that grows step by step leaves twice its size as garbage.
+    if (this.#count === 0) this.#entries = new Array(SUSPICIONS_KEPT * STRIDE).fill('');
     const at = (this.#count++ % SUSPICIONS_KEPT) * STRIDE;
     this.#entries[at] = entry;
     this.#entries[at + 1] = by;

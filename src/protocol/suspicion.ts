@@ -46,6 +46,8 @@ export class Suspicion {
   endedBy = '';
   /** The deadline was postponed once because this process had stood still (protocol §12.3). */
   isPostponed = false;
+  /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
+  isOwn = false;
 
   /**
    * `n` is the number of table entries of any status. `accuser` does not count as a confirmation. With

@@ -49,7 +49,7 @@ export class Suspicions {
   }
 
   /** With `isWitnessed` only the suspect is told, again and again. */
-  start(nowMs: number, slot: number, accuser: string, isWitnessed: boolean): void {
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
     const { config, roster, scope, stats, strangers, suspicionLog } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
     const allowanceMs = pauseAllowanceMs(pauseLevelOf(roster.ext(slot)));
@@ -61,6 +61,7 @@ export class Suspicions {
     // Nobody else will confirm that an invented member does not answer: there are too many of them.
     if (strangers.isDoubtful(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
+    suspicion.isOwn = isOwn;
     this.#running[slot] = suspicion;
     this.#schedule(slot, suspicion);
     suspicionLog.began(slot, suspicion);
@@ -115,7 +116,9 @@ export class Suspicions {
   }
 
   #schedule(slot: number, suspicion: Suspicion): void {
-    suspicion.token = this.#context.timers.schedule(suspicion.deadlineMs, TIMER.suspicion, slot);
+    const { timers } = this.#context;
+    if (suspicion.isOwn) timers.urge(suspicion.deadlineMs);
+    suspicion.token = timers.schedule(suspicion.deadlineMs, TIMER.suspicion, slot);
   }
 
   #remind(nowMs: number, slot: number, suspicion: Suspicion): void {

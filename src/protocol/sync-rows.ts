@@ -4,6 +4,7 @@ import { SYNC_BYTES_MAX } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
+import { KeySet } from './key-set.ts';
 import type { Membership } from './membership.ts';
 import { RecordView } from './record-view.ts';
 import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
@@ -102,13 +103,14 @@ export class SyncRows {
   }
 
   *#check(blocks: readonly Uint8Array[]): Turns<{ problem: string | undefined; rows: number }> {
-    const { stats, kernels } = this.#context;
+    const { config, stats, kernels } = this.#context;
     const codec = kernels.stateCodec;
-    const names = new Set<number>();
+    const names = new KeySet(config.rngSeed);
     let total = 0;
     for (const block of blocks) {
       if (total > 0) yield;
       const rows = readBlock(kernels, block);
+      names.reserve(rows);
       for (let i = 0; i < rows; i++) names.add(this.#record.of(codec, i).nameKey);
       shrinkStateCodec(codec);
       total += rows;

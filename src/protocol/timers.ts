@@ -57,6 +57,19 @@ export const TIMER = {
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
+/** One bit for each kind of timer that other members wait for. */
+const URGENT_KINDS = [
+  TIMER.relayNack,
+  TIMER.mergeTurn,
+  TIMER.crowdRound,
+  TIMER.ringTick,
+  TIMER.ringTimeout,
+  TIMER.ringEnd,
+  TIMER.ringWalk,
+  TIMER.ringWatch,
+  TIMER.urgentNews,
+].reduce<number>((bits, kind) => bits | (1 << kind), 0);
+
 export interface Timer {
   readonly dueMs: number;
   readonly kind: TimerKind;
@@ -114,6 +127,8 @@ export class Timers {
   #made = 0;
   /** Time of the current call into the engine, for code that gets no `nowMs`. */
   nowMs = LONG_AGO_MS;
+  /** No timer that other members wait for is due after this time. */
+  urgentUntilMs = LONG_AGO_MS;
 
   /** Number of waiting timers. */
   get size(): number {
@@ -123,6 +138,7 @@ export class Timers {
   /** Schedules a timer. Returns the token for cancel(). */
   schedule(dueMs: number, kind: TimerKind, subject: number): number {
     assert(Number.isFinite(dueMs), 'a timer needs a finite time');
+    if (((URGENT_KINDS >>> kind) & 1) !== 0) this.urge(dueMs);
     const rows = this.#rows;
     const isNew = this.#free === 0;
     const place = isNew ? rows.length / STRIDE : this.#free - 1;
@@ -141,6 +157,11 @@ export class Timers {
     if (kind === TIMER.suspicion && this.#isLast(place)) this.#line[this.#lineEnd++] = place;
     else this.#rise(this.#heapSize++, place);
     return token;
+  }
+
+  /** Other members wait for a timer that is due at this time. */
+  urge(dueMs: number): void {
+    if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
   }
 
   /** Cancels a timer. Does nothing when it has fired already, or for token 0. */

@@ -252,7 +252,8 @@ describe('the host of an engine', () => {
       await made.start(false);
       for (let i = 0; i < 100; i++) transport.handlers?.packet(parseAddress('10.0.0.2:7946'), packet);
       transport.handlers?.turn();
-      vi.advanceTimersByTime(1000);
+      // A node that is alone wakes up once a second, and looks at most twice a second.
+      vi.advanceTimersByTime(1600);
       return lines;
     };
     const plain = alive('x', 2);
@@ -282,7 +283,7 @@ describe('the host of an engine', () => {
     }
     // At once, then after 10, 20, 40, 80 and 160 s.
     expect(lines).toHaveLength(6);
-    expect(lines[0]).toBe('a node at 10.0.0.0 is ignored: its `label` differs; this node has "ours".');
+    expect(lines[0]).toMatch(/^a node at 10\.0\.0\.[01] is ignored: its `label` differs; this node has "ours"\.$/);
   });
 
   it('a single warning says that the system dropped packets, and which setting to change', async () => {

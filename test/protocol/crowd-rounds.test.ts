@@ -50,6 +50,16 @@ describe('many members that join through one', () => {
     expect(sim.until(() => sim.isConverged(), 25_000)).toBeLessThan(25_000);
   });
 
+  it('a crowd that takes seconds is told once, and afterwards the ring watches the last of it', () => {
+    const { sim, newcomers } = cluster(3_600_000);
+    joinAll(sim, newcomers, 15);
+    sim.until(() => sim.isConverged(), 3000);
+    expect(sum(sim, 'syncsStarted') / sim.up.length).toBeLessThan(1.6);
+    sim.run(1500);
+    for (const { name } of newcomers.slice(-5)) sim.crash(name);
+    expect(sim.until(() => sim.node('n0').engine.aliveCount === sim.up.length, 5000)).toBeLessThan(1000);
+  });
+
   it('a single join is still known to all within some ms', () => {
     const { sim, newcomers } = cluster(30_000);
     const [first, ...others] = newcomers;

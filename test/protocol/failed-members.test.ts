@@ -18,8 +18,7 @@ describe('the failed members that a node tries to reach again', () => {
     failed.onEvent(event('leave', 2), 5);
     expect(failed.size).toBe(1);
     expect(failed.pick(new Prng(1), 6, 1)?.port).toBe(3);
-    failed.forget((name) => name === 'n3');
-    expect(failed.pick(new Prng(1), 7, 1)).toBeUndefined();
+    expect(failed.pick(new Prng(1), 7, 1, (name) => name === 'n3')).toBeUndefined();
   });
 
   it('are at most 1,024, the latest ones', () => {
@@ -27,7 +26,7 @@ describe('the failed members that a node tries to reach again', () => {
     for (let port = 1; port <= 3000; port++) failed.onEvent(event('dead', port), port);
     expect(failed.size).toBe(1024);
     const names = new Set<string>();
-    failed.forget((name) => names.add(name) === undefined);
+    failed.pick(new Prng(1), 3000, 1, (name) => names.add(name) === undefined);
     expect(names.has('n1976')).toBe(false);
     expect(names.has('n1977')).toBe(true);
   });

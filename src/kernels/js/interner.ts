@@ -151,7 +151,6 @@ export class JsInterner implements Interner {
     return id;
   }
 
-  /** lookup() of a part of `bytes`. */
   lookupAt(bytes: Uint8Array, at: number, length: number): number {
     if (length > BLOCK_BYTES_MAX) return 0;
     return this.#search(bytes, at, length, murmur3(bytes, at, length, this.#u32[HASH_SEED] as number));

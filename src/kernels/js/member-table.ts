@@ -444,6 +444,7 @@ export class JsMemberTable implements MemberTable {
     const news =
       (rows.word(TABLE.selfSlot) === slot + 1 ? NEWS.self : 0) |
       (isSuspicion ? NEWS.suspicion : 0) |
+      (rows.u32[(row + ROW.ext) >>> 2] !== 0 ? NEWS.extended : 0) |
       (rows.word(TABLE.leaving) !== 0 ? NEWS.leaving : 0);
     const verdict = supersedes(status, rows.u32[incarnationWord] as number, newStatus, incarnation, news);
     if (isLeap && verdict !== VERDICT.ignore) this.#noteLeap(nowMs);

@@ -37,6 +37,8 @@ export const NEWS = {
    * The member is dead or left and may take a new address (§9.2 step 5). Then any incarnation is accepted.
    */
   addressUpdate: 16,
+  /** The member runs hearsay. */
+  extended: 32,
 } as const;
 
 /**
@@ -94,7 +96,11 @@ export function supersedes(
       if (newIncarnation < knownIncarnation) return VERDICT.ignore;
       // A member that was declared dead may in fact have left, or an operator may give it up. No other news
       // replaces "dead" at the same incarnation.
-      if (knownStatus === STATUS.dead) return newStatus === STATUS.left ? VERDICT.accept : VERDICT.ignore;
+      if (knownStatus === STATUS.dead) {
+        // It has come back and died again. Late news of its return must not bring it back (§19.23).
+        const isLater = newIncarnation > knownIncarnation && (news & NEWS.extended) !== 0;
+        return newStatus === STATUS.left || isLater ? VERDICT.accept : VERDICT.ignore;
+      }
       if (knownStatus === STATUS.left) return VERDICT.ignore;
       return isSelf && (news & NEWS.leaving) === 0 ? VERDICT.refute : VERDICT.accept;
     default:

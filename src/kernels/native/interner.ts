@@ -46,6 +46,10 @@ export class NativeInterner extends NativeKernel<InternerHandle, InternerSection
     return this.twin.lookup(bytes);
   }
 
+  lookupAt(bytes: Uint8Array, at: number, length: number): number {
+    return this.twin.lookupAt(bytes, at, length);
+  }
+
   retain(id: number): void {
     this.handle.retain(id);
   }

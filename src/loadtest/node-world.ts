@@ -1,0 +1,59 @@
+import type { NodeWorld, StreamJobs } from '../driver/world.ts';
+import type { GossipEvent } from '../protocol/types.ts';
+import type { Address } from '../util/address.ts';
+import type { StreamConnection } from '../util/stream-connection.ts';
+
+/** The outside world of all nodes of a shard. The first argument is the index of the node. */
+export interface ShardWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs'> {
+  send(index: number, to: Address, bytes: Uint8Array): void;
+  flush(index: number): void;
+  connect(index: number, to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void;
+  onEvent(index: number, event: GossipEvent): void;
+  wakeAt(index: number, dueMs: number): void;
+  onTurnEnd(index: number): void;
+}
+
+/**
+ * The same for one node. It is one small object. Functions of its own would each be another wait for memory
+ * in each turn.
+ */
+export class WorldOfNode implements NodeWorld {
+  readonly #shard: ShardWorld;
+  readonly #index: number;
+
+  constructor(shard: ShardWorld, index: number) {
+    this.#shard = shard;
+    this.#index = index;
+  }
+
+  get jobs(): StreamJobs {
+    return this.#shard.jobs;
+  }
+  now(): number {
+    return this.#shard.now();
+  }
+  soon(run: () => void): void {
+    this.#shard.soon(run);
+  }
+  after(ms: number, run: () => void): () => void {
+    return this.#shard.after(ms, run);
+  }
+  send(to: Address, bytes: Uint8Array): void {
+    this.#shard.send(this.#index, to, bytes);
+  }
+  flush(): void {
+    this.#shard.flush(this.#index);
+  }
+  connect(to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void {
+    this.#shard.connect(this.#index, to, timeoutMs, done);
+  }
+  onEvent(event: GossipEvent): void {
+    this.#shard.onEvent(this.#index, event);
+  }
+  wakeAt(dueMs: number): void {
+    this.#shard.wakeAt(this.#index, dueMs);
+  }
+  onTurnEnd(): void {
+    this.#shard.onTurnEnd(this.#index);
+  }
+}

@@ -1,0 +1,112 @@
+// @module-tag slow
+// The fast profile (protocol §24) when members are slow, or many things happen at once.
+import { describe, expect, it } from 'vitest';
+import { ringPosition } from '../../src/protocol/ring.ts';
+import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import { bytesOf } from '../../src/util/bytes.ts';
+import { STATUS } from '../../src/wire/constants.ts';
+import { encodeAlive, encodeDead } from '../../src/wire/messages.ts';
+
+/** Only the ring finds failures here. `watcher` watches `watched`. */
+function ring(count: number, tuning: SimulationOptions['tuning'] = {}) {
+  const sim = new Simulation({ seed: 3, profile: 'fast', history: 0, tuning: { probeIntervalMs: 0, ...tuning } });
+  const names = sim.addNodes(count).map(({ name }) => name);
+  sim.acquaint();
+  names.sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));
+  const [watcher, watched] = names as [string, string];
+  const isKnown = (): boolean => sim.up.every(({ engine }) => engine.member(watched)?.status === STATUS.dead);
+  return { sim, names, watcher, watched, isKnown };
+}
+
+describe('a crash is found in time', () => {
+  it('a minute after the last slow answer', () => {
+    const { sim, watcher, watched, isKnown } = ring(10);
+    sim.run(8000);
+    // Without beats the watcher has to ask. Acks are shorter than beats.
+    const end = sim.rule(({ from, lengthBytes }) => (from === watched && lengthBytes > 50 ? 'drop' : { delayMs: 28 }));
+    sim.run(1000);
+    end();
+    sim.run(60_000);
+    sim.crash(watched);
+    const { engine } = sim.node(watcher);
+    const probes = engine.stats.ringProbesSent;
+    sim.until(() => engine.stats.ringProbesSent > probes, 1000);
+    expect(sim.until(isKnown, 5000)).toBeLessThan(550);
+  });
+
+  it('when the watcher runs only five times a second', () => {
+    const { sim, watcher, watched, isKnown } = ring(10);
+    sim.run(3000);
+    sim.crash(watched);
+    for (let i = 0; i < 10; i++) {
+      sim.pause(watcher, 199);
+      sim.run(200);
+    }
+    expect(isKnown()).toBe(true);
+  });
+
+  it('when all others answer late', () => {
+    const { sim, watcher, watched, isKnown } = ring(10);
+    sim.run(3000);
+    sim.rule(({ to }) => (to === watcher ? { delayMs: 120 } : undefined));
+    sim.crash(watched);
+    expect(sim.until(isKnown, 10_000)).toBeLessThan(1000);
+  });
+});
+
+it('each of many deaths is counted, logged with its accuser, reported and queued for gossip', () => {
+  const { sim, names } = ring(300, { gossipIntervalMs: 0 });
+  sim.run(3000);
+  const crashed = names.filter((name, i) => i % 30 === 1 && !sim.node(name).engine.isLeader);
+  const events: string[] = [];
+  sim.check({ name: 'deaths', event: (_, { type }) => void events.push(type) });
+  for (const name of crashed) sim.crash(name);
+  sim.run(1500);
+  expect(events.filter((type) => type === 'dead')).toHaveLength(crashed.length * sim.up.length);
+  const verdicts = crashed.map((name) => `${name} by ${names[names.indexOf(name) - 1]}`).sort();
+  for (const { engine } of sim.up) {
+    expect(engine.stats.memberEvents.dead).toBe(crashed.length);
+    expect(engine.stats.broadcastsQueued).toBeGreaterThan(crashed.length);
+    const logged = engine.suspicions(sim.nowMs).map(({ name, steps }) => `${name} by ${steps.at(-1)?.by}`);
+    expect(logged.sort()).toEqual(verdicts);
+  }
+});
+
+it('members that have only heard of a suspicion do not all tell the leaders of its end', () => {
+  // The ring is too slow here. A suspicion after an ordinary probe is told to others.
+  const { sim, watcher, watched, isKnown } = ring(200, { ringIntervalMs: 60_000 });
+  sim.run(3000);
+  sim.crash(watched);
+  sim.act(watcher, (engine, nowMs) => engine.forceProbe(nowMs, watched));
+  sim.until(() => sim.node(watcher).engine.suspicion(watched) !== undefined, 2000);
+  sim.run(20);
+  sim.crash(watcher);
+  sim.rule(() => ({ delayMs: 15 }));
+  const urgentPackets = (): number => sim.up.reduce((sum, { engine }) => sum + engine.stats.urgentPackets, 0);
+  sim.until(isKnown, 5000);
+  // Each member is told once.
+  expect(urgentPackets()).toBeLessThan(1.2 * sim.up.length);
+});
+
+it('a member that is alone wakes up once in a period', () => {
+  const sim = new Simulation({ seed: 1, profile: 'fast', history: 0 });
+  sim.addNode('alone');
+  sim.run(60_000);
+  expect(sim.steps).toBeLessThan(80);
+});
+
+it('a member stays dead when its second death overtakes the news of its return', () => {
+  const { sim, names, watcher, watched, isKnown } = ring(10);
+  sim.crash(watched);
+  sim.until(isKnown, 3000);
+  const { ip: addr, port } = sim.node(watched).address;
+  const news = { incarnation: 5, node: bytesOf(watched), from: bytesOf(watcher), addr, port, meta: null };
+  for (const [i, encode] of [encodeDead, encodeAlive].entries()) {
+    const out = new Uint8Array(200);
+    const packet = out.subarray(0, encode(out, 0, { ...news, vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) }));
+    sim.act(names[5 + i] as string, (engine, nowMs) => engine.handlePacket(nowMs, sim.node(watcher).address, packet));
+    sim.run(3000);
+  }
+  expect(isKnown()).toBe(true);
+  for (const { engine } of sim.up) expect(engine.stats.memberEvents.dead).toBe(1);
+});
