@@ -32,6 +32,9 @@ const slowness = ({ paid, isPatient }) => (isPatient ? 1 / (1 - Math.min(0.99, p
 /** True when the machine, and not the attack, is to blame for a failed join or a wrong verdict. */
 const isExcused = ({ paid, isPatient }) => isPatient && paid.waiting > STARVED;
 
+/** After some attacks each join has to carry 100,000 invented members. It must still work. */
+const joinMsMax = ({ fillsTable }) => (fillsTable ? 10_000 : 2000);
+
 /** How long a live member may be held for dead, ms. */
 function absenceMsMax(result) {
   return result.isBelieved || isExcused(result) ? 2000 * result.slack * slowness(result) : 0;
@@ -63,10 +66,10 @@ const COSTS = [
   },
   {
     title: 'joins, the slowest in ms',
-    limit: 'all, 2,000',
+    limit: 'all, 2,000; with a full table 10,000',
     text: ({ paid }) => `${paid.joins}, ${whole(paid.joinMs)}`,
     holds: (result) =>
-      (result.paid.joinsFailed === 0 || isExcused(result)) && result.paid.joinMs <= 2000 * result.slack * slowness(result),
+      (result.paid.joinsFailed === 0 || isExcused(result)) && result.paid.joinMs <= joinMsMax(result) * result.slack * slowness(result),
   },
   {
     title: 'crashes, the last seen after ms',

@@ -58,13 +58,13 @@ function readArguments() {
 async function plan({ attacks, backend, short }) {
   const all = [];
   for (const name of attacks) {
-    const { attackers, isBelieved = false } = await import(`./attacks/${name}.mjs`);
-    for (const by of attackers) all.push({ attacks: [name], by, isBelieved });
+    const { attackers, isBelieved = false, fillsTable = false } = await import(`./attacks/${name}.mjs`);
+    for (const by of attackers) all.push({ attacks: [name], by, isBelieved, fillsTable });
   }
   if (!short) return (backend ? [backend] : BACKENDS).flatMap((one) => all.map((run) => ({ ...run, backend: one })));
   return ['anybody', 'stranger'].flatMap((by, i) => {
     const made = all.filter((run) => run.by === by);
-    const together = { attacks: made.flatMap((run) => run.attacks), isBelieved: made.some((run) => run.isBelieved) };
+    const together = { attacks: made.flatMap((run) => run.attacks), isBelieved: made.some((run) => run.isBelieved), fillsTable: made.some((run) => run.fillsTable) };
     return made.length > 0 ? [{ ...together, by, backend: backend ?? BACKENDS[i] }] : [];
   });
 }

@@ -8,6 +8,7 @@ const REQUESTS = 120;
 const HOLD_MS = 3000;
 
 export const attackers = ['anybody', 'member'];
+export const fillsTable = true;
 
 export async function prepare(attacker) {
   for (let first = 0; first < MEMBERS; first += AT_A_TIME) await attacker.exchange(pushPull(AT_A_TIME, { metaBytes: 500, first }));

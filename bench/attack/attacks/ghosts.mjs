@@ -4,6 +4,7 @@ import { aliveGhost, compound } from '../wire.mjs';
 const MESSAGES = 255;
 
 export const attackers = ['anybody', 'member'];
+export const fillsTable = true;
 
 export async function prepare(attacker) {
   const addr = Uint8Array.of(127, 0, 0, 66);

@@ -12,6 +12,7 @@ const FROM = { ip: Uint8Array.of(127, 0, 0, 1), port: 9 };
 const OPENING = { ...EMPTY_PARTS, step: 1, parts: 0, key: new Uint32Array(4), salt: 1, items: 0, sumLow: 0, sumHigh: 0 };
 
 export const attackers = ['anybody', 'member'];
+export const fillsTable = true;
 
 /** The message of a node with this many members to one that knows nobody. */
 function allRows() {
