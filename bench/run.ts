@@ -6,7 +6,7 @@
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the tables into docs/internals/benchmarks.md
+ * --write        put the tables into docs/internals/benchmarks.md and README.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
@@ -21,7 +21,7 @@ import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
 import { measureVersus, type Programs, type VersusResult } from './versus/measure.ts';
-import { versusReport } from './versus/report.ts';
+import { versusReport, wholeNodeReport } from './versus/report.ts';
 
 const { values } = parseArgs({
   options: {
@@ -77,6 +77,7 @@ function runAll(): void {
     if (results.some(({ timings }) => !timings.native))
       throw new Error('--write wants both engines: run `make native`');
     rewrite('docs/internals/benchmarks.md', `${head}\n\n${comparison}\n\n${tables}`);
+    rewrite('README.md', `${wholeNodeReport(compared?.results ?? [])}\n`);
   }
 }
 

@@ -2,11 +2,11 @@
 // docs/internals/loadtest.md.
 //
 //   node bench/fast/sockets.mjs [--part sizes,rest,scenarios,scale,broadcast,steady,others,joins,least,
-//                                       picture]
+//                                       picture,goals] [--before DIRECTORY]
 //                               [--nodes 1000,5000,10000] [--where sockets,simulated]
 //                               [--scenario kill-50%,flip-flop,loss-80%-some,paused] [--write]
 //
-// Needs `make build`.
+// Needs `make build`. --before names a built clone of an earlier commit; `goals` runs both in turns.
 //
 // Each row is a separate process: `hearsay loadtest`, or bench/drivers/memberlist-pool. --write puts the
 // tables of the selected parts into the document, and the picture into docs/diagrams/. All parts together
@@ -17,6 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { reportPicture } from '../../modules/loadtest/html.js';
 import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { memoryFloor } from './memory-floor.mjs';
 import { mergeFloorUs } from './merge-floor.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
 import { TARGET } from './target.mjs';
@@ -26,7 +27,8 @@ const SCALE_SCENARIOS = 'kill-50%,flip-flop,loss-80%-some,paused';
 
 const { values } = parseArgs({
   options: {
-    part: { type: 'string', default: 'sizes,rest,scenarios,scale,broadcast,steady,others,joins,least,picture' },
+    part: { type: 'string', default: 'sizes,rest,scenarios,scale,broadcast,steady,others,joins,least,picture,goals' },
+    before: { type: 'string' },
     nodes: { type: 'string', default: '1000,5000,10000' },
     where: { type: 'string', default: 'sockets,simulated' },
     scenario: { type: 'string', default: SCALE_SCENARIOS },
@@ -44,17 +46,28 @@ const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
 /** Number of members in the measurement of the smallest possible cost of joining. */
 const LEAST_NODES = 2000;
+/** Of the fast profile: beats of a member, deaths in a full packet, and the earliest time of a verdict. */
+const BEATS_PER_SECOND = 4;
+const DEATHS_PER_PACKET = 36;
+const FIRST_VERDICT_MS = 530;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
 /** So small that two processors are not the limit for either program. */
 const OTHERS_NODES = [100, 200];
 
-/** Runs a load test on sockets or in simulation. Returns its report. */
+const reports = new Map();
+
+/** Runs a load test on sockets or in simulation, once for all tables that need it. Returns its report. */
 function loadTest(options, where = 'sockets') {
   const args = where === 'simulated' ? [...options, '--simulate'] : options;
+  if (!reports.has(args.join())) reports.set(args.join(), runIn(root, args));
+  return reports.get(args.join());
+}
+
+function runIn(cwd, args) {
   return new Promise((resolve, reject) => {
     const began = performance.now();
-    const child = spawn(process.execPath, ['dist/cli/main.js', 'loadtest', ...args, '--json', '-'], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(process.execPath, ['dist/cli/main.js', 'loadtest', ...args, '--json', '-'], { cwd, stdio: ['ignore', 'pipe', 'inherit'] });
     let text = '';
     child.stdout.setEncoding('utf8').on('data', (chunk) => {
       text += chunk;
@@ -291,6 +304,72 @@ function least() {
   ];
 }
 
+/** The goals for two processors, each beside the time that the kernel and the memory alone need for it. */
+async function goals() {
+  const packetUs = await packetFloorUs();
+  const { newUs, changeUs, waitUs } = memoryFloor();
+  const busyMs = (us) => us / 1000 / TARGET.processors;
+  const beatShare = (nodes) => busyMs(nodes * BEATS_PER_SECOND * packetUs) / 1000;
+  const precise = (value) => `${number(value / 1000, 2)} s`;
+  const killing = (nodes, percent, names, goal) => {
+    const args = ['--nodes', `${nodes}`, '--scenario', `kill-${percent}%`];
+    const killed = (nodes * percent) / 100;
+    const live = nodes - killed;
+    const packets = live * Math.ceil(killed / DEATHS_PER_PACKET) + killed * Math.sqrt(nodes);
+    return {
+      title: `${percent} % of ${number(nodes)} killed: ${names.join(' / ')}`,
+      args,
+      goal,
+      value: ({ every }) => every[names.at(-1)],
+      text: ({ every, verdicts, verdictsExpected }) =>
+        verdicts < verdictsExpected ? `${number(verdictsExpected - verdicts)} verdicts missing after a minute` : names.map((name) => precise(every[name])).join(' / '),
+      floor: FIRST_VERDICT_MS + busyMs(packets * packetUs + live * killed * changeUs) / (1 - beatShare(live)),
+      unit: precise,
+    };
+  };
+  const joining = (nodes, goal) => ({
+    title: `${number(nodes)} join through one seed`,
+    args: ['--nodes', `${nodes}`, '--scenario', 'join-storm', '--duration', '1'],
+    goal,
+    value: ({ joinMs, measuredMs }) => joinMs ?? measuredMs,
+    floor: busyMs(nodes * nodes * newUs),
+    text: joined,
+    unit: seconds,
+  });
+  const percent = (share) => `${number(100 * share)} %`;
+  const resting = {
+    title: `${number(TARGET.nodes)} at rest, of two processors`,
+    args: ['--nodes', `${TARGET.nodes}`, '--scenario', 'steady', '--duration', '20'],
+    goal: '30 %',
+    value: ({ cpu }) => cpu / TARGET.processors,
+    text: ({ cpu }) => percent(cpu / TARGET.processors),
+    floor: beatShare(TARGET.nodes),
+    unit: percent,
+  };
+  const all = [
+    killing(10_000, 1, ['p50', 'p99'], '1 / 1.5 s'),
+    killing(5000, 1, ['p99'], '1 s'),
+    resting,
+    joining(5000, '20 s'),
+    // An earlier commit may need ten minutes for this.
+    { ...joining(10_000, '60 s'), isLong: true },
+    killing(5000, 50, ['p999', 'max'], '10 / 20 s'),
+  ];
+  const rows = [];
+  for (const { title, args, goal, value, text, floor, unit, isLong } of all) {
+    const before = values.before && !isLong ? text(await runIn(values.before, args)) : '';
+    const now = await loadTest(args);
+    rows.push([title, before, text(now), goal, unit(floor), `${number(value(now) / floor, 1)}x`, now.accused]);
+    console.log(row(...rows.at(-1)));
+  }
+  const earlier = values.before && execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: values.before, encoding: 'utf8' }).trim();
+  return [
+    ...table(['two processors, real sockets', earlier ? `before (${earlier})` : 'before', 'now', 'goal', 'floor', 'now / floor', 'live nodes declared dead'], rows),
+    '',
+    `Prices of this machine: a packet through the kernel ${number(packetUs, 1)} us; a row in new memory ${number(1000 * newUs)} ns; a change of a row ${number(1000 * changeUs)} ns; a wait for memory ${number(1000 * waitUs)} ns.`,
+  ];
+}
+
 /** Draws the plots of one report. */
 async function picture() {
   const report = await loadTest(['--nodes', `${PICTURE_NODES}`, '--scenario', 'kill-1%']);
@@ -299,6 +378,7 @@ async function picture() {
 }
 
 const PARTS = {
+  goals: [goals, ['docs/internals/loadtest.md']],
   joins: [joins, ['docs/internals/loadtest.md']],
   least: [least, ['docs/internals/loadtest.md']],
   picture: [picture, []],
@@ -330,7 +410,7 @@ for (const where of places) {
 const results = [];
 for (const part of parts) {
   const [measure, files] = PARTS[part];
-  const command = `node bench/fast/sockets.mjs --part ${part}${SIZED.includes(part) ? ` --nodes ${values.nodes}` : ''}${LOCATED.includes(part) ? ` --where ${values.where}` : ''}${part === 'scale' && values.scenario !== SCALE_SCENARIOS ? ` --scenario ${values.scenario}` : ''} --write`;
+  const command = `node bench/fast/sockets.mjs --part ${part}${SIZED.includes(part) ? ` --nodes ${values.nodes}` : ''}${LOCATED.includes(part) ? ` --where ${values.where}` : ''}${part === 'scale' && values.scenario !== SCALE_SCENARIOS ? ` --scenario ${values.scenario}` : ''}${part === 'goals' && values.before ? ' --before DIRECTORY' : ''} --write`;
   const lines = [...(await measure()), '', methodLine(command)];
   console.log(lines.join('\n'));
   results.push({ part, files, lines });

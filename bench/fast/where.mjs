@@ -1,5 +1,5 @@
 // Which code uses the time while a failure spreads: V8's sampling profiler in the threads of a load test,
-// from the kill until all nodes know.
+// from the kill until nearly all nodes know.
 //
 //   node bench/fast/where.mjs [--nodes 5000] [--write]     needs `make build`
 //
@@ -21,7 +21,7 @@ const PARTS = [
   ['V8: collecting garbage', ({ functionName }) => functionName === '(garbage collector)'],
   ['outside JavaScript', ({ functionName }) => functionName === '(program)'],
   ['load test: who is meant, timers of all nodes, counting', ({ url }) => url.includes('/loadtest/') || url.includes('/sim/event-heap')],
-  ['protocol: what a change of a member leads to', ({ url }) => /protocol\/(membership|failed-members|roster|suspicion)/.test(url)],
+  ['protocol: what a change of a member leads to', ({ url }) => /protocol\/(membership|deaths|interned|news-memory|failed-members|roster|suspicion)/.test(url)],
   ['protocol: telling the news', ({ url }) => /protocol\/(dissemination|slices|outbox)/.test(url) || url.includes('/wire/')],
   ['protocol: beats, probes and their timers', ({ url }) => /protocol\/(ring|prober|timers|responder|sequences|round)/.test(url)],
   ['protocol: the rest', ({ url }) => url.includes('/protocol/')],
@@ -57,8 +57,8 @@ for (const file of readdirSync(directory)) {
   const frames = new Map(nodes.map(({ id, callFrame }) => [id, { ...callFrame, url: sourceOf(callFrame) }]));
   if (![...frames.values()].some(({ url }) => url.includes('/loadtest/shard'))) continue;
   // A shard ends some five seconds after the last verdict (src/loadtest/scenarios.ts).
-  const toUs = endTime - 5_000_000;
-  const fromUs = toUs - 1000 * report.every.max;
+  const fromUs = endTime - 5_000_000 - 1000 * report.every.max;
+  const toUs = fromUs + 1000 * report.every.p999;
   let atUs = startTime;
   for (const [i, id] of samples.entries()) {
     atUs += timeDeltas[i];
@@ -78,7 +78,7 @@ const [native] = PARTS.find(([name]) => name.startsWith('C++'));
  */
 const leastSeconds = (nodes) => (((sums.get(native) / report.verdicts) * (nodes - nodes / 100) * (nodes / 100)) / 1e6 / TARGET.processors).toFixed(1);
 const lines = [
-  `${Number(values.nodes).toLocaleString('en-US')} nodes, ${report.killed} killed, ${(report.every.max / 1000).toFixed(1)} s until the last verdict (with the profiler on), ${(total / 1e6).toFixed(1)} s of two threads at work:`,
+  `${Number(values.nodes).toLocaleString('en-US')} nodes, ${report.killed} killed, ${(report.every.p999 / 1000).toFixed(1)} s until 99.9 % of the verdicts (with the profiler on), ${(total / 1e6).toFixed(1)} s of two threads at work:`,
   '',
   '| where | share | us per verdict |',
   '| --- | ---: | ---: |',

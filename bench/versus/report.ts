@@ -16,6 +16,8 @@ const HEADS: Record<ContenderName, string> = {
   floor: 'floor',
 };
 
+const README_CASES = ['node-enters', 'node-news', 'node-news-1000', 'maps-1000'];
+
 /** Columns without any number are left out. */
 export function versusReport(results: readonly VersusResult[]): string {
   const columns = CONTENDERS.filter((name) => results.some(({ timings }) => timings[name]));
@@ -35,6 +37,21 @@ export function versusReport(results: readonly VersusResult[]): string {
     const bytes = columns.map((name) => result.bytes[name]?.toLocaleString('en-US') ?? '');
     const held = test.byteTargets.map((target) => compared(result.bytes, target)).join('; ');
     lines.push(`| ${test.title}: bytes | ${bytes.join(' | ')} | ${wantedOf(test.byteTargets)} | ${held} |`);
+  }
+  return lines.join('\n');
+}
+
+/** The short table of the README: a whole node beside another library, whoever wins. */
+export function wholeNodeReport(results: readonly VersusResult[]): string {
+  const lines = ['| a whole node | hearsay | another library |', '|---|---:|---:|'];
+  for (const { id, timings } of results) {
+    const test = VERSUS.find((each) => each.id === id);
+    const other = test?.targets[0]?.than;
+    if (!other || !README_CASES.includes(id)) continue;
+    const [ours, theirs] = [timings.native, timings[other]].map((timing) => duration(timing?.medianNs));
+    lines.push(
+      `| ${test.title.replace('whole node: ', '')} | ${ours} | ${HEADS[other]}: ${theirs || 'not measured'} |`,
+    );
   }
   return lines.join('\n');
 }
