@@ -8,9 +8,6 @@ import { StreamSeal } from '../../modules/wire/stream.js';
 import { systemNonces } from '../../modules/wire/crypto.js';
 import { options, serve } from '../process.mjs';
 
-/** Resolves when the stream has ended, even when the other side has broken it off. */
-const closed = (socket) => new Promise((resolve) => socket.on('close', resolve));
-
 class Attacker {
   spent = { packets: 0, bytes: 0, connections: 0, packetsHeard: 0, bytesHeard: 0 };
   /** Addresses of all members, "ip:port"; the first is the target. */
@@ -79,12 +76,17 @@ class Attacker {
     socket.write(bytes);
   }
 
-  /** Writes one message and waits until the target has closed the stream. */
-  async exchange(message) {
-    const socket = this.open();
+  /** Resolves when the target has closed the stream, or has broken it off. */
+  untilClosed(socket) {
     socket.on('end', () => socket.end()).resume();
+    return new Promise((resolve) => socket.on('close', resolve));
+  }
+
+  /** Writes one message and waits until the target has closed the stream. */
+  exchange(message) {
+    const socket = this.open();
     this.write(socket, message);
-    await closed(socket);
+    return this.untilClosed(socket);
   }
 }
 

@@ -36,3 +36,13 @@ export function pushPull(count, { metaBytes = 0, first = 0, addressOf = () => NO
 
 /** Puts these messages into one datagram. */
 export const compound = (parts) => encoded(encodeCompound, parts);
+
+/** The shortest value of msgpack. */
+export const NIL = Buffer.from([0xc0]);
+
+/** A push/pull whose list has the same entry so many times. */
+export function listOf(entry, count) {
+  const out = Buffer.alloc(64 + count * entry.length);
+  const end = encodePushPullHeader(out, 0, { nodes: count, userStateLength: 0, join: false });
+  return out.fill(entry, end, end + count * entry.length).subarray(0, end + count * entry.length);
+}

@@ -4,6 +4,7 @@ import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts
 import { HearsayError } from '../util/errors.ts';
 import { plainIp } from './address-cache.ts';
 import { bindError } from './packet-socket.ts';
+import { ReadPace } from './read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, StreamSlots } from './stream-slots.ts';
 import type { StreamConnection } from './transport.ts';
 
@@ -49,6 +50,7 @@ export class TcpEndpoint {
   readonly #idleTimeoutMs: number;
   readonly #slots: StreamSlots;
   readonly #server: Server;
+  readonly #pace = new ReadPace();
   readonly #open = new Set<NetStream>();
   #closing: Promise<void> | undefined;
   #unrefed = false;
@@ -105,7 +107,7 @@ export class TcpEndpoint {
         reject(failed(error));
         return;
       }
-      const stream = new NetStream(socket, to, this.#idleTimeoutMs);
+      const stream = new NetStream(socket, to, this.#idleTimeoutMs, this.#pace);
       this.#track(stream, socket);
       const timer = setTimeout(() => {
         reject(new HearsayError('ERR_STREAM_TIMEOUT', `no stream to ${formatAddress(to)} within ${timeoutMs} ms`));
@@ -173,7 +175,7 @@ export class TcpEndpoint {
     }
     this.stats.streamsAccepted++;
     socket.once('close', leave);
-    const stream = new NetStream(socket, { ip, port: socket.remotePort ?? 0 }, this.#idleTimeoutMs);
+    const stream = new NetStream(socket, { ip, port: socket.remotePort ?? 0 }, this.#idleTimeoutMs, this.#pace);
     this.#track(stream, socket);
     this.#handlers.stream(stream);
   }
@@ -194,11 +196,13 @@ class NetStream implements StreamConnection {
   readonly localIp: Uint8Array | undefined;
   error: Error | undefined;
   readonly #socket: Socket;
+  readonly #pace: ReadPace;
   #ended = false;
   #onEnd: ((error: Error | undefined) => void) | undefined;
 
-  constructor(socket: Socket, remote: Address, idleTimeoutMs: number) {
+  constructor(socket: Socket, remote: Address, idleTimeoutMs: number, pace: ReadPace) {
     this.#socket = socket;
+    this.#pace = pace;
     this.remote = remote;
     const local = parseIp(socket.localAddress ?? '');
     this.localIp = local && plainIp(local);
@@ -220,7 +224,7 @@ class NetStream implements StreamConnection {
   onData(handler: (chunk: Uint8Array) => void): void {
     // Pass plain Uint8Arrays: slice() of a Buffer makes no copy, which would surprise a handler that keeps
     // one.
-    this.#socket.on('data', (chunk) => handler(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
+    this.#pace.read(this.#socket, (chunk) => handler(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
   }
 
   onEnd(handler: (error: Error | undefined) => void): void {

@@ -58,6 +58,7 @@ import { ZONES_MAX } from '../../src/protocol/zones.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
+import { READ_MS } from '../../src/transport/read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, STREAMS_FOR_MEMBERS, STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
 import { isStreamType, STREAM_LIMITS } from '../../src/wire/stream-body.ts';
@@ -84,6 +85,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   LARGE_BYTES,
   TURN_BYTES,
   PASS_MS,
+  READ_MS,
   MESSAGES_MAX,
   INSTANCES_MAX,
   RECORD_BYTES_MAX,

@@ -66,7 +66,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net'] },
-  transport: { rooms: [...PORT, 'kernels/native'], modules: ['node:dgram', 'node:net'] },
+  transport: { rooms: [...PORT, 'kernels/native'], modules: ['node:dgram', 'node:net', 'node:stream'] },
   driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state'], modules: [] },
   pool: { rooms: [...PORT, 'kernels/backend', 'wire'], modules: ['node:fs', 'node:module', 'node:url', 'piscina'] },
   cluster: {

@@ -1,6 +1,6 @@
 // Push/pulls with a million empty or nearly empty entries, compressed to a few KB.
-import { encodePushPullHeader } from '../../../modules/wire/messages.js';
 import { pack } from '../../../modules/wire/stream-job.js';
+import { listOf, NIL } from '../wire.mjs';
 
 const STREAMS = 60;
 const ENTRIES = 2 ** 20;
@@ -9,14 +9,7 @@ const SHORT = Buffer.concat([Buffer.from([0x81, 0xa4]), Buffer.from('Name'), Buf
 
 export const attackers = ['anybody', 'member'];
 
-function entries(entry) {
-  const out = Buffer.alloc(64 + ENTRIES * entry.length);
-  const end = encodePushPullHeader(out, 0, { nodes: ENTRIES, userStateLength: 0, join: false });
-  out.fill(entry, end, end + ENTRIES * entry.length);
-  return pack({ kind: 'pack', message: out.subarray(0, end + ENTRIES * entry.length) }, {});
-}
-
 export async function prepare(attacker) {
-  const messages = [entries(Buffer.from([0xc0])), entries(SHORT)];
+  const messages = [NIL, SHORT].map((entry) => pack({ kind: 'pack', message: listOf(entry, ENTRIES) }, {}));
   return () => Promise.all(Array.from({ length: STREAMS }, (_, i) => attacker.exchange(messages[i % 2])));
 }
