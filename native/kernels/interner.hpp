@@ -13,6 +13,7 @@
 #include "block_heap.hpp"
 #include "hash64.hpp"
 #include "layout.hpp"
+#include "prefetch.hpp"
 
 #ifdef _MSC_VER
 #define HEARSAY_NOINLINE __declspec(noinline)
@@ -77,8 +78,33 @@ class Interner {
   uint32_t intern(const uint8_t* bytes, std::size_t size) {
     if (size > layout::kBlockBytesMax) return 0;
     const auto length = static_cast<uint32_t>(size);
-    const uint32_t hash = murmur3(bytes, length, words_[layout::interner::hashSeed / 4]);
-    const uint32_t known = search(bytes, length, hash);
+    return intern(bytes, length, find(bytes, length));
+  }
+
+  /// The result of a search. The id is 0 when the bytes are unknown.
+  struct Found {
+    uint32_t hash;
+    uint32_t id;
+  };
+
+  /// `length` is at most kBlockBytesMax.
+  Found find(const uint8_t* bytes, uint32_t length) const { return find(bytes, length, hash_of(bytes, length)); }
+  Found find(const uint8_t* bytes, uint32_t length, uint32_t hash) const { return {hash, search(bytes, length, hash)}; }
+
+  uint32_t hash_of(const uint8_t* bytes, uint32_t length) const {
+    return murmur3(bytes, length, words_[layout::interner::hashSeed / 4]);
+  }
+
+  /// Asks for the memory that a search reads first, then for that which it reads next.
+  void fetch_bucket(uint32_t hash) const { fetch(buckets_ + (hash & mask_)); }
+  void fetch_entry(uint32_t hash) const {
+    const uint32_t id = buckets_[hash & mask_];
+    fetch(entries_ + (id - 1 < capacity_ ? id - 1 : 0));
+  }
+
+  /// Like intern() above, for bytes that were searched for after the last change.
+  uint32_t intern(const uint8_t* bytes, uint32_t length, Found found) {
+    const auto [hash, known] = found;
     if (known != 0) {
       retain(known);
       return known;
@@ -112,8 +138,7 @@ class Interner {
   /// Returns the id of these bytes without adding a reference; 0 when they are unknown.
   uint32_t lookup(const uint8_t* bytes, std::size_t size) const {
     if (size > layout::kBlockBytesMax) return 0;
-    const auto length = static_cast<uint32_t>(size);
-    return search(bytes, length, murmur3(bytes, length, words_[layout::interner::hashSeed / 4]));
+    return find(bytes, static_cast<uint32_t>(size)).id;
   }
 
   void retain(uint32_t id) {

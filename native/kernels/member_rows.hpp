@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "layout.hpp"
+#include "prefetch.hpp"
 #include "prng.hpp"
 
 namespace hearsay::kernels {
@@ -262,16 +263,6 @@ class MemberRows {
   void mark_changed() { word(layout::header::changeCount)++; }
 
  private:
-  static void fetch(const void* at) {
-#ifdef __GNUC__
-    __builtin_prefetch(at);
-    // Without this, GCC removes a loop that does nothing else.
-    asm volatile("");
-#else
-    static_cast<void>(at);
-#endif
-  }
-
   double number(uint32_t offset) const {
     double value = 0;
     std::memcpy(&value, words_ + offset / 4, sizeof value);

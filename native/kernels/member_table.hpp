@@ -44,10 +44,10 @@ class MemberTable {
     rows_.word(layout::table::outCount) = 0;
     rows_.word(layout::table::need) = layout::need::none;
     uint32_t used = 0;
-    uint32_t name_ids[kAhead];
+    Interner::Found found[kAhead];
     for (; used < count; used++) {
-      if (used % kAhead == 0) look_ahead(view, first + used, std::min(count - used, kAhead), name_ids);
-      const uint32_t need = apply(now_ms, view, first + used, flags, name_ids[used % kAhead]);
+      if (used % kAhead == 0) look_ahead(view, first + used, std::min(count - used, kAhead), found);
+      const uint32_t need = apply(now_ms, view, first + used, flags, found[used % kAhead]);
       if (need != layout::need::none) {
         rows_.word(layout::table::need) = need;
         break;
@@ -159,15 +159,56 @@ class MemberTable {
   /// Looks up the names of some records, and asks for the memory of all their rows at once. In a process with
   /// thousands of tables none of it is in the processor's cache. To wait for one row after the other would
   /// take longer than all the work.
-  void look_ahead(const RecordView& view, uint32_t first, uint32_t count, uint32_t* name_ids) const {
+  void look_ahead(const RecordView& view, uint32_t first, uint32_t count, Interner::Found* found) {
+    std::span<const uint8_t> names[kAhead];
     for (uint32_t i = 0; i < count; i++) {
       const Record record = view.record(first + i);
-      name_ids[i] = 0;
-      if (claim_of(record) == kNothing || !view.is_inside(record.name_offset, record.name_length)) continue;
-      name_ids[i] = names_->lookup(view.bytes(record.name_offset, record.name_length).data(), record.name_length);
-      rows_.fetch_slot_of(name_ids[i]);
+      if (claim_of(record) != kNothing && has_name(view, record)) {
+        names[i] = view.bytes(record.name_offset, record.name_length);
+      }
+      found[i] = {names_->hash_of(names[i].data(), static_cast<uint32_t>(names[i].size())), 0};
+      names_->fetch_bucket(found[i].hash);
     }
-    for (uint32_t i = 0; i < count; i++) rows_.fetch_row_of(name_ids[i]);
+    for (uint32_t i = 0; i < count; i++) names_->fetch_entry(found[i].hash);
+    for (uint32_t i = 0; i < count; i++) {
+      if (names[i].empty()) continue;
+      found[i] = names_->find(names[i].data(), static_cast<uint32_t>(names[i].size()), found[i].hash);
+      rows_.fetch_slot_of(found[i].id);
+    }
+    uint32_t new_profiles[kAhead];
+    uint32_t news = 0;
+    for (uint32_t i = 0; i < count; i++) {
+      rows_.fetch_row_of(found[i].id);
+      if (names[i].empty() || rows_.slot_of(found[i].id) != MemberRows::kNone) continue;
+      const Record record = view.record(first + i);
+      if (!has_profile(view, record)) continue;
+      compose(view, record);
+      new_profiles[news] = profiles_->hash_of(draft_.bytes().data(), static_cast<uint32_t>(draft_.bytes().size()));
+      profiles_->fetch_bucket(new_profiles[news++]);
+    }
+    for (uint32_t i = 0; i < news; i++) profiles_->fetch_entry(new_profiles[i]);
+  }
+
+  static bool has_name(const RecordView& view, const Record& record) {
+    return record.name_length != 0 && record.name_length <= layout::kNameBytesMax &&
+           view.is_inside(record.name_offset, record.name_length);
+  }
+
+  static bool has_profile(const RecordView& view, const Record& record) {
+    return (record.ip_length == 4 || record.ip_length == 16) && view.is_inside(record.ip_offset, record.ip_length) &&
+           record.data_length <= layout::kMetaBytesMax && view.is_inside(record.data_offset, record.data_length);
+  }
+
+  uint32_t port_of(const Record& record) const {
+    return record.port != 0 ? record.port : rows_.word(layout::table::defaultPort);
+  }
+
+  /// Makes the draft from a record for which has_profile() is true. Layers count only together with an
+  /// extension word. A record without one comes from a member, or through a member, that does not know
+  /// layers.
+  void compose(const RecordView& view, const Record& record) {
+    draft_.compose(record.ext != 0 ? record.layers : 0, record.vsn, record.vsn_length, port_of(record),
+                   view.bytes(record.ip_offset, record.ip_length), view.bytes(record.data_offset, record.data_length));
   }
 
   /// The status that a record claims for its member; kNothing for records that claim nothing.
@@ -194,22 +235,22 @@ class MemberTable {
     return since_ms < 0 || now_ms - since_ms > age_ms;
   }
 
-  /// Applies one record. `name_id` is that of its name, 0 when nobody had it before. Returns need::none when
-  /// it is done. Else returns what is missing, and nothing has changed.
-  uint32_t apply(double now_ms, const RecordView& view, uint32_t index, uint32_t merge_flags, uint32_t name_id) {
+  /// Applies one record. `found` is what look_ahead() has found for its name. Returns need::none when it
+  /// is done. Else returns what is missing, and nothing has changed.
+  uint32_t apply(double now_ms, const RecordView& view, uint32_t index, uint32_t merge_flags, Interner::Found found) {
     using namespace layout;
     const Record record = view.record(index);
     if ((record.flags & record_flag::refused) != 0) return need::none;
     uint32_t claim = claim_of(record);
     if (claim == kNothing) return need::none;
-    if (record.name_length == 0 || record.name_length > kNameBytesMax) return need::none;
-    if (!view.is_inside(record.name_offset, record.name_length)) return need::none;
+    if (!has_name(view, record)) return need::none;
     // A record has at most one effect, so room for one change is enough.
     if (rows_.is_out_full()) return need::out;
     const auto name = view.bytes(record.name_offset, record.name_length);
     // A record before this one may have brought the same new name.
-    const uint32_t slot = rows_.slot_of(name_id != 0 ? name_id : names_->lookup(name.data(), name.size()));
-    if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, slot, merge_flags);
+    if (found.id == 0) found = names_->find(name.data(), record.name_length, found.hash);
+    const uint32_t slot = rows_.slot_of(found.id);
+    if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
     if (slot == MemberRows::kNone) return need::none;
     if (record.kind == message::dead && record.from_length == record.name_length &&
         view.is_inside(record.from_offset, record.from_length) &&
@@ -229,7 +270,7 @@ class MemberTable {
 
   /// Applies an alive message (§9.2). The numbers below are the steps of the protocol.
   uint32_t apply_alive(double now_ms, const RecordView& view, const Record& record, uint32_t index,
-                       std::span<const uint8_t> name, uint32_t slot, uint32_t merge_flags) {
+                       std::span<const uint8_t> name, Interner::Found found, uint32_t slot, uint32_t merge_flags) {
     using namespace layout;
     const bool is_bootstrap = (merge_flags & merge_flag::bootstrap) != 0;
     const bool is_created = slot == MemberRows::kNone;
@@ -240,28 +281,20 @@ class MemberTable {
     if (record.vsn_length >= 3 && (record.vsn[0] == 0 || record.vsn[1] == 0 || record.vsn[0] > record.vsn[1])) {
       return need::none;
     }
-    if ((record.ip_length != 4 && record.ip_length != 16) || !view.is_inside(record.ip_offset, record.ip_length)) {
-      return need::none;
-    }
-    if (record.data_length > kMetaBytesMax || !view.is_inside(record.data_offset, record.data_length))
-      return need::none;
-    const uint32_t port = record.port != 0 ? record.port : rows_.word(table::defaultPort);
+    if (!has_profile(view, record)) return need::none;
     const auto ip = view.bytes(record.ip_offset, record.ip_length);
     // A shortcut: nearly everything in a push/pull is known already. The steps below would have the same
     // result.
     if (!is_created && !is_self && record.number <= rows_.row(slot).incarnation &&
-        Profile(profiles_->bytes(rows_.row(slot).profile_id)).is_at(port, ip)) {
+        Profile(profiles_->bytes(rows_.row(slot).profile_id)).is_at(port_of(record), ip)) {
       return add_details(slot, view, record, index);
     }
-    // Layers count only together with an extension word. A record without one comes from a member, or through
-    // a member, that does not know layers.
-    draft_.compose(record.ext != 0 ? record.layers : 0, record.vsn, record.vsn_length, port, ip,
-                   view.bytes(record.data_offset, record.data_length));
+    compose(view, record);
 
     // 4. An unknown name.
     if (is_created) {
       if (!is_self && !can_talk_to_us()) return need::none;
-      const uint32_t missing = create_row(name, slot);
+      const uint32_t missing = create_row(name, found, slot);
       if (missing != need::none) return missing;
     }
     Row& row = rows_.row(slot);
@@ -363,13 +396,13 @@ class MemberTable {
 
   /// Makes a row for an unknown name and sets `slot`. Or returns what is missing; then only the order of free
   /// ids has changed.
-  uint32_t create_row(std::span<const uint8_t> name, uint32_t& slot) {
+  uint32_t create_row(std::span<const uint8_t> name, Interner::Found found, uint32_t& slot) {
     using namespace layout;
     if (!rows_.has_row()) return need::rows;
     const uint32_t profile_id = profiles_->intern(draft_.bytes().data(), draft_.bytes().size());
     if (profile_id == 0) return need::profiles;
     if (profile_id == kCrowded) return need::refusal;
-    const uint32_t name_id = names_->intern(name.data(), name.size());
+    const uint32_t name_id = names_->intern(name.data(), static_cast<uint32_t>(name.size()), found);
     // The interner may be shared with other tables. Then it can be larger than our index by name.
     if (name_id == 0 || name_id >= rows_.name_capacity()) {
       names_->release(name_id);
