@@ -1,4 +1,5 @@
 import type { Clock } from '../util/clock.ts';
+import { LongWork } from './long-work.ts';
 
 /**
  * The time of the nodes of a shard, ms. It can stand still while something takes long that is not measured.
@@ -37,9 +38,10 @@ export class Stopwatch {
 
 /** The clock that drivers of nodes need. */
 export function clockOf(time: Stopwatch): Pick<Clock, 'now' | 'soon' | 'after'> {
+  const work = new LongWork(() => performance.now(), setImmediate);
   return {
     now: () => time.nowMs,
-    soon: (run) => void setImmediate(run),
+    soon: (run) => work.soon(run),
     after: (ms, run) => {
       const timer = setTimeout(run, ms);
       return () => clearTimeout(timer);

@@ -1,0 +1,56 @@
+/** After so much long work the event loop continues, so that packets and timers get their time, ms. */
+const PASS_MS = 8;
+/** A node may continue for this long before others get their turn, ms. */
+export const SLICE_MS = 50;
+
+/**
+ * Runs the work that nodes do in several turns, such as merging a list of members. A node keeps the thread
+ * for a time slice, as a process would. If hundreds of nodes took one turn each, none would find its table in
+ * the processor's cache, and packets would wait for all of them.
+ */
+export class LongWork {
+  readonly #now: () => number;
+  readonly #nextPass: (run: () => void) => void;
+  readonly #waiting: (() => void)[] = [];
+  /** What the node that has the thread wants to do next, and how long it has worked. */
+  readonly #continued: (() => void)[] = [];
+  #sliceMs = 0;
+  #isRunning = false;
+  #isPlanned = false;
+
+  /** `nextPass` calls its argument in the next pass of the event loop. */
+  constructor(now: () => number, nextPass: (run: () => void) => void) {
+    this.#now = now;
+    this.#nextPass = nextPass;
+  }
+
+  /** Calls `run` after the current code has finished. */
+  soon(run: () => void): void {
+    (this.#isRunning ? this.#continued : this.#waiting).push(run);
+    this.#plan();
+  }
+
+  #plan(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    this.#nextPass(() => this.#pass());
+  }
+
+  #pass(): void {
+    let nowMs = this.#now();
+    for (const endMs = nowMs + PASS_MS; nowMs < endMs; ) {
+      if (this.#sliceMs >= SLICE_MS) this.#waiting.push(...this.#continued.splice(0));
+      if (this.#continued.length === 0) this.#sliceMs = 0;
+      const run = this.#continued.shift() ?? this.#waiting.shift();
+      if (run === undefined) break;
+      const beganMs = nowMs;
+      this.#isRunning = true;
+      run();
+      this.#isRunning = false;
+      nowMs = this.#now();
+      this.#sliceMs += nowMs - beganMs;
+    }
+    this.#isPlanned = false;
+    if (this.#continued.length + this.#waiting.length > 0) this.#plan();
+  }
+}
