@@ -26,9 +26,9 @@ export class OwnState {
   readonly #engine: GossipEngine;
   readonly #world: Pick<NodeWorld, 'soon' | 'jobs'>;
   readonly #pace: Pace;
-  readonly #kept = new Map<boolean, Made>();
+  readonly #kept = new Map<WantedState, Made>();
   /** States that are not begun yet, in order, and who wants them. */
-  readonly #wanted = new Map<boolean, Taker[]>();
+  readonly #wanted = new Map<WantedState, Taker[]>();
   #isMaking = false;
 
   constructor(engine: GossipEngine, world: Pick<NodeWorld, 'soon' | 'jobs'>, pace: Pace) {
@@ -38,16 +38,16 @@ export class OwnState {
   }
 
   /** The state as a request of ours. */
-  request({ join }: WantedState, done: (bytes: Uint8Array | Error) => void): void {
-    this.#make(join, (made) => done(made instanceof Error ? made : this.#engine.sealStream(made.packed, true)));
+  request(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
+    this.#make(state, (made) => done(made instanceof Error ? made : this.#engine.sealStream(made.packed, true)));
   }
 
   /**
    * The state as an answer. Everybody who gets the same state gets the same array. With keys, this means the
    * same bytes under the same nonce, which tells an observer nothing.
    */
-  answer({ join }: WantedState, done: (bytes: Uint8Array | Error) => void): void {
-    this.#make(join, (made) => {
+  answer(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
+    this.#make(state, (made) => {
       if (made instanceof Error) {
         done(made);
         return;
@@ -61,15 +61,15 @@ export class OwnState {
     });
   }
 
-  #make(join: boolean, taker: Taker): void {
-    const kept = this.#kept.get(join);
+  #make(state: WantedState, taker: Taker): void {
+    const kept = this.#kept.get(state);
     if (kept?.draft.isCurrent) {
       taker(kept);
       return;
     }
-    const takers = this.#wanted.get(join);
+    const takers = this.#wanted.get(state);
     if (takers) takers.push(taker);
-    else this.#wanted.set(join, [taker]);
+    else this.#wanted.set(state, [taker]);
     this.#begin();
   }
 
@@ -78,10 +78,10 @@ export class OwnState {
     this.#isMaking = true;
     // First handle everything that has arrived by now, so that simultaneous requests share one state.
     this.#world.soon(() => {
-      const [join, takers] = this.#wanted.entries().next().value as [boolean, Taker[]];
-      this.#wanted.delete(join);
-      this.#write(this.#engine.draftState(join), (made) => {
-        if (!(made instanceof Error)) this.#kept.set(join, made);
+      const [state, takers] = this.#wanted.entries().next().value as [WantedState, Taker[]];
+      this.#wanted.delete(state);
+      this.#write(this.#engine.draftState(state), (made) => {
+        if (!(made instanceof Error)) this.#kept.set(state, made);
         this.#isMaking = false;
         this.#begin();
         for (const taker of takers) taker(made);

@@ -29,12 +29,25 @@ const JOIN_MS = 20;
  * Leaders pass a crowd on this much later. Then they can pass on what several members tell them together, ms.
  */
 const PAUSE_MS = 20;
-/** Whoever expects a list of a crowd does not ask others for so long, ms. */
+/**
+ * Whoever expects the list of a crowd does not ask others for so long, ms. Each member that is told before it
+ * adds JOIN_MS, up to CROWD_MAX of them. Otherwise a machine with thousands of members would get all their
+ * questions while it is still busy with the lists.
+ */
 export const EXPECTED_MS = ROUND_MS_MAX + 10_000;
+const CROWD_MAX = 10_000;
 /** A leader begins a round at most this often, ms. Anybody can send it a list. */
 export const REPEAT_MS = 500;
-/** Members that we tell at the same time. */
+/** We tell at most so many members at the same time, and fewer when that would be more rows. */
 const AT_ONCE = 8;
+const ROWS_AT_ONCE = 8192;
+
+/** A crowd that has joined through us, and of which nobody else has heard. */
+export interface Gathering {
+  readonly size: number;
+  /** All other members that we knew when it began have slots below this one. */
+  readonly slotsBefore: number;
+}
 
 /** Tells a member of these slots. Calls `done` at the end, whatever the outcome. */
 export type Teller = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
@@ -48,10 +61,12 @@ export type Teller = (nowMs: number, slot: number, done: (nowMs: number) => void
 export class CrowdRounds {
   readonly #context: Context;
   readonly #slices: Slices;
-  readonly #teller: (crowd: Uint32Array, isWhole: boolean) => Teller;
+  readonly #teller: (crowd: Uint32Array) => Teller;
+  readonly #onTold: (nowMs: number) => void;
   /** Members that have joined through us lately, and the slots of those of whom nobody has heard. */
   readonly #joins = new RecentCount();
   readonly #own = new Set<number>();
+  #slotsBefore = 0;
   /** When the last of them joined. */
   #joinedMs = Number.NEGATIVE_INFINITY;
   #quietMs = QUIET_MS;
@@ -74,7 +89,14 @@ export class CrowdRounds {
   #left: number[] = [];
   #running = 0;
 
-  constructor(context: Context, slices: Slices, teller: (crowd: Uint32Array, isWhole: boolean) => Teller) {
+  /** `onTold` is called when we have merged a list. */
+  constructor(
+    context: Context,
+    slices: Slices,
+    teller: (crowd: Uint32Array) => Teller,
+    onTold: (nowMs: number) => void,
+  ) {
+    this.#onTold = onTold;
     this.#context = context;
     this.#slices = slices;
     this.#teller = teller;
@@ -92,31 +114,46 @@ export class CrowdRounds {
     const isFirst = nowMs >= this.#joinedMs + QUIET_MS_MAX;
     this.#quietMs = isFirst ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
     this.#joinedMs = nowMs;
+    if (this.#own.size === 0) this.#slotsBefore = this.#context.roster.slotsEnd;
     this.#own.add(slot);
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
     this.#latestMs = Math.min(this.#latestMs + JOIN_MS, this.#plannedMs + ROUND_MS_MAX);
     return true;
   }
 
-  /** True while members join of whom our next round will tell. */
-  get isGathering(): boolean {
-    return this.#own.size > 0;
+  /** Members of whom our next round will tell; undefined when there are none. */
+  get gathering(): Gathering | undefined {
+    return this.#own.size > 0 ? { size: this.#own.size, slotsBefore: this.#slotsBefore } : undefined;
   }
 
-  /** A member tells us of a crowd, or the member at this address will do it soon. */
-  expect(nowMs: number, from?: Address): void {
+  /** We have joined after so many others of a crowd. The member at this address will have us told of it. */
+  await(nowMs: number, from: Address, before: number): void {
     this.#from = from;
-    this.#expectedMs = nowMs + EXPECTED_MS;
+    this.#expect(nowMs, before);
   }
 
-  /** True after a list has come. False when we still wait for it, and may wait in vain. */
-  get isTold(): boolean {
-    return this.#from === undefined;
+  /** A list with so many rows has come. Others may get theirs much later. */
+  onList(nowMs: number, rows: number): void {
+    this.#expect(nowMs, rows);
+  }
+
+  #expect(nowMs: number, members: number): void {
+    this.#expectedMs = nowMs + EXPECTED_MS + JOIN_MS * Math.min(members, CROWD_MAX);
+  }
+
+  /** Until then others tell of a crowd. */
+  get expectedMs(): number {
+    return this.#expectedMs;
   }
 
   /** True when we have joined with a crowd, and most of it does not know us yet. */
   isAwaited(nowMs: number): boolean {
-    return !this.isTold && this.isExpected(nowMs);
+    return this.#from !== undefined && this.isExpected(nowMs);
+  }
+
+  /** The slot of the member for whose list we wait, -1 = none. */
+  awaitedSlot(nowMs: number): number {
+    return this.#from !== undefined && this.isExpected(nowMs) ? this.#context.roster.slotAt(this.#from) : -1;
   }
 
   /**
@@ -145,6 +182,8 @@ export class CrowdRounds {
    * So lists do not go round in circles when two members think that they lead.
    */
   onTold(nowMs: number, crowd: readonly number[]): void {
+    this.#from = undefined;
+    this.#onTold(nowMs);
     if (!this.#isPossible || !this.#slices.isLeader()) return;
     const { roster } = this.#context;
     const before = this.#forSlice.size;
@@ -167,11 +206,11 @@ export class CrowdRounds {
     this.#forSlice.clear();
     this.#toldMs = nowMs;
     for (const slot of crowd) if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect) crowd.delete(slot);
-    this.#left = this.#slices.audience(isOwn);
-    // Leaders pass on what they get, so they get all of it.
-    const tell = this.#teller(Uint32Array.from(crowd), isOwn);
+    // Those who have joined first are told first.
+    this.#left = this.#slices.audience(isOwn).reverse();
+    const tell = this.#teller(Uint32Array.from(crowd));
     this.#beganMs = nowMs;
-    for (let i = 0; i < AT_ONCE; i++) this.#next(nowMs, tell);
+    for (let i = 0; i < AT_ONCE && i * crowd.size < ROWS_AT_ONCE; i++) this.#next(nowMs, tell);
   }
 
   get #isPossible(): boolean {

@@ -3,7 +3,7 @@ import type { Digest } from '../kernels/contract.ts';
 import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../kernels/layout.ts';
 import { type Address, formatAddress } from '../util/address.ts';
 import { EXT } from '../wire/constants.ts';
-import { decodeSync, encodeSync, SYNC_PART, type SyncMessage } from '../wire/sync-message.ts';
+import { decodeSync, encodeSync, rowsIn, SYNC_PART, type SyncMessage } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
@@ -24,8 +24,8 @@ const ITEMS_MIN = 20;
 const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
-/** Rows in a block of a crowd. Members get only the blocks that they lack. */
-const CROWD_ROWS = 256;
+/** Rows in a block of a crowd. The records of a larger block would not stay in the processor's cache. */
+const CROWD_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
 /** Members of a larger table that get new hashes in one turn. */
@@ -45,10 +45,11 @@ export interface Announcement {
   readonly key: Uint32Array;
   readonly salt: number;
   readonly crowd: Uint32Array;
-  /** True: everybody gets all rows. False: without those that a member of the crowd got when it joined. */
-  readonly isWhole: boolean;
-  /** undefined until the first exchange begins. */
-  opening: Opening | undefined;
+  /**
+   * The first message of each exchange: a description of our table, and the rows of the crowd. undefined
+   * until the first exchange begins.
+   */
+  opening: Uint8Array | undefined;
 }
 
 interface Conversation {
@@ -66,18 +67,6 @@ interface DigestUse {
 
 /** The engines of a thread share their digest. */
 const uses = new WeakMap<Digest, DigestUse>();
-
-/**
- * What one or several exchanges begin with: a description of our table, and the rows that the other side
- * probably lacks.
- */
-interface Opening {
-  readonly message: Draft;
-  /** Blocks of CROWD_ROWS rows. */
-  readonly crowd: readonly Uint8Array[];
-  /** The messages that begin with the n-th of these blocks, once they were needed. */
-  readonly encoded: (Uint8Array | undefined)[];
-}
 
 /**
  * Delta push-pull (protocol §21): the periodic exchange between members that announced EXT.deltaSync.
@@ -132,7 +121,7 @@ export class DeltaSync {
     nowMs: number,
     slot: number,
     report: (nowMs: number, error: string | undefined) => void,
-    announcement = this.announcement(NO_WORDS, true),
+    announcement = this.announcement(NO_WORDS),
   ): void {
     const { config, roster, stats } = this.#context;
     const to = roster.address(slot);
@@ -147,8 +136,7 @@ export class DeltaSync {
       preparation,
       message: () => {
         atOnce(preparation);
-        const place = announcement.isWhole ? -1 : announcement.crowd.indexOf(slot);
-        return this.#counted(encodeOpening(announcement.opening as Opening, place));
+        return this.#counted(announcement.opening as Uint8Array);
       },
       reply: (reply) => this.#receive(reply, conversation),
       finish: (atMs, reply, error) => {
@@ -176,28 +164,27 @@ export class DeltaSync {
   }
 
   /**
-   * Prepares to tell several members of a crowd. It is written only once for all of them. `crowd` contains
-   * slots in the order in which the members have joined.
+   * Prepares to tell several members of the crowd in these slots. It is written only once for all of them.
    */
-  announcement(crowd: Uint32Array, isWhole: boolean): Announcement {
-    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, isWhole, opening: undefined };
+  announcement(crowd: Uint32Array): Announcement {
+    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, opening: undefined };
   }
 
   *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
     if (announcement.opening !== undefined) return;
+    const blocks = yield* this.#rows.encode(announcement.crowd, CROWD_ROWS);
     yield* this.#hashInTurns(conversation);
-    announcement.opening ??= this.#open(conversation, announcement.crowd);
+    announcement.opening ??= this.#open(conversation, blocks);
   }
 
   /** The table must have been hashed for this conversation. */
-  #open(conversation: Conversation, slots: Uint32Array): Opening {
+  #open(conversation: Conversation, blocks: readonly Uint8Array[]): Uint8Array {
     const message = this.#message(1, conversation);
-    const crowd: Uint8Array[] = [];
-    for (let at = 0; at < slots.length; at += CROWD_ROWS)
-      crowd.push(...atOnce(this.#rows.encode(slots.subarray(at, at + CROWD_ROWS))));
+    if (blocks.length > 0) message.parts |= SYNC_PART.rows;
+    message.blocks = blocks;
     this.#addUserState(message);
     if (message.items >= SKETCH_MEMBERS_MIN) this.#addSketch(message, this.#estimate);
-    return { message, crowd, encoded: [] };
+    return encodeSync(message);
   }
 
   /** Handles a message of either side. `own` is the conversation when we opened it, else undefined. */
@@ -217,7 +204,7 @@ export class DeltaSync {
     // Steps 1 and 3 contain the key of the conversation, step 2 the key of the acceptor.
     this.#adoptKey(message.key);
     const conversation = own ?? { with: -1, key: message.key, salt: message.salt };
-    if (step === 1 && message.blocks.length > 0) this.#rounds.expect(timers.nowMs);
+    if (step === 1 && message.blocks.length > 0) this.#rounds.onList(timers.nowMs, rowsIn(message.blocks));
     const merged = yield* this.#rows.merge(message.blocks, conversation.with);
     if (merged.problem !== undefined) return failed(merged.problem);
     const answer = yield* step === 1
@@ -451,21 +438,6 @@ export class DeltaSync {
     this.#context.stats.syncBytesSent += message.length;
     return message;
   }
-}
-
-/**
- * The first message to the member at this place in the crowd, -1 when it does not belong to it. When it
- * joined it learned of those before it, except of some that joined at the same time.
- */
-function encodeOpening({ message, crowd, encoded }: Opening, place: number): Uint8Array {
-  const first = Math.max(0, Math.floor(place / CROWD_ROWS) - 1);
-  const known = encoded[first];
-  if (known !== undefined) return known;
-  const blocks = crowd.slice(first);
-  const parts = message.parts | (blocks.length > 0 ? SYNC_PART.rows : 0);
-  const bytes = encodeSync({ ...message, parts, blocks });
-  encoded[first] = bytes;
-  return bytes;
 }
 
 function cellsFor(items: number): number {

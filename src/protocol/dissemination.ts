@@ -4,7 +4,7 @@ import { MESSAGE, STATUS } from '../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../wire/messages.ts';
 import { ChangeView } from './change-view.ts';
 import type { Context } from './context.ts';
-import { type CrowdRounds, EXPECTED_MS } from './crowd-rounds.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { transmitLimit } from './math.ts';
 import type { NewsQueue } from './news-queue.ts';
@@ -33,7 +33,7 @@ export class Dissemination {
   readonly #rounds: CrowdRounds;
   /** undefined in a cluster without zones. */
   readonly #zoneNews: ZoneNews | undefined;
-  readonly #planExchanges: (nowMs: number, delayMs: number, count?: number) => void;
+  readonly #planExchanges: (nowMs: number, delayMs: number) => void;
   /** Until this time the exchanges for the present crowd of joins are already planned. */
   #crowdedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -48,7 +48,7 @@ export class Dissemination {
     slices: Slices,
     rounds: CrowdRounds,
     zoneNews: ZoneNews | undefined,
-    exchangesFrom: (nowMs: number, delayMs: number, count?: number) => void,
+    exchangesFrom: (nowMs: number, delayMs: number) => void,
   ) {
     this.#context = context;
     this.#queue = queue;
@@ -230,11 +230,11 @@ export class Dissemination {
 
   /**
    * During a crowd of joins, busy members miss some of the news. So exchange state after most joins are over.
+   * Whoever gets lists plans this with each list.
    */
   #exchangeAfterCrowd(nowMs: number): void {
-    if (nowMs < this.#crowdedUntilMs) return;
+    if (nowMs < this.#crowdedUntilMs || this.#rounds.isExpected(nowMs)) return;
     this.#crowdedUntilMs = nowMs + COUNTED_MS;
-    if (this.#rounds.isExpected(nowMs)) this.#planExchanges(nowMs, EXPECTED_MS, this.#rounds.isTold ? 1 : undefined);
-    else this.#planExchanges(nowMs, COUNTED_MS);
+    this.#planExchanges(nowMs, COUNTED_MS);
   }
 }

@@ -15,7 +15,7 @@ import type { Suspicion } from './suspicion.ts';
 import type { SuspicionRecord } from './suspicion-log.ts';
 import { TIMER, type Timer } from './timers.ts';
 import { answerOf, type Turns } from './turns.ts';
-import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit } from './types.ts';
+import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit, WantedState } from './types.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -278,8 +278,8 @@ export class GossipEngine {
   }
 
   /** Our state for a request or an answer, written in several turns. */
-  draftState(join: boolean): StateDraft {
-    return this.#parts.pushPull.draft(join);
+  draftState(state: WantedState): StateDraft {
+    return this.#parts.pushPull.draft(state);
   }
 
   /** Compresses a message for sealStream(). Returns a job when this is too much work for one turn. */

@@ -7,25 +7,16 @@ import { mixBits } from '../util/hash.ts';
 export class KeySet {
   readonly #salt: number;
   /** Each key plus 1, or 0. At most half of the places are used. */
-  #places = new Float64Array(8);
+  readonly #places: Float64Array;
   size = 0;
 
-  constructor(salt: number) {
+  /** Has room for `count` keys. */
+  constructor(salt: number, count: number) {
     this.#salt = salt;
+    // The system provides a new page twice when it is read before it is written.
+    this.#places = new Float64Array(2 ** Math.ceil(Math.log2(2 * count + 1))).fill(0);
   }
 
-  /** Makes room for so many more keys. */
-  reserve(count: number): void {
-    const old = this.#places;
-    let { length } = old;
-    while (length < 2 * (this.size + count)) length *= 4;
-    if (length === old.length) return;
-    this.#places = new Float64Array(length);
-    this.size = 0;
-    for (let i = 0; i < old.length; i++) if (old[i] !== 0) this.add((old[i] as number) - 1);
-  }
-
-  /** Call reserve() before. */
   add(key: number): void {
     const places = this.#places;
     const mask = places.length - 1;

@@ -50,6 +50,7 @@ export class Membership {
   /** Events that the driver wants. Others are only counted. */
   readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
   #watch: (nowMs: number, slot: number) => void = () => {};
+  #onCrowd: () => void = () => {};
   #onNamesake: NamesakeReport | undefined;
   /** Reports for it. They wait until all changes are applied, because they can cause other changes. */
   readonly #namesakes: { readonly other: Address; readonly incarnation: number; readonly status: number }[] = [];
@@ -81,6 +82,11 @@ export class Membership {
   /** `watch` is called for every change of a row. */
   onChange(watch: (nowMs: number, slot: number) => void): void {
     this.#watch = watch;
+  }
+
+  /** `report` is called before so many rows change that it is cheaper to search all members afterwards. */
+  onCrowd(report: () => void): void {
+    this.#onCrowd = report;
   }
 
   /** `report` is called for members that know our own name at another address. */
@@ -181,6 +187,12 @@ export class Membership {
     const incarnation = Math.min((table.u32[TABLE.incarnation >>> 2] as number) + 1, INCARNATION_MAX);
     this.#mergeOne(nowMs, self.encodeAlive(codec.u8, codec.inboxOffset, incarnation), MERGE_FLAG.bootstrap);
     assert(roster.selfSlot >= 0, 'our own alive message made us a member');
+  }
+
+  /** Stops gossiping the news about ourselves. */
+  dropOwnNews(): void {
+    const { roster } = this.#context;
+    this.#queue.drop(roster.nameId(roster.selfSlot));
   }
 
   /**
@@ -323,6 +335,7 @@ export class Membership {
     this.#queue.beginChanges(codec);
     const isCrowd = this.#following >= NEWS_KEPT;
     const arrivalsEnd = this.#source !== SOURCE.bulk ? 0 : isCrowd ? count : count - NEWS_KEPT;
+    if (isCrowd && this.#following > this.#context.roster.count) this.#onCrowd();
     let arrived = 0;
     for (let i = 0; i < count; i++) {
       if (i < arrivalsEnd) {

@@ -140,6 +140,12 @@ export class Merger {
     else this.run(nowMs);
   }
 
+  /** The first node state of a push/pull, valid until the next merge; undefined when it cannot be read. */
+  peek(message: Uint8Array, head: PushPullHead): RecordView | undefined {
+    const list = { states: message.subarray(head.nodesOffset, head.userStateOffset), at: 0, left: head.nodes };
+    return this.#index(list, 1) === 1 ? this.#record.of(this.#context.kernels.stateCodec, 0) : undefined;
+  }
+
   /**
    * One turn: continues with the oldest list of the lowest rank, then with the next ones, until the points
    * are used up.
@@ -248,7 +254,7 @@ export class Merger {
    * -1 when they cannot be read. All engines of the thread share the codec, so its content is valid only in
    * this turn.
    */
-  #index(job: Job, limit: number): number {
+  #index(job: Pick<Job, 'states' | 'at' | 'left'>, limit: number): number {
     const codec = this.#context.kernels.stateCodec;
     const nodes = Math.min(job.left, limit);
     const rest = job.states.length - job.at;

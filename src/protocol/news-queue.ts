@@ -128,6 +128,13 @@ export class NewsQueue {
     this.collectFinished();
   }
 
+  /** Removes the news about the member with this name id. */
+  drop(key: number): void {
+    this.flush();
+    this.#context.kernels.queue.invalidate(key);
+    this.collectFinished();
+  }
+
   /** Reports the tokens that the last call of the queue has finished. */
   collectFinished(): void {
     const { queue } = this.#context.kernels;

@@ -110,7 +110,15 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const outbox = new Outbox(context, packetSeal, queue);
   const slices = new Slices(context, outbox);
   const ticks = new GossipTicks(context, queue, outbox, slices, (nowMs) => news.repeatDeaths(nowMs));
-  const rounds = new CrowdRounds(context, slices, (...crowd) => pushPull.teller(...crowd));
+  const rounds = new CrowdRounds(
+    context,
+    slices,
+    (crowd) => pushPull.teller(crowd),
+    (nowMs) => {
+      ring.wake(nowMs);
+      pushPull.planAfterList(nowMs);
+    },
+  );
   const zoneNews = zones && new ZoneNews(context, outbox, zones);
   const news = new Dissemination(context, queue, ticks, slices, rounds, zoneNews, (...exchange) =>
     pushPull.planCrowdExchanges(...exchange),
@@ -168,19 +176,23 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       message: () => ping,
       finish: (__, reply) => report(reply !== undefined && ackSeqNo(reply) === seqNo),
     });
-  const pace = new ProbePace(context);
-  const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct };
+  const pace = new ProbePace(context, rounds);
+  const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct, rounds };
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing);
   membership.onNamesake((...claim) => nameClaim.onContested(...claim));
   const phi = new PhiMonitor(probing);
-  const ring = new RingProber(probing, streamPing, rounds);
+  const ring = new RingProber(probing, streamPing);
   membership.onChange((nowMs, slot) => {
     ring.onMemberChange(nowMs, slot);
     pace.disturb(nowMs);
     ticks.wake();
     slices.onMemberChange(nowMs, slot);
     commands.onMemberChange();
+  });
+  membership.onCrowd(() => {
+    ring.forgetNeighbours();
+    slices.forgetLeaders();
   });
   strangers.onWary(() => {
     ring.forgetNeighbours();

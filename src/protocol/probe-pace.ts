@@ -1,4 +1,5 @@
 import type { Context } from './context.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
 import { scaledProbeIntervalMs } from './math.ts';
 import { LONG_AGO_MS, TIMER } from './timers.ts';
 
@@ -13,13 +14,15 @@ export const REST_PERIODS = 4;
  */
 export class ProbePace {
   readonly #context: Context;
+  readonly #rounds: CrowdRounds;
   #token = 0;
   /** When the last period began, and when something last happened. */
   #beganMs = 0;
   #disturbedMs = LONG_AGO_MS;
   #isResting = false;
 
-  constructor(context: Context) {
+  constructor(context: Context, rounds: CrowdRounds) {
+    this.#rounds = rounds;
     this.#context = context;
   }
 
@@ -41,7 +44,7 @@ export class ProbePace {
       awareness.score === 0 &&
       !strangers.isWary &&
       roster.hasTargets &&
-      nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs;
+      (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs || this.#rounds.isAwaited(nowMs));
     let periods = 1;
     // All members have heard the last news together. A first rest of random length spreads their work again.
     if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);

@@ -1,4 +1,5 @@
 import type { Context } from './context.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
 import type { DirectNews } from './direct-news.ts';
 import type { Membership } from './membership.ts';
 import type { Outbox } from './outbox.ts';
@@ -13,4 +14,5 @@ export interface ProbeParts {
   readonly sequences: Sequences;
   readonly direct: DirectNews;
   readonly pace: ProbePace;
+  readonly rounds: CrowdRounds;
 }

@@ -5,6 +5,7 @@ import { encodeCompound } from '../wire/compound.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
 import { encodeIndirectPing, encodeSuspect } from '../wire/messages.ts';
 import { areBothFast, type Context } from './context.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
 import { Few } from './few.ts';
 import { scaledProbeIntervalMs } from './math.ts';
 import type { Membership } from './membership.ts';
@@ -130,6 +131,7 @@ export class Prober {
   readonly #streamPing: StreamPing;
   readonly #readers: AckReaders;
   readonly #pace: ProbePace;
+  readonly #rounds: CrowdRounds;
   readonly #predecessor: () => number;
   /** Number of periods at rest, and of others. */
   #rests = 0;
@@ -143,7 +145,7 @@ export class Prober {
   readonly #shedding: Shedding;
 
   constructor(
-    { context, membership, outbox, pace, sequences }: ProbeParts,
+    { context, membership, outbox, pace, rounds, sequences }: ProbeParts,
     streamPing: StreamPing,
     readers: AckReaders,
     predecessor: () => number,
@@ -155,6 +157,7 @@ export class Prober {
     this.#streamPing = streamPing;
     this.#readers = readers;
     this.#pace = pace;
+    this.#rounds = rounds;
     this.#predecessor = predecessor;
     this.#shedding = new Shedding(context, SHED_PERIODS_MAX);
   }
@@ -169,6 +172,12 @@ export class Prober {
     const isResting = this.#pace.next(nowMs);
     this.#notePackets(nowMs);
     strangers.tick();
+    // Only the member through which we have joined knows us, and we wait for its list.
+    const awaited = this.#rounds.awaitedSlot(nowMs);
+    if (awaited >= 0) {
+      if (!this.#isProbed(awaited) && !this.#shedding.sheds(lateMs)) this.probe(nowMs, awaited, 0);
+      return;
+    }
     if (isResting) {
       this.#rest(nowMs);
       return;

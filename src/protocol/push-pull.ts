@@ -1,11 +1,11 @@
 import { PICK } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
 import { textOf } from '../util/bytes.ts';
-import { MESSAGE } from '../wire/constants.ts';
+import { EXT, MESSAGE } from '../wire/constants.ts';
 import { decodeMessage } from '../wire/decode.ts';
-import { parsePushPull } from '../wire/stream-body.ts';
+import { type PushPullHead, parsePushPull } from '../wire/stream-body.ts';
 import type { Context } from './context.ts';
-import type { CrowdRounds, Teller } from './crowd-rounds.ts';
+import { type CrowdRounds, EXPECTED_MS, type Teller } from './crowd-rounds.ts';
 import type { Announcement, DeltaSync } from './delta-sync.ts';
 import type { Gate } from './gate.ts';
 import { pushPullScaleMs } from './math.ts';
@@ -34,6 +34,10 @@ const CROWD_EXCHANGES = 3;
 const RETRIES = 10;
 /** While timers are late, such an exchange is postponed at most this often. */
 const SHED_MAX = 10;
+/** While we wait for the list of a crowd, an exchange is postponed by one to two times this, ms. */
+const AWAITED_MS = 5000;
+/** Members with these bits in their extension word wait for the list of a crowd. */
+const READS_LISTS = EXT.fast | EXT.deltaSync;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
 export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBefore: number) => void;
@@ -41,6 +45,7 @@ export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBef
 /** Exchanges the full state with other members (protocol §7.6, §14.2). */
 export class PushPull {
   readonly #context: Context;
+  readonly #membership: Membership;
   readonly #streams: Streams;
   readonly #sync: DeltaSync;
   readonly #merger: Merger;
@@ -69,6 +74,7 @@ export class PushPull {
     rounds: CrowdRounds,
   ) {
     this.#context = context;
+    this.#membership = membership;
     this.#sync = sync;
     this.#streams = streams;
     this.#rounds = rounds;
@@ -118,6 +124,10 @@ export class PushPull {
 
   /** An exchange after a join or a crowd. `lateMs` is how late the timer fired. */
   earlyTick(nowMs: number, lateMs: number): void {
+    if (this.#rounds.isAwaited(nowMs)) {
+      this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
+      return;
+    }
     // What we miss may be on its way, or wait in the sockets of others.
     if (this.#shedding.sheds(lateMs)) {
       this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
@@ -183,6 +193,13 @@ export class PushPull {
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
 
+  /** Plans one exchange for the time after a crowd of which a list has told us. */
+  planAfterList(nowMs: number): void {
+    // It must come before the regular one, which is skipped meanwhile.
+    const delayMs = Math.min(this.#rounds.expectedMs - nowMs, this.#intervalMs() / 2);
+    this.planCrowdExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
+  }
+
   /**
    * Plans one early exchange and replaces the one that was planned. Does nothing when the next regular
    * exchange comes sooner, or when there are no regular ones.
@@ -209,10 +226,10 @@ export class PushPull {
 
   /**
    * Returns a function that exchanges state with a member. It begins with the rows of this crowd, which the
-   * member probably lacks, or with all if `isWhole`. They are written only once.
+   * member probably lacks. They are written only once.
    */
-  teller(crowd: Uint32Array, isWhole: boolean): Teller {
-    const announcement = this.#sync.announcement(crowd, isWhole);
+  teller(crowd: Uint32Array): Teller {
+    const announcement = this.#sync.announcement(crowd);
     return (nowMs, slot, done) => this.exchangeWith(nowMs, slot, done, announcement);
   }
 
@@ -249,19 +266,25 @@ export class PushPull {
   /** Exchanges the full state with an address. `report` is called with the outcome. */
   exchange(nowMs: number, to: Address, join: boolean, report: ExchangeReport): void {
     const { config, roster, stats } = this.#context;
+    const state = join ? 'join' : 'exchange';
+    const { changeCount } = roster;
     stats.pushPullsStarted++;
     this.#streams.start({
       to,
       expectsReply: true,
       deadlineMs: nowMs + config.tcpTimeoutMs,
-      message: () => this.draft(join).finish(),
-      state: { join },
+      message: () => this.draft(state).finish(),
+      state,
       finish: (atMs, reply, error) => {
         const aliveBefore = roster.aliveCount;
         const source = sourceOf(join, roster.hasCompany);
+        const isUnchanged = roster.changeCount === changeCount;
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
+          // The list will tell everybody all that we have to say about ourselves.
+          if (problem === undefined && isUnchanged && source === SOURCE.bulk && this.#rounds.isAwaited(endMs))
+            this.#membership.dropOwnNews();
           report(endMs, problem, aliveBefore);
         };
         if (reply === undefined) merged(atMs, error);
@@ -280,17 +303,31 @@ export class PushPull {
       countReject(this.#context.stats, head);
       return undefined;
     }
-    const answer = mayDefer ? { join: head.join } : this.draft(head.join).finish();
+    const state = this.#stateFor(message, head);
+    const answer = mayDefer ? state : this.draft(state).finish();
     this.#merger.start(nowMs, message, head, head.join, sourceOf(head.join, true), false, () => {});
     return answer;
   }
 
+  /**
+   * A newcomer that joins during a crowd gets that crowd later, in one list (protocol §24.5). Whoever has a
+   * name that we know gets everything, because it has to see what we know of that name.
+   */
+  #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
+    if (!head.join) return 'exchange';
+    if (head.nodes !== 1 || this.#rounds.gathering === undefined) return 'join';
+    const record = this.#merger.peek(message, head);
+    const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
+    return readsLists && this.#context.roster.find(record.name) < 0 ? 'crowd' : 'join';
+  }
+
   /** Our state as a push/pull message, written in several turns. */
-  draft(join: boolean): StateDraft {
+  draft(state: WantedState): StateDraft {
     const { config, kernels, strangers } = this.#context;
+    const join = state !== 'exchange';
     const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
-    const isCrowd = join && this.#rounds.isGathering;
-    return new StateDraft(kernels.table, strangers, userState, join, undefined, isCrowd);
+    const crowd = state === 'crowd' ? this.#rounds.gathering : undefined;
+    return new StateDraft(kernels.table, strangers, userState, join, undefined, crowd);
   }
 
   /**
@@ -310,7 +347,7 @@ export class PushPull {
       report(nowMs, `push/pull answer of ${message.length} bytes cannot be read`);
       return;
     }
-    if (head.isCrowd) this.#rounds.expect(nowMs, from);
+    if (head.crowd > 0) this.#rounds.await(nowMs, from, head.crowd);
     this.#merger.start(nowMs, message, head, join, source, true, report);
   }
 

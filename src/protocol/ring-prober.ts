@@ -36,8 +36,6 @@ const DOUBT_PINGS = 3;
 const TRIPS_KEPT_MS = 5000;
 /** Time between two probes of a successor that does not know us yet. */
 const UNTOLD_MS = 2000;
-/** So many members form a ring even during a crowd. They notice when the member dies that all wait for. */
-const AWAKE_MEMBERS = 256;
 
 class RingProbe implements Waiting {
   readonly prober: RingProber;
@@ -121,11 +119,7 @@ export class RingProber {
   #tickToken = 0;
   #watchToken = 0;
 
-  constructor(
-    { context, membership, outbox, pace, sequences, direct }: ProbeParts,
-    streamPing: StreamPing,
-    rounds: CrowdRounds,
-  ) {
+  constructor({ context, membership, outbox, pace, sequences, direct, rounds }: ProbeParts, streamPing: StreamPing) {
     this.#rounds = rounds;
     this.#context = context;
     this.#membership = membership;
@@ -179,8 +173,7 @@ export class RingProber {
   }
 
   #hasWork(nowMs: number): boolean {
-    const { count } = this.#context.roster;
-    return count > 1 && (count <= AWAKE_MEMBERS || !this.#rounds.isAwaited(nowMs));
+    return this.#context.roster.count > 1 && !this.#rounds.isAwaited(nowMs);
   }
 
   /** Starts the timers again if there is work for them. */

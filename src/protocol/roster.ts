@@ -199,9 +199,10 @@ export class Roster {
    * is none. It passes over others in a short loop: a hundred thousand invented members must not stop us.
    */
   nextFast(from: number): number {
-    const { capacity, rowsOffset, u32 } = this.#kernels.table;
+    const { rowsOffset, u32 } = this.#kernels.table;
+    const end = this.slotsEnd;
     let at = (rowsOffset + from * ROW.stride) >>> 2;
-    for (let slot = from; slot < capacity; slot++, at += ROW.stride >>> 2) {
+    for (let slot = from; slot < end; slot++, at += ROW.stride >>> 2) {
       const isUsed = u32[at + (ROW.nameId >>> 2)] !== 0;
       if (isUsed && ((u32[at + (ROW.ext >>> 2)] as number) & EXT.fast) !== 0) return slot;
     }
@@ -299,7 +300,7 @@ export class Roster {
     const entries = internerEntry(u32, 1) + (INTERNER_ENTRY.offset >>> 2);
     const heap = internerEntry(u32, profiles.capacity + 1) << 2;
     const last = ip[ip.length - 1];
-    const end = this.#word(TABLE.rowTop);
+    const end = this.slotsEnd;
     for (let slot = from, row = (this.#at(from) + ROW.profileId) >>> 2; slot < end; slot++, row += ROW.stride >>> 2) {
       const id = rows[row] as number;
       if (id === 0) continue;
@@ -397,7 +398,7 @@ export class Roster {
    * faster than the probe order.
    */
   get slotsEnd(): number {
-    return this.#kernels.table.capacity;
+    return this.#word(TABLE.rowTop);
   }
 
   /** A copy of the slots in use, in probe order. */

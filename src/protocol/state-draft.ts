@@ -3,6 +3,7 @@ import { HEADER, ROW, TABLE } from '../kernels/layout.ts';
 import { bytesEqual } from '../util/bytes.ts';
 import { encodePushPullHeader } from '../wire/messages.ts';
 import { STREAM_LIMITS } from '../wire/stream-body.ts';
+import type { Gathering } from './crowd-rounds.ts';
 import type { Strangers } from './strangers.ts';
 
 /** Members per turn: 1 to 4 ms of work. */
@@ -32,7 +33,7 @@ export class StateDraft {
   readonly #isWary: boolean;
   readonly #userState: () => Uint8Array;
   readonly #join: boolean;
-  readonly #isCrowd: boolean;
+  readonly #crowd: Gathering | undefined;
   readonly #changeCount: number;
   readonly #ownUserState: Uint8Array;
   /** Limit without the user state. */
@@ -42,21 +43,24 @@ export class StateDraft {
   #slot = 0;
   #nodes = 0;
 
-  /** `userState` returns the state of the application. */
+  /**
+   * `userState` returns the state of the application. A `crowd` is left out, and the message says that a list
+   * of it follows.
+   */
   constructor(
     table: MemberTable,
     strangers: Strangers,
     userState: () => Uint8Array,
     join: boolean,
     bytesMax = STREAM_LIMITS.decompressedBytes,
-    isCrowd = false,
+    crowd?: Gathering,
   ) {
     this.#table = table;
     this.#strangers = strangers;
     this.#isWary = strangers.isWary;
     this.#userState = userState;
     this.#join = join;
-    this.#isCrowd = isCrowd;
+    this.#crowd = crowd;
     this.#changeCount = this.#changes();
     this.#ownUserState = userState();
     this.#bytesMax = bytesMax - this.#ownUserState.length;
@@ -71,7 +75,7 @@ export class StateDraft {
   /** Writes the next members. Returns false when none are left. */
   advance(): boolean {
     const table = this.#table;
-    const top = table.u32[TABLE.rowTop >>> 2] as number;
+    const top = this.#crowd?.slotsBefore ?? (table.u32[TABLE.rowTop >>> 2] as number);
     const last = Math.min(top, this.#slot + SLOTS_PER_TURN);
     while (this.#slot < last) {
       if (this.#isWary && this.#strangers.isStranger(this.#slot)) {
@@ -102,7 +106,8 @@ export class StateDraft {
     const out = this.#out;
     this.#out = new Uint8Array(0);
     out.set(userState, this.#at);
-    const head = { nodes: this.#nodes, userStateLength: userState.length, join: this.#join, isCrowd: this.#isCrowd };
+    const crowd = this.#crowd?.size ?? 0;
+    const head = { nodes: this.#nodes, userStateLength: userState.length, join: this.#join, crowd };
     const headBytes = encodePushPullHeader(out, 0, head);
     out.copyWithin(HEADER_BYTES_MAX - headBytes, 0, headBytes);
     return out.subarray(HEADER_BYTES_MAX - headBytes, end);

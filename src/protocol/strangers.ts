@@ -148,7 +148,7 @@ export class Strangers {
   countHeard(): number {
     const { table } = this.#kernels;
     this.#heard = 0;
-    const end = table.rowsOffset + table.capacity * ROW.stride;
+    const end = table.rowsOffset + (table.u32[TABLE.rowTop >>> 2] as number) * ROW.stride;
     for (let at = table.rowsOffset; at < end; at += ROW.stride) {
       if (((table.u8[at + ROW.flags] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) !== 0) this.#heard++;
     }

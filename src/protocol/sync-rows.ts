@@ -1,6 +1,6 @@
 import { shrinkStateCodec } from '../kernels/arenas/packet-codec.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
-import { SYNC_BYTES_MAX } from '../wire/sync-message.ts';
+import { rowsIn, SYNC_BYTES_MAX } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
@@ -105,12 +105,11 @@ export class SyncRows {
   *#check(blocks: readonly Uint8Array[]): Turns<{ problem: string | undefined; rows: number }> {
     const { config, stats, kernels } = this.#context;
     const codec = kernels.stateCodec;
-    const names = new KeySet(config.rngSeed);
+    const names = new KeySet(config.rngSeed, rowsIn(blocks));
     let total = 0;
     for (const block of blocks) {
       if (total > 0) yield;
       const rows = readBlock(kernels, block);
-      names.reserve(rows);
       for (let i = 0; i < rows; i++) names.add(this.#record.of(codec, i).nameKey);
       shrinkStateCodec(codec);
       total += rows;
@@ -182,7 +181,7 @@ export class SyncRows {
    * Writes these rows as blocks, as many as fit into a message. Leaves out members that probably do not
    * exist.
    */
-  *encode(wanted: Uint32Array): Turns<Uint8Array[]> {
+  *encode(wanted: Uint32Array, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
     const { kernels, stats, strangers } = this.#context;
     const slots = strangers.isWary ? chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
     const { delta } = kernels.sync;
@@ -190,7 +189,7 @@ export class SyncRows {
     let room = SYNC_BYTES_MAX - OTHER_BYTES;
     for (let at = 0; at < slots.length && room >= delta.blockBytes; ) {
       if (slots.length > BLOCK_ROWS) yield;
-      const { used, bytes } = encodeBlock(kernels, slots, at);
+      const { used, bytes } = encodeBlock(kernels, slots.subarray(0, at + blockRows), at);
       // A block has room for any row, so this happens only with damaged memory.
       if (used === 0) break;
       at += used;

@@ -60,10 +60,11 @@ export interface Transmit {
   readonly bytes: Uint8Array;
 }
 
-/** Our whole state. A driver that may defer gets it in turns from GossipEngine.draftState(). */
-export interface WantedState {
-  readonly join: boolean;
-}
+/**
+ * Our state for an exchange, for a join, or for a member of a crowd, which gets it without that crowd. A
+ * driver that may defer gets it in turns from GossipEngine.draftState().
+ */
+export type WantedState = 'exchange' | 'join' | 'crowd';
 
 /**
  * A stream exchange for the driver. Connect to `to` and write `bytes`, which are complete (label, encryption

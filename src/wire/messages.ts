@@ -85,8 +85,8 @@ export interface PushPullHeader {
   readonly nodes: number;
   readonly userStateLength: number;
   readonly join: boolean;
-  /** Set when the receiver will get a list of all who join at this time. */
-  readonly isCrowd?: boolean;
+  /** Number of members that are left out, because a list of all who join at this time follows. */
+  readonly crowd?: number;
 }
 
 const KEY = {
@@ -255,8 +255,8 @@ export function encodePushPullHeader(out: Uint8Array, at: number, header: PushPu
   const w = writer
     .reset(out, at)
     .byte(MESSAGE.pushPull)
-    .mapHeader(header.isCrowd ? 4 : 3);
-  if (header.isCrowd) w.verbatim(KEY.crowd).bool(true);
+    .mapHeader(header.crowd ? 4 : 3);
+  if (header.crowd) w.verbatim(KEY.crowd).int(header.crowd);
   w.verbatim(KEY.join).bool(header.join);
   w.verbatim(KEY.nodes).int(header.nodes);
   w.verbatim(KEY.userStateLen).int(header.userStateLength);

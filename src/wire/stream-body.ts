@@ -172,8 +172,8 @@ export class BodyScan {
 
 /** The parts of a push/pull, as offsets into the message. */
 export interface PushPullHead {
-  /** True when a list of all who join at this time follows. */
-  readonly isCrowd: boolean;
+  /** Number of members that are left out, because a list of all who join at this time follows. */
+  readonly crowd: number;
   readonly join: boolean;
   readonly nodes: number;
   /** Where the first node state starts. */
@@ -192,14 +192,14 @@ export function parsePushPull(message: Uint8Array, limits: StreamLimits = STREAM
   if (message.length === 0) return -REJECT.empty;
   if (message[0] !== MESSAGE.pushPull) return -REJECT.unknownType;
   const reader = new MsgpackReader(message, 1);
-  const { isCrowd = false, join, nodes, userStateLength } = readPushPullHeader(reader);
+  const { crowd = 0, join, nodes, userStateLength } = readPushPullHeader(reader);
   if (!reader.ok) return -reader.status;
   if (!within(nodes, limits.nodes) || !within(userStateLength, limits.userBytes)) return -REJECT.oversized;
   const userStateOffset = message.length - userStateLength;
   if (userStateOffset - reader.pos < nodes) return -REJECT.truncated;
   // Without this check a few bytes of LZW could become a million empty entries, which cost seconds of work.
   if (userStateOffset - reader.pos < nodes * limits.nodeBytesMin) return -REJECT.malformed;
-  return { isCrowd, join, nodes, nodesOffset: reader.pos, userStateLength, userStateOffset };
+  return { crowd, join, nodes, nodesOffset: reader.pos, userStateLength, userStateOffset };
 }
 
 function within(value: number, limit: number): boolean {

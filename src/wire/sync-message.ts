@@ -211,12 +211,8 @@ export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: numbe
   const blockCount = has(SYNC_PART.rows) ? cursor.varint() : 0;
   for (let i = 0; i < blockCount && cursor.status === REJECT.none; i++) blocks.push(cursor.read(cursor.varint()));
   if (blocks.some((block) => block.length > DELTA_BLOCK_BYTES_MAX)) cursor.fail(REJECT.oversized);
-  let rows = 0;
-  for (const block of blocks) {
-    const needs = blockNeeds(block);
-    if (typeof needs === 'number') cursor.fail(-needs);
-    else rows += needs.rows;
-  }
+  const rows = rowsIn(blocks);
+  if (rows < 0) cursor.fail(-rows);
   const wantCount = has(SYNC_PART.wants) ? cursor.varint() : 0;
   if (rows > rowsMax || wantCount > wantsMax) cursor.fail(REJECT.oversized);
   const wantBytes = new Cursor(cursor.read(4 * wantCount), 0);
@@ -226,6 +222,17 @@ export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: numbe
   if (cursor.status !== REJECT.none) return -cursor.status;
   const wants = wantBytes.words(wantBytes.bytes.length >>> 2);
   return { step, parts, key, salt, items, sumLow, sumHigh, cells, sketch, rangeBits, ranges, blocks, wants, userState };
+}
+
+/** The number of rows that these blocks announce, or -REJECT. */
+export function rowsIn(blocks: readonly Uint8Array[]): number {
+  let rows = 0;
+  for (const block of blocks) {
+    const needs = blockNeeds(block);
+    if (typeof needs === 'number') return needs;
+    rows += needs.rows;
+  }
+  return rows;
 }
 
 /**

@@ -60,6 +60,39 @@ describe('many members that join through one', () => {
     expect(sim.until(() => sim.node('n0').engine.aliveCount === sim.up.length, 5000)).toBeLessThan(1000);
   });
 
+  it('the answer to a join leaves the crowd out, and the newcomer sends nearly nothing until its list comes', () => {
+    const { sim, newcomers } = cluster(3_600_000);
+    joinAll(sim, newcomers, 15);
+    const { engine } = newcomers[100] as SimNode;
+    // About 50 newcomers were told of one by one, before they were a crowd.
+    expect(engine.memberCount).toBeLessThan(22 + 60);
+    expect(engine.stats.packetsSent).toBeLessThan(8);
+    sim.until(() => sim.isConverged(), 3000);
+    expect(engine.memberCount).toBe(22 + JOINING);
+  });
+
+  it('a member without the fast profile, and one whose name is known, get the crowd with their answer', () => {
+    const { sim, newcomers } = cluster(3_600_000);
+    joinAll(sim, newcomers, 2);
+    const [plain] = sim.addNodes(1, 'late', { tuning: { extensions: false } });
+    sim.crash('n5');
+    sim.restart('n5');
+    joinAll(sim, [plain as SimNode, sim.node('n5')], 50);
+    for (const name of ['late0', 'n5']) expect(sim.node(name).engine.memberCount).toBeGreaterThanOrEqual(22 + JOINING);
+  });
+
+  it('a newcomer whose list is lost asks others later', () => {
+    const { sim, newcomers } = cluster(600_000);
+    joinAll(sim, newcomers, 2);
+    sim.run(100);
+    const last = newcomers.at(-1) as SimNode;
+    const end = sim.rule(({ kind, to }) => (kind === 'stream' && to === last.name ? 'drop' : undefined));
+    sim.run(15_000);
+    end();
+    expect(last.engine.memberCount).toBeLessThan(JOINING);
+    expect(sim.until(() => sim.isConverged(), 50_000)).toBeLessThan(50_000);
+  });
+
   it('a single join is still known to all within some ms', () => {
     const { sim, newcomers } = cluster(30_000);
     const [first, ...others] = newcomers;
