@@ -62,7 +62,7 @@ export class Shard {
   #eventsMs: number | undefined;
   #isTurnPlanned = false;
   readonly #faults = new Faults();
-  readonly #tally = new Tally();
+  readonly #tally: Tally;
   readonly #broadcasts = new Broadcasts();
   #dropsBefore = 0;
   #sentBefore = 0;
@@ -75,6 +75,7 @@ export class Shard {
 
   constructor(input: ShardInput) {
     this.#input = input;
+    this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
     this.#beats = new ShardBeats(

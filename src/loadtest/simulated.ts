@@ -33,7 +33,7 @@ class SimulatedFleet implements Stage {
   readonly nodes: number;
   readonly #options: LoadTestOptions;
   readonly #simulation: Simulation;
-  readonly #tally = new Tally();
+  readonly #tally: Tally;
   readonly #broadcasts = new Broadcasts();
   #broadcastsSent = 0;
   readonly #prng: Prng;
@@ -50,6 +50,7 @@ class SimulatedFleet implements Stage {
   constructor(options: LoadTestOptions) {
     this.#options = options;
     this.nodes = options.nodes;
+    this.#tally = new Tally(options.nodes);
     this.#prng = new Prng(options.seed);
     this.#casualties = new Casualties(options.nodes, this.#prng);
     const { seed, profile, tuning, backend, rejoinIntervalMs } = options;

@@ -18,25 +18,32 @@ export class Tally {
    * must believe that the others are gone.
    */
   faulty: ReadonlySet<number> = new Set();
-  readonly #killedAtMs = new Map<number, number>();
+  /** By node. NaN: it runs. A map would cost as much as the rest of a verdict. */
+  readonly #killedAtMs: Float64Array;
   readonly #verdicts = new Uint32Array(LATENCY_BUCKETS);
-  readonly #firsts = new Map<number, number>();
+  /** By node: the time of the first verdict about it, -1 = none. */
+  readonly #firsts: Int32Array;
   readonly #accused = new Set<number>();
   verdictCount = 0;
   falsePositives = 0;
   #suspicions = 0;
   #refutations = 0;
 
+  constructor(nodes: number) {
+    this.#killedAtMs = new Float64Array(nodes).fill(Number.NaN);
+    this.#firsts = new Int32Array(nodes).fill(-1);
+  }
+
   killed(node: number, atMs: number): void {
-    this.#killedAtMs.set(node, atMs);
+    this.#killedAtMs[node] = atMs;
   }
 
   restarted(node: number): void {
-    this.#killedAtMs.delete(node);
+    this.#killedAtMs[node] = Number.NaN;
   }
 
   isKilled(node: number): boolean {
-    return this.#killedAtMs.has(node);
+    return Number.isFinite(this.#killedAtMs[node]);
   }
 
   /** Counts an event from a live node. */
@@ -49,7 +56,7 @@ export class Tally {
   /** Resets the counters. */
   reset(): void {
     this.#verdicts.fill(0);
-    this.#firsts.clear();
+    this.#firsts.fill(-1);
     this.#accused.clear();
     this.verdictCount = 0;
     this.falsePositives = 0;
@@ -61,7 +68,7 @@ export class Tally {
     return {
       verdicts: this.#verdicts,
       verdictCount: this.verdictCount,
-      firsts: [...this.#firsts],
+      firsts: this.#firstVerdicts(),
       falsePositives: this.falsePositives,
       accused: [...this.#accused],
       suspicions: this.#suspicions,
@@ -69,18 +76,25 @@ export class Tally {
     };
   }
 
+  #firstVerdicts(): Counts['firsts'] {
+    const firsts: [node: number, ms: number][] = [];
+    this.#firsts.forEach((ms, node) => {
+      if (ms >= 0) firsts.push([node, ms]);
+    });
+    return firsts;
+  }
+
   #verdict(observer: number, about: number, atMs: number): void {
-    const killedAtMs = this.#killedAtMs.get(about);
-    if (killedAtMs === undefined) {
+    if (!this.isKilled(about)) {
       if (this.faulty.has(observer) || this.faulty.has(about)) return;
       this.falsePositives++;
       if (this.#accused.size < ACCUSED_MAX) this.#accused.add(about);
       return;
     }
-    const ms = Math.max(0, Math.round(atMs - killedAtMs));
+    const ms = Math.max(0, Math.round(atMs - (this.#killedAtMs[about] as number)));
     const bucket = Math.min(LATENCY_BUCKETS - 1, ms);
     this.#verdicts[bucket] = (this.#verdicts[bucket] as number) + 1;
     this.verdictCount++;
-    if (!this.#firsts.has(about)) this.#firsts.set(about, ms);
+    if (this.#firsts[about] === -1) this.#firsts[about] = ms;
   }
 }
