@@ -17,6 +17,11 @@ const CHANGES = new ChangeView();
 
 /** How often we send the news that a member is dead when it probably never existed. */
 const DOUBTFUL_TRANSMITS = 3;
+/**
+ * Deaths that a leader has told us are gossiped only while less news than this waits. To gossip thousands,
+ * each member would need a thousand packets. An exchange of state finds the same gaps with one stream.
+ */
+export const TOLD_DEATHS_MAX = 120;
 
 /**
  * Outgoing news of members (protocol §10). News is queued and leaves in pings, acks and gossip packets.
@@ -36,6 +41,8 @@ export class Dissemination {
   readonly #planExchanges: (nowMs: number, delayMs: number) => void;
   /** Until this time the exchanges for the present crowd of joins are already planned. */
   #crowdedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The same for a crowd of deaths. */
+  #deathsUntilMs = Number.NEGATIVE_INFINITY;
 
   /**
    * `exchangesFrom(nowMs, delayMs)` plans several exchanges of state; the first one comes after one to two
@@ -80,7 +87,12 @@ export class Dissemination {
   relayDeaths(nowMs: number, first: number, end: number): void {
     const transmits = this.#slices.noteFailures(nowMs, end - first);
     if (this.#slices.isCrowded(nowMs)) this.#exchangeAfterCrowd(nowMs);
-    for (let i = first; i < end; i++) this.#queue.mark(CHANGES.of(this.#context.kernels.table, i), transmits);
+    // Members of other profiles hear only what is gossiped.
+    const room = this.#slices.isMixed ? end - first : Math.max(0, TOLD_DEATHS_MAX - this.#queue.size);
+    if (room < end - first) this.#exchangeAfterDeaths(nowMs);
+    if (room === 0) return;
+    for (let i = first; i < Math.min(end, first + room); i++)
+      this.#queue.mark(CHANGES.of(this.#context.kernels.table, i), transmits);
     this.#ticks.onNewsQueued(transmits > 0);
   }
 
@@ -93,12 +105,20 @@ export class Dissemination {
     // Half of the cluster gossips while it learns which members are gone. This reaches nearly all members,
     // and exchanges of state find the rest. Several are planned, because the first one may be with a dead
     // member.
-    this.#planExchanges(nowMs, COUNTED_MS / 2);
-    for (let slot = 0; slot < roster.slotsEnd; slot++) {
+    this.#exchangeAfterDeaths(nowMs);
+    let left = this.#slices.isMixed ? roster.count : TOLD_DEATHS_MAX;
+    for (let slot = 0; slot < roster.slotsEnd && left > 0; slot++) {
       if (!roster.isUsed(slot) || roster.status(slot) !== STATUS.dead) continue;
       if (nowMs - roster.statusSinceMs(slot) > COUNTED_MS) continue;
       this.announceAccusation(MESSAGE.dead, slot, roster.incarnation(slot), self.name);
+      left--;
     }
+  }
+
+  #exchangeAfterDeaths(nowMs: number): void {
+    if (nowMs < this.#deathsUntilMs) return;
+    this.#deathsUntilMs = nowMs + COUNTED_MS / 2;
+    this.#planExchanges(nowMs, COUNTED_MS / 2);
   }
 
   /** We learned of so many members from others who announce them themselves. */

@@ -37,8 +37,13 @@ export class NewsQueue {
 
   get isEmpty(): boolean {
     if (this.#staged > 0) return false;
-    if (this.#mayHoldNews) this.#mayHoldNews = this.#context.kernels.queue.u32[HEADER.live >>> 2] !== 0;
+    if (this.#mayHoldNews) this.#mayHoldNews = this.size !== 0;
     return !this.#mayHoldNews;
+  }
+
+  /** Number of entries, without the news of the present turn. */
+  get size(): number {
+    return this.#context.kernels.queue.u32[HEADER.live >>> 2] as number;
   }
 
   /**

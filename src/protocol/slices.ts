@@ -1,5 +1,6 @@
 import { mixBits } from '../util/hash.ts';
-import { MESSAGE, STATUS } from '../wire/constants.ts';
+import { STATUS } from '../wire/constants.ts';
+import { CatchUp } from './catch-up.ts';
 import type { Context } from './context.ts';
 import { transmitLimit } from './math.ts';
 import { NewsBatch } from './news-batch.ts';
@@ -29,9 +30,6 @@ const CROWDED_PAUSE_MAX_MS = 160;
 const REPAIR_TRANSMITS = 10;
 const FEW_SHARE = 20;
 export const COUNTED_MS = 2000;
-/** So many of our own verdicts are repeated to a new leader, for so long after the last one. */
-const VERDICTS_KEPT = 16;
-const VERDICT_KEPT_MS = 20_000;
 /** Fewer joins than this are no crowd, however small the cluster is. */
 export const CROWD_MIN = 32;
 /** After a crowd of joins, members find out about the last of them for so long. */
@@ -81,9 +79,12 @@ export class RecentCount {
  * Rodrigues 2004, "Efficient Routing for Peer-to-Peer Overlays"). A hash of the names divides the members
  * into about sqrt(n) slices. The first living member of each slice is its leader. There is no election: each
  * member reads the leaders from its own table. A member with news of its own sends it to the leaders. A
- * leader that hears news for the first time sends it to its slice.
+ * leader that hears news for the first time sends it to its slice, and to the leader of the next slice.
  *
- * Gossip continues in parallel and fills the gaps after a lost packet or the death of a leader. So if two
+ * News that is sent to a dead leader is lost. So a leader repeats the recent deaths when the next slice has a
+ * new leader, and a new leader repeats them to its slice. One living leader is enough for all slices.
+ *
+ * Gossip continues in parallel and fills the gaps after a lost packet. So if two
  * members disagree about a leader, this only costs some ms. The packets are normal gossip packets; nothing on
  * the wire says who leads.
  */
@@ -112,11 +113,11 @@ export class Slices {
   #untold = 0;
   /** Leaders by slice, when we have had news of our own. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
-  /** Our latest verdicts, until when we repeat them, and the slots of the members that we have told. */
-  #verdicts: Uint8Array[] = [];
-  #verdictsUntilMs = 0;
-  #toldLeaders: readonly number[] = [];
-  #hasLostLeader = false;
+  /** When we lead: the leader of the next slice that we have told last, -1 = none. */
+  #nextLeader = -1;
+  /** Deaths that we still have to repeat to our slice, and to that leader. */
+  #sliceCatchUp: CatchUp | undefined;
+  #nextCatchUp: CatchUp | undefined;
   /** Recent urgent news: failures and joins. */
   readonly #failures = new RecentCount();
   readonly #joins = new RecentCount();
@@ -140,7 +141,6 @@ export class Slices {
     let isTold = true;
     if (isOwn) isTold = this.#forLeaders.add(bytes, start, end);
     else if (isLeader && urgency !== URGENCY.suspicion) isTold = this.#forSlice.add(bytes, start, end);
-    if (isOwn && bytes[start] === MESSAGE.dead) this.#keepVerdict(nowMs, bytes.slice(start, end));
     if ((isOwn || isLeader) && !(this.#forLeaders.isEmpty && this.#forSlice.isEmpty)) this.#plan(nowMs);
     const isJoin = urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn;
     (isJoin ? this.#joins : this.#failures).note(nowMs);
@@ -168,23 +168,6 @@ export class Slices {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
     if (!this.#isPaused) this.#context.timers.schedule(nowMs, TIMER.urgentNews, 0);
-  }
-
-  #keepVerdict(nowMs: number, message: Uint8Array): void {
-    if (nowMs >= this.#verdictsUntilMs) this.#verdicts = [];
-    this.#verdictsUntilMs = nowMs + VERDICT_KEPT_MS;
-    if (this.#verdicts.push(message) > VERDICTS_KEPT) this.#verdicts.shift();
-  }
-
-  /** A leader was dead when we told it our verdicts, so its slice has missed them. Tells the new leaders. */
-  #repeatVerdicts(): void {
-    const leaders = this.#leaders();
-    const untold = leaders.filter((slot) => !this.#toldLeaders.includes(slot));
-    const batch = new NewsBatch();
-    for (const message of this.#verdicts) batch.add(message, 0, message.length);
-    this.#context.stats.urgentPackets += batch.send(this.#outbox, untold);
-    this.#toldLeaders = leaders;
-    this.#hasLostLeader = false;
   }
 
   /** True when spread() sends news of this urgency. Otherwise it only counts the news, and needs no bytes. */
@@ -223,12 +206,37 @@ export class Slices {
     this.#context.timers.schedule(nowMs + Math.max(this.#pauseMs, busyMs), TIMER.urgentNews, 0);
     this.#pauseMs = Math.min(2 * this.#pauseMs, this.isCrowded(nowMs) ? CROWDED_PAUSE_MAX_MS : PAUSE_MAX_MS);
     const { stats } = this.#context;
-    if (this.#hasLostLeader) this.#repeatVerdicts();
-    if (!this.#forLeaders.isEmpty) {
-      this.#toldLeaders = this.#leaders();
-      stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#toldLeaders);
+    if (!this.#forLeaders.isEmpty) stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#leaders());
+    if (!this.#forSlice.isEmpty) stats.urgentPackets += this.#forSlice.send(this.#outbox, this.#listeners());
+    if (this.isLeader()) this.#catchUp(nowMs);
+  }
+
+  /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */
+  #catchUp(nowMs: number): void {
+    const next = this.#findNextLeader();
+    if (next !== this.#nextLeader && this.#nextLeader >= 0)
+      this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#nextLeader = next;
+    if (this.#sliceCatchUp?.send(nowMs, this.#slice())) this.#sliceCatchUp = undefined;
+    if (this.#nextCatchUp?.send(nowMs, next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
+    if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
+  }
+
+  /** Slots of those to whom we pass on news as a leader. */
+  #listeners(): number[] {
+    const next = this.#findNextLeader();
+    return next < 0 ? this.#slice() : [...this.#slice(), next];
+  }
+
+  /** The leader of the next slice that has members, -1 = none. */
+  #findNextLeader(): number {
+    const all = this.#allLeaders();
+    const own = sliceOf(this.#ownRank, 31 - Math.clz32(all.length));
+    for (let i = 1; i < all.length; i++) {
+      const { slot } = all[(own + i) % all.length] as Leader;
+      if (slot >= 0) return slot;
     }
-    if (!this.#forSlice.isEmpty) stats.urgentPackets += this.#forSlice.send(this.#outbox, this.#slice());
+    return -1;
   }
 
   /**
@@ -278,23 +286,22 @@ export class Slices {
 
   /** Searches for our slice in advance, so that urgent news need not wait for it. */
   findFollowers(): void {
-    if (this.#context.config.urgentNews && this.isLeader() && this.#followers === undefined) this.#slice();
+    if (!this.#context.config.urgentNews || !this.isLeader()) return;
+    if (this.#followers === undefined) this.#slice();
+    // Without waiting news, the next slice has a new leader only because members have joined.
+    if (!this.#isWaiting) this.#nextLeader = this.#findNextLeader();
   }
 
   /** Something about this member has changed. Updates the leaders. */
   onMemberChange(nowMs: number, slot: number): void {
     const { roster } = this.#context;
-    if (nowMs < this.#verdictsUntilMs && roster.status(slot) === STATUS.dead && this.#toldLeaders.includes(slot)) {
-      this.#hasLostLeader = true;
-      this.#plan(nowMs);
-    }
     if (this.#all !== undefined && roster.isUsed(slot))
       this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
     if (this.#leader.slot < 0) return;
     // The slot will be reused for another member.
     if (this.#followers !== undefined && !roster.isUsed(slot)) this.#followers = undefined;
     if (slot === this.#leader.slot) {
-      if (!isEligible(this.#context, slot) || roster.nameId(slot) !== this.#leader.nameId) this.#leader.slot = -1;
+      if (!isEligible(this.#context, slot) || roster.nameId(slot) !== this.#leader.nameId) this.#loseLeader(nowMs);
       return;
     }
     if (roster.status(slot) > STATUS.suspect || !roster.isUsed(slot)) return;
@@ -302,6 +309,16 @@ export class Slices {
     if (sliceOf(rank, this.#bits) !== sliceOf(this.#ownRank, this.#bits) || !isEligible(this.#context, slot)) return;
     if (this.#followers?.includes(slot) === false) this.#followers.push(slot);
     if (rank < this.#leader.rank) this.#setLeader(this.#leader, slot, rank);
+  }
+
+  #loseLeader(nowMs: number): void {
+    const { config, roster, self } = this.#context;
+    const wasOther = !roster.isSelf(this.#leader.slot);
+    this.#leader.slot = -1;
+    if (!wasOther || !config.urgentNews || !self.isFast || !this.isLeader()) return;
+    this.#sliceCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#plan(nowMs);
   }
 
   /** Forgets the leaders, so that they are searched for again. */
@@ -365,18 +382,18 @@ export class Slices {
         if (isEligible(this.#context, slot)) slots.push(slot);
       return slots;
     }
-    const bits = sliceBits(scope.memberCount);
-    let all = this.#all;
-    if (all?.length !== 1 << bits || !this.#isStillLed(all)) {
-      all = this.#searchAll(bits);
-      this.#all = all;
-    }
-    for (const { slot } of all) {
+    for (const { slot } of this.#allLeaders()) {
       if (slot < 0) continue;
       if (slot === roster.selfSlot) slots.push(...this.#slice());
       else slots.push(slot);
     }
     return slots;
+  }
+
+  #allLeaders(): readonly Leader[] {
+    const bits = sliceBits(this.#context.scope.memberCount);
+    if (this.#all?.length !== 1 << bits || !this.#isStillLed(this.#all)) this.#all = this.#searchAll(bits);
+    return this.#all;
   }
 
   /** True when no leader is gone. New leaders are noticed by onMemberChange(). */

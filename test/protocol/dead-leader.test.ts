@@ -1,18 +1,31 @@
+// @module-tag slow
 import { expect, it } from 'vitest';
+import { TOLD_DEATHS_MAX } from '../../src/protocol/dissemination.ts';
 import { ringPosition } from '../../src/protocol/ring.ts';
 import { sliceRank } from '../../src/protocol/slices.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 
-it('a slice whose leader was dead hears of an earlier death from its new leader, without gossip', () => {
-  const tuning = { gossipIntervalMs: 0, probeIntervalMs: 60_000 };
+const rank = (name: string): number => sliceRank(ringPosition(bytesOf(name)));
+/** Only leaders spread news with this. */
+const NO_GOSSIP = { gossipIntervalMs: 0, probeIntervalMs: 60_000, pushPullIntervalMs: 0 };
+
+/** The names are in the order of the slices, and each slice begins with its leader. */
+function cluster(count: number, tuning: NonNullable<SimulationOptions['tuning']>) {
   const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, rejoinIntervalMs: 0, tuning });
-  const names = sim.addNodes(200).map(({ name }) => name);
+  const names = sim.addNodes(count).map(({ name }) => name);
   sim.acquaint();
   sim.run(3000);
-  const rank = (name: string): number => sliceRank(ringPosition(bytesOf(name)));
-  const [leader] = names.sort((a, b) => rank(a) - rank(b));
+  return { sim, names: names.sort((a, b) => rank(a) - rank(b)) };
+}
+
+const isKnownToAll = (sim: Simulation): boolean => sim.up.every(({ engine }) => engine.aliveCount === sim.up.length);
+
+it('a slice whose leader was dead hears of an earlier death from its new leader, without gossip', () => {
+  const { sim, names } = cluster(200, NO_GOSSIP);
+  const [leader] = names;
   const knowing = (): number => sim.up.filter(({ engine }) => engine.member('n7')?.status === STATUS.dead).length;
   sim.crash('n7');
   sim.run(450);
@@ -21,4 +34,30 @@ it('a slice whose leader was dead hears of an earlier death from its new leader,
   expect(knowing()).toBeLessThan(195);
   sim.run(500);
   expect(knowing()).toBe(198);
+});
+
+it('one living leader is enough for all members to hear of all deaths, without gossip', () => {
+  const { sim, names } = cluster(200, NO_GOSSIP);
+  // Each member looks for its leader once in a period.
+  sim.run(NO_GOSSIP.probeIntervalMs);
+  const leaders = names.filter((name) => sim.node(name).engine.isLeader);
+  expect(leaders.length).toBeGreaterThan(7);
+  // Those who would replace them die, too.
+  for (const leader of leaders.slice(1))
+    for (const name of names.slice(names.indexOf(leader)).slice(0, 3)) sim.crash(name);
+  expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
+});
+
+it('members gossip only some of hundreds of deaths, and all hear of all although packets are lost', () => {
+  const { sim, names } = cluster(400, {});
+  const random = new Prng(1);
+  sim.rule(({ kind }) => (kind === 'packet' && random.unit() < 0.02 ? 'drop' : undefined));
+  for (const name of names.filter((_, i) => i % 2 === 0)) sim.crash(name);
+  let queued = 0;
+  const isOver = (): boolean => {
+    queued = Math.max(queued, sim.node(names[11] as string).engine.queued.news);
+    return isKnownToAll(sim);
+  };
+  expect(sim.until(isOver, 20_000)).toBeLessThan(8000);
+  expect(queued).toBeLessThan(1.5 * TOLD_DEATHS_MAX);
 });
