@@ -77,8 +77,8 @@ class Interner {
   /// chain is full.
   uint32_t intern(const uint8_t* bytes, std::size_t size) {
     if (size > layout::kBlockBytesMax) return 0;
-    const auto length = static_cast<uint32_t>(size);
-    return intern(bytes, length, find(bytes, length));
+    const std::span<const uint8_t> all(bytes, size);
+    return intern(all, find(all, hash_of(all)));
   }
 
   /// The result of a search. The id is 0 when the bytes are unknown.
@@ -87,23 +87,25 @@ class Interner {
     uint32_t id;
   };
 
-  /// `length` is at most kBlockBytesMax.
-  Found find(const uint8_t* bytes, uint32_t length) const { return find(bytes, length, hash_of(bytes, length)); }
-  Found find(const uint8_t* bytes, uint32_t length, uint32_t hash) const { return {hash, search(bytes, length, hash)}; }
-
-  uint32_t hash_of(const uint8_t* bytes, uint32_t length) const {
-    return murmur3(bytes, length, words_[layout::interner::hashSeed / 4]);
+  /// The parts of a search, for at most kBlockBytesMax bytes.
+  uint32_t hash_of(std::span<const uint8_t> bytes) const {
+    return murmur3(bytes.data(), static_cast<uint32_t>(bytes.size()), words_[layout::interner::hashSeed / 4]);
+  }
+  Found find(std::span<const uint8_t> bytes, uint32_t hash) const {
+    return {hash, search(bytes.data(), static_cast<uint32_t>(bytes.size()), hash)};
   }
 
-  /// Asks for the memory that a search reads first, then for that which it reads next.
+  /// The first id that a search for this hash looks at. It is usually the right one.
+  uint32_t first_id(uint32_t hash) const { return buckets_[hash & mask_]; }
+
+  /// Each of these asks for the memory that the next one reads.
   void fetch_bucket(uint32_t hash) const { fetch(buckets_ + (hash & mask_)); }
-  void fetch_entry(uint32_t hash) const {
-    const uint32_t id = buckets_[hash & mask_];
-    fetch(entries_ + (id - 1 < capacity_ ? id - 1 : 0));
-  }
+  void fetch_entry(uint32_t id) const { fetch(entries_ + (id - 1 < capacity_ ? id - 1 : 0)); }
+  void fetch_bytes(uint32_t id) const { fetch(bytes(id).data()); }
 
   /// Like intern() above, for bytes that were searched for after the last change.
-  uint32_t intern(const uint8_t* bytes, uint32_t length, Found found) {
+  uint32_t intern(std::span<const uint8_t> bytes, Found found) {
+    const auto length = static_cast<uint32_t>(bytes.size());
     const auto [hash, known] = found;
     if (known != 0) {
       retain(known);
@@ -131,14 +133,14 @@ class Interner {
     entry.refs = 1;
     bucket = id;
     words_[layout::header::live / 4]++;
-    if (length > 0) std::memcpy(heap_base_ + offset, bytes, length);
+    if (length > 0) std::memcpy(heap_base_ + offset, bytes.data(), length);
     return id;
   }
 
   /// Returns the id of these bytes without adding a reference; 0 when they are unknown.
   uint32_t lookup(const uint8_t* bytes, std::size_t size) const {
     if (size > layout::kBlockBytesMax) return 0;
-    return find(bytes, static_cast<uint32_t>(size)).id;
+    return find({bytes, size}, hash_of({bytes, size})).id;
   }
 
   void retain(uint32_t id) {

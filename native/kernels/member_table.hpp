@@ -156,9 +156,9 @@ class MemberTable {
   /// So many records are looked up before the first of them is applied.
   static constexpr uint32_t kAhead = 16;
 
-  /// Looks up the names of some records, and asks for the memory of all their rows at once. In a process with
-  /// thousands of tables none of it is in the processor's cache. To wait for one row after the other would
-  /// take longer than all the work.
+  /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a
+  /// process with thousands of tables none of it is in the processor's cache. To wait for one piece after the
+  /// other would take longer than all the work. So each loop asks for what the next one reads.
   void look_ahead(const RecordView& view, uint32_t first, uint32_t count, Interner::Found* found) {
     std::span<const uint8_t> names[kAhead];
     for (uint32_t i = 0; i < count; i++) {
@@ -166,27 +166,42 @@ class MemberTable {
       if (claim_of(record) != kNothing && has_name(view, record)) {
         names[i] = view.bytes(record.name_offset, record.name_length);
       }
-      found[i] = {names_->hash_of(names[i].data(), static_cast<uint32_t>(names[i].size())), 0};
+      found[i] = {names_->hash_of(names[i]), 0};
       names_->fetch_bucket(found[i].hash);
     }
-    for (uint32_t i = 0; i < count; i++) names_->fetch_entry(found[i].hash);
     for (uint32_t i = 0; i < count; i++) {
-      if (names[i].empty()) continue;
-      found[i] = names_->find(names[i].data(), static_cast<uint32_t>(names[i].size()), found[i].hash);
+      found[i].id = names_->first_id(found[i].hash);
+      names_->fetch_entry(found[i].id);
       rows_.fetch_slot_of(found[i].id);
     }
-    uint32_t new_profiles[kAhead];
-    uint32_t news = 0;
     for (uint32_t i = 0; i < count; i++) {
+      names_->fetch_bytes(found[i].id);
       rows_.fetch_row_of(found[i].id);
-      if (names[i].empty() || rows_.slot_of(found[i].id) != MemberRows::kNone) continue;
+    }
+    for (uint32_t i = 0; i < count; i++) found[i] = names_->find(names[i], found[i].hash);
+    fetch_profiles(view, first, count, found);
+  }
+
+  void fetch_profiles(const RecordView& view, uint32_t first, uint32_t count, const Interner::Found* found) {
+    uint32_t ids[kAhead];
+    uint32_t known = 0;
+    uint32_t hashes[kAhead];
+    uint32_t unknown = 0;
+    for (uint32_t i = 0; i < count; i++) {
       const Record record = view.record(first + i);
       if (!has_profile(view, record)) continue;
-      compose(view, record);
-      new_profiles[news] = profiles_->hash_of(draft_.bytes().data(), static_cast<uint32_t>(draft_.bytes().size()));
-      profiles_->fetch_bucket(new_profiles[news++]);
+      const uint32_t slot = rows_.slot_of(found[i].id);
+      if (slot != MemberRows::kNone) {
+        ids[known] = rows_.row(slot).profile_id;
+        profiles_->fetch_entry(ids[known++]);
+      } else {
+        compose(view, record);
+        hashes[unknown] = profiles_->hash_of(draft_.bytes());
+        profiles_->fetch_bucket(hashes[unknown++]);
+      }
     }
-    for (uint32_t i = 0; i < news; i++) profiles_->fetch_entry(new_profiles[i]);
+    for (uint32_t i = 0; i < known; i++) profiles_->fetch_bytes(ids[i]);
+    for (uint32_t i = 0; i < unknown; i++) profiles_->fetch_entry(profiles_->first_id(hashes[i]));
   }
 
   static bool has_name(const RecordView& view, const Record& record) {
@@ -248,7 +263,7 @@ class MemberTable {
     if (rows_.is_out_full()) return need::out;
     const auto name = view.bytes(record.name_offset, record.name_length);
     // A record before this one may have brought the same new name.
-    if (found.id == 0) found = names_->find(name.data(), record.name_length, found.hash);
+    if (found.id == 0) found = names_->find(name, found.hash);
     const uint32_t slot = rows_.slot_of(found.id);
     if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
     if (slot == MemberRows::kNone) return need::none;
@@ -402,7 +417,7 @@ class MemberTable {
     const uint32_t profile_id = profiles_->intern(draft_.bytes().data(), draft_.bytes().size());
     if (profile_id == 0) return need::profiles;
     if (profile_id == kCrowded) return need::refusal;
-    const uint32_t name_id = names_->intern(name.data(), static_cast<uint32_t>(name.size()), found);
+    const uint32_t name_id = names_->intern(name, found);
     // The interner may be shared with other tables. Then it can be larger than our index by name.
     if (name_id == 0 || name_id >= rows_.name_capacity()) {
       names_->release(name_id);

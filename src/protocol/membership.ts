@@ -309,16 +309,18 @@ export class Membership {
     const isSparse = strangers.isWary || scope.isPart;
     for (let left = isSparse ? roster.count + 1 : steps; left > 0; left--) {
       left -= strangers.skipDoubtful();
-      const slot = kernels.table.nextProbe(nowMs, this.#reapAfterMs);
+      const slot = this.#walk(nowMs);
       if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, undefined);
       if (slot >= 0 && !strangers.isDoubtful(slot) && scope.has(slot) && !isProbed(slot)) return slot;
     }
     return -1;
   }
 
-  get #reapAfterMs(): number {
-    const { gossipToTheDeadMs, keepGoneMs } = this.#context.config;
-    return Math.max(gossipToTheDeadMs, keepGoneMs);
+  /** One step along the probe list. It may remove members. */
+  #walk(nowMs: number): number {
+    const { config, kernels, suspicionLog } = this.#context;
+    suspicionLog.keepNames();
+    return kernels.table.nextProbe(nowMs, Math.max(config.gossipToTheDeadMs, config.keepGoneMs));
   }
 
   /** The timer of a suspicion fired (protocol §9.6). */
@@ -564,13 +566,13 @@ export class Membership {
 
   /** Invented members make room for others. Returns false when none of them went. */
   #evict(nowMs: number): boolean {
-    const { kernels, roster, strangers } = this.#context;
+    const { roster, strangers } = this.#context;
     const before = roster.count;
     for (const slot of strangers.toEvict(nowMs)) {
       this.accuse(nowMs, slot, MESSAGE.dead, roster.incarnation(slot));
       strangers.forget(slot);
     }
-    kernels.table.nextProbe(nowMs, this.#reapAfterMs);
+    this.#walk(nowMs);
     this.#applyChanges(nowMs, undefined);
     return roster.count < before;
   }

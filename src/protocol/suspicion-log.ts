@@ -44,6 +44,8 @@ export class SuspicionLog {
    */
   #entries: (Suspicion | string | number)[] = [];
   #count = 0;
+  /** True when a suspicion has ended since keepNames(). */
+  #hasUnnamed = false;
   readonly #roster: Pick<Roster, 'name'>;
 
   constructor(self: string, roster: Pick<Roster, 'name'>) {
@@ -79,16 +81,27 @@ export class SuspicionLog {
     outcome: Exclude<SuspicionOutcome, 'waiting'>,
     by?: string,
   ): void {
-    // The slot may soon belong to another member.
-    const name = this.#roster.name(slot);
     if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
-      if (outcome === 'failed') this.failed(nowMs, name, by ?? name);
+      if (outcome !== 'failed') return;
+      const name = this.#roster.name(slot);
+      this.failed(nowMs, name, by ?? name);
       return;
     }
-    suspicion.name = name;
+    this.#hasUnnamed = true;
     suspicion.outcome = outcome;
     suspicion.endMs = nowMs;
-    suspicion.endedBy = by ?? name;
+    suspicion.endedBy = by;
+  }
+
+  /**
+   * Call this before members are removed, because their slots are used again. Until then the log reads no
+   * names: in a storm of suspicions it forgets nearly all of them sooner.
+   */
+  keepNames(): void {
+    if (!this.#hasUnnamed) return;
+    this.#hasUnnamed = false;
+    for (const entry of this.#entries)
+      if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#roster.name(entry.slot);
   }
 
   /** A member was declared dead without a suspicion here. */
@@ -128,7 +141,7 @@ export class SuspicionLog {
     const { steps: confirmations = [], outcome, endMs, endedBy } = suspicion;
     const kind = by === this.#self ? 'unanswered' : 'suspected';
     const steps: SuspicionStep[] = [{ atMs: startMs, kind, by, leftMs: Math.ceil(longestMs) }, ...confirmations];
-    if (outcome !== 'waiting') steps.push({ atMs: endMs, kind: outcome, by: endedBy, leftMs: 0 });
+    if (outcome !== 'waiting') steps.push({ atMs: endMs, kind: outcome, by: endedBy ?? name, leftMs: 0 });
     return { name, startMs, longestMs, shortestMs, outcome, steps };
   }
 }

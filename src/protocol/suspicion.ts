@@ -35,7 +35,8 @@ export class Suspicion {
    */
   remindToken = 0;
   /**
-   * What the log keeps: the suspect, with its name after the end; the position in the log, and what followed.
+   * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
+   * followed.
    */
   slot = -1;
   name = '';
@@ -43,7 +44,7 @@ export class Suspicion {
   steps: SuspicionStep[] | undefined;
   outcome: SuspicionOutcome = 'waiting';
   endMs = 0;
-  endedBy = '';
+  endedBy: string | undefined;
   /** The deadline was postponed once because this process had stood still (protocol §12.3). */
   isPostponed = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */

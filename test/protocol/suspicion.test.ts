@@ -51,6 +51,7 @@ describe('the log of suspicions', () => {
     log.began(0, suspicion);
     expect(log.list(1)).toMatchObject([{ name: 'a', outcome: 'waiting' }]);
     log.ended(5, 0, suspicion, 'answered');
+    log.keepNames();
     names[0] = 'c';
     expect(log.list(6)).toMatchObject([{ name: 'a', outcome: 'answered', steps: [{ by: 'b' }, { by: 'a' }] }]);
   });
