@@ -34,6 +34,7 @@ export function stringLength({ u32 }: Interner, id: number): number {
 export class NameTexts {
   readonly #names: Interner;
   readonly #known: (string | undefined)[] = [];
+  #last = '';
 
   constructor(names: Interner) {
     this.#names = names;
@@ -50,14 +51,27 @@ export class NameTexts {
     return text;
   }
 
+  /** The text of a name in a message. One member often accuses many, so the last name is tried first. */
+  at(bytes: Uint8Array, at: number, length: number): string {
+    if (isTextAt(this.#last, bytes, at, length)) return this.#last;
+    const id = this.#names.lookupAt(bytes, at, length);
+    const text = id === 0 ? textOf(bytes.subarray(at, at + length)) : this.of(id);
+    this.#last = text.length === length ? text : '';
+    return text;
+  }
+
   #isSame(text: string, id: number): boolean {
     const names = this.#names;
     const at = stringOffset(names, id);
-    if (at === 0 || stringLength(names, id) !== text.length) return false;
-    const { u8 } = names;
-    for (let i = 0; i < text.length; i++) if (u8[at + i] !== text.charCodeAt(i)) return false;
-    return true;
+    return at !== 0 && isTextAt(text, names.u8, at, stringLength(names, id));
   }
+}
+
+/** `text` must be ASCII. */
+function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): boolean {
+  if (length !== text.length) return false;
+  for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== text.charCodeAt(i)) return false;
+  return true;
 }
 
 /** Data of a member that engines need often. Shared: do not change it. */

@@ -2,7 +2,7 @@ import { internerEntry } from '../kernels/arenas/interner.ts';
 import { type Arena, type EngineKernels, PROFILE } from '../kernels/contract.ts';
 import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../util/address.ts';
-import { latin1, textOf } from '../util/bytes.ts';
+import { latin1 } from '../util/bytes.ts';
 import { EXT, STATUS, type Status } from '../wire/constants.ts';
 import { encodeAlive } from '../wire/messages.ts';
 import {
@@ -162,8 +162,7 @@ export class Roster {
   }
   /** The text of a name in a message. For the names of members it is kept. */
   textAt(bytes: Uint8Array, at: number, length: number): string {
-    const id = this.#kernels.names.lookupAt(bytes, at, length);
-    return id === 0 ? textOf(bytes.subarray(at, at + length)) : this.#texts.of(id);
+    return this.#texts.at(bytes, at, length);
   }
   /** Position of the member on the ring: `ringPosition()` of its name. */
   ringPosition(slot: number): number {
