@@ -11,7 +11,7 @@ import { WorkingCluster } from './work.mjs';
  * Attacks that fill the member table come last, because the short form runs all attacks against the same
  * cluster.
  */
-const ATTACKS = ['calm', 'dead', 'reflect', 'replay', 'silent', 'junk', 'nils', 'volley', 'flood', 'ghosts', 'rows', 'answers'];
+const ATTACKS = ['calm', 'dead', 'reflect', 'replay', 'silent', 'junk', 'nils', 'volley', 'giants', 'flood', 'ghosts', 'rows', 'answers', 'noise'];
 /** Attacks of the short form: they need little processor time on both sides. */
 const CHEAP = ['dead', 'reflect', 'replay', 'silent', 'flood'];
 const BACKENDS = ['native', 'js'];
@@ -22,7 +22,7 @@ Shows what each attacker spent and what the cluster paid. The exit code is 1 whe
 
   ATTACK      ${ATTACKS.join(', ')}; default all
   --backend   kernels of the cluster; default first native, then js
-  --short     for CI, a minute instead of ten: some attacks, one after the other against one cluster, first without keys,
+  --short     for CI, a minute instead of twenty: some attacks, one after the other against one cluster, first without keys,
               then encrypted. Everything may take five times as long, because such machines are busy,
               and longer when the cluster gets little processor time
   --write     write the table into docs/limits.md. Rows of attacks that were not made now stay

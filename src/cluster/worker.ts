@@ -2,6 +2,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { HearsayError } from '../util/errors.ts';
 import { ClusterHost } from './host.ts';
 import type { FromWorker, ToWorker, WireError } from './link.ts';
+import { Poster } from './poster.ts';
 import type { StallWatch } from './stall-watch.ts';
 import type { WorkerInput } from './worker-link.ts';
 
@@ -10,7 +11,8 @@ export function runEngineThread(): void {
   const port = parentPort;
   if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
   const { settings, requireJoin, stallWatch } = workerData as WorkerInput;
-  const post = (message: FromWorker): void => port.postMessage(message);
+  const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
+  const post = (message: FromWorker): void => poster.post(message);
 
   let watch: StallWatch | undefined;
   /** Callbacks for messages with events that are not delivered yet. Messages stay in order. */

@@ -23,15 +23,15 @@ export class NodeStreams {
   readonly budget: StreamBudget;
   readonly ownState: OwnState;
   isStopped = false;
-  readonly #pace: Pace;
+  readonly pace: Pace;
 
   constructor(engine: GossipEngine, world: StreamWorld, turn: Turn, bytesMax?: number) {
     this.engine = engine;
     this.world = world;
     this.turn = turn;
     this.budget = new StreamBudget(bytesMax);
-    this.#pace = new Pace(world);
-    this.ownState = new OwnState(engine, world, this.#pace);
+    this.pace = new Pace(world);
+    this.ownState = new OwnState(engine, world, this.pace);
   }
 
   /** Runs an exchange that the engine asks for. */
@@ -65,7 +65,7 @@ export class NodeStreams {
       done();
       return;
     }
-    this.#pace.next(() => {
+    this.pace.next(() => {
       if (!this.isStopped && !isOver()) this.prepare(request, isOver, done);
     });
   }
@@ -80,7 +80,7 @@ export class NodeStreams {
       done(answer);
       return;
     }
-    this.#pace.next(() => {
+    this.pace.next(() => {
       if (!this.isStopped && !isOver()) this.complete(this.turn(rest), isOver, done);
     });
   }

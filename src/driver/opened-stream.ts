@@ -60,7 +60,7 @@ export class OpenedStream {
   }
 
   #makeBytes(done: (bytes: Uint8Array | Error) => void): void {
-    const { engine, ownState, world } = this.#streams;
+    const { engine, ownState, pace, world } = this.#streams;
     const { state } = this.#request;
     if (state) {
       ownState.request(state, done);
@@ -68,7 +68,9 @@ export class OpenedStream {
     }
     const { pack } = this.#request;
     if (pack)
-      world.jobs.pack(pack, (packed) => done(packed instanceof Error ? packed : engine.sealStream(packed, true)));
+      world.jobs.pack(pack, (packed) =>
+        packed instanceof Error ? done(packed) : pace.finish(engine.sealStream(packed, true), done),
+      );
     else done(this.#request.bytes);
   }
 

@@ -12,7 +12,14 @@ interface Made {
   /** The message, compressed. */
   readonly packed: Uint8Array;
   /** The sealed answer, and the key with which it was sealed. */
-  answer: { readonly bytes: Uint8Array; readonly key: Uint8Array | undefined } | undefined;
+  answer: Answer | undefined;
+}
+
+interface Answer {
+  readonly key: Uint8Array | undefined;
+  /** undefined while it is being sealed. */
+  bytes: Uint8Array | undefined;
+  readonly waiting: ((bytes: Uint8Array) => void)[];
 }
 
 type Taker = (made: Made | Error) => void;
@@ -39,7 +46,10 @@ export class OwnState {
 
   /** The state as a request of ours. */
   request(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
-    this.#make(state, (made) => done(made instanceof Error ? made : this.#engine.sealStream(made.packed, true)));
+    this.#make(state, (made) => {
+      if (made instanceof Error) done(made);
+      else this.#pace.finish(this.#engine.sealStream(made.packed, true), done);
+    });
   }
 
   /**
@@ -53,12 +63,20 @@ export class OwnState {
         return;
       }
       const key = this.#engine.config.keyring?.primary;
-      if (made.answer?.key !== key || made.answer === undefined) {
-        made.answer = { bytes: this.#engine.sealStream(made.packed, false), key };
-      }
-      const { bytes } = made.answer;
-      this.#pace.next(() => done(bytes), bytes.length / TURN_BYTES);
+      if (made.answer?.key !== key || made.answer === undefined) made.answer = this.#seal(made.packed, key);
+      const write = (bytes: Uint8Array): void => this.#pace.next(() => done(bytes), bytes.length / TURN_BYTES);
+      if (made.answer.bytes) write(made.answer.bytes);
+      else made.answer.waiting.push(write);
     });
+  }
+
+  #seal(packed: Uint8Array, key: Uint8Array | undefined): Answer {
+    const answer: Answer = { key, bytes: undefined, waiting: [] };
+    this.#pace.finish(this.#engine.sealStream(packed, false), (bytes) => {
+      answer.bytes = bytes;
+      for (const write of answer.waiting.splice(0)) write(bytes);
+    });
+    return answer;
   }
 
   #make(state: WantedState, taker: Taker): void {

@@ -1,4 +1,5 @@
 import type { Clock } from '../util/clock.ts';
+import type { Turns } from '../util/turns.ts';
 
 interface Part {
   readonly share: number;
@@ -26,6 +27,13 @@ export class Pace {
   next(run: () => void, share = 1): void {
     this.#waiting.push({ share, run });
     if (!this.#isPausing) this.#work();
+  }
+
+  /** Does the first turn of some work now, and each further one as a piece. */
+  finish<T>(work: Turns<T>, done: (result: T) => void): void {
+    const step = work.next();
+    if (step.done) done(step.value);
+    else this.next(() => this.finish(work, done));
   }
 
   #work(): void {

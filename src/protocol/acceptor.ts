@@ -1,5 +1,6 @@
 import { type Address, sameHost } from '../util/address.ts';
-import { bytesEqual, bytesOf } from '../util/bytes.ts';
+import { bytesEqual, bytesOf, keepable } from '../util/bytes.ts';
+import type { Turns } from '../util/turns.ts';
 import { MESSAGE, REJECT } from '../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../wire/decode.ts';
 import { encodeAck } from '../wire/messages.ts';
@@ -10,7 +11,6 @@ import type { DeltaSync } from './delta-sync.ts';
 import type { Layers } from './layers.ts';
 import type { PushPull } from './push-pull.ts';
 import { countReject, countStranger } from './stats.ts';
-import type { Turns } from './turns.ts';
 import type { WantedState } from './types.ts';
 
 const ACK_BYTES_MAX = 64;
@@ -71,7 +71,7 @@ export class Acceptor {
       type: 'message',
       from: this.#sender(mail.claimed, from),
       address: { ip: from.ip.slice(), port: from.port },
-      payload: mail.payload.slice(),
+      payload: keepable(mail.payload),
       via: 'stream',
     });
   }

@@ -2,8 +2,9 @@ import { grownDigestArena } from '../kernels/arenas/digest.ts';
 import type { Digest } from '../kernels/contract.ts';
 import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../kernels/layout.ts';
 import { type Address, formatAddress } from '../util/address.ts';
+import { atOnce, type Turns } from '../util/turns.ts';
 import { EXT } from '../wire/constants.ts';
-import { decodeSync, encodeSync, rowsIn, SYNC_PART, type SyncMessage } from '../wire/sync-message.ts';
+import { decodeSync, encodeSyncInTurns, rowsIn, SYNC_PART, type SyncMessage } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
@@ -11,7 +12,6 @@ import type { Membership } from './membership.ts';
 import { countReject } from './stats.ts';
 import type { ReplyStep, Streams } from './streams.ts';
 import { type MergedRows, SyncRows } from './sync-rows.ts';
-import { atOnce, type Turns } from './turns.ts';
 
 /** With fewer members it is cheaper to send everything than to find the differences. */
 const SKETCH_MEMBERS_MIN = 17;
@@ -30,6 +30,8 @@ const CROWD_ROWS = 1024;
 const HASHED_ROWS = 16_384;
 /** Members of a larger table that get new hashes in one turn. */
 const STEP_ROWS = { first: 2048, most: 8192 } as const;
+/** Rows with long names or metadata take ten times as long. Then each step is as short as this. */
+const LONG_STEP_ROWS = 1024;
 /** After this many turns of others, a conversation that did not go on has lost its stream. */
 const PATIENCE_TURNS = 256;
 const NO_BYTES = new Uint8Array(0);
@@ -174,17 +176,17 @@ export class DeltaSync {
     if (announcement.opening !== undefined) return;
     const blocks = yield* this.#rows.encode(announcement.crowd, CROWD_ROWS);
     yield* this.#hashInTurns(conversation);
-    announcement.opening ??= this.#open(conversation, blocks);
+    announcement.opening ??= yield* encodeSyncInTurns(this.#open(conversation, blocks));
   }
 
   /** The table must have been hashed for this conversation. */
-  #open(conversation: Conversation, blocks: readonly Uint8Array[]): Uint8Array {
+  #open(conversation: Conversation, blocks: readonly Uint8Array[]): SyncMessage {
     const message = this.#message(1, conversation);
     if (blocks.length > 0) message.parts |= SYNC_PART.rows;
     message.blocks = blocks;
     this.#addUserState(message);
     if (message.items >= SKETCH_MEMBERS_MIN) this.#addSketch(message, this.#estimate);
-    return encodeSync(message);
+    return message;
   }
 
   /** Handles a message of either side. `own` is the conversation when we opened it, else undefined. */
@@ -218,7 +220,7 @@ export class DeltaSync {
     if (answer === undefined || (own !== undefined && answer.parts === 0))
       return { answer: undefined, expectsReply: false, problem: undefined };
     const expectsReply = (answer.parts & SYNC_PART.last) === 0 && answer.step < 4 && answer.parts !== 0;
-    return { answer: this.#counted(encodeSync(answer)), expectsReply, problem: undefined };
+    return { answer: this.#counted(yield* encodeSyncInTurns(answer)), expectsReply, problem: undefined };
   }
 
   /** Makes the message of step 2. */
@@ -389,14 +391,15 @@ export class DeltaSync {
   *#hashInTurns(conversation: Conversation): Turns<void> {
     const { sync, table } = this.#context.kernels;
     const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
-    if (rowTop <= HASHED_ROWS) {
+    const { hasLongRows } = this.#context.roster;
+    if (rowTop <= (hasLongRows ? LONG_STEP_ROWS : HASHED_ROWS)) {
       this.#hash(conversation);
       return;
     }
     for (let use = uses.get(sync.digest); use && use.patience-- > 0; use = uses.get(sync.digest)) yield;
     for (let rows = 0; rows < rowTop; ) {
       // The first steps are short, because V8 may not have compiled the hashes yet.
-      rows += Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
+      rows += hasLongRows ? LONG_STEP_ROWS : Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
       this.#hash(conversation, rows);
       uses.set(sync.digest, { conversation, patience: PATIENCE_TURNS });
       yield;

@@ -3,6 +3,7 @@ import { QUEUE } from '../kernels/layout.ts';
 import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
+import type { Turns } from '../util/turns.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
@@ -14,7 +15,7 @@ import { countReject, type EngineStats } from './stats.ts';
 import type { Suspicion } from './suspicion.ts';
 import type { SuspicionRecord } from './suspicion-log.ts';
 import { TIMER, type Timer } from './timers.ts';
-import { answerOf, type Turns } from './turns.ts';
+import { answerOf } from './turns.ts';
 import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit, WantedState } from './types.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -288,8 +289,8 @@ export class GossipEngine {
   }
 
   /** Seals a message from packStream(): returns the bytes to write. `isRequest` is false for answers. */
-  sealStream(packed: Uint8Array, isRequest: boolean): Uint8Array {
-    return this.#parts.streamSeal.wrapPacked(packed, isRequest);
+  sealStream(packed: Uint8Array, isRequest: boolean): Turns<Uint8Array> {
+    return this.#parts.streamSeal.wrapInTurns(packed, isRequest);
   }
 
   /** The time of the next handleTimeout(). */
@@ -454,7 +455,8 @@ export class GossipEngine {
     const answer = yield* this.#parts.acceptor.handle(nowMs, from, message, mayDefer);
     if (answer === undefined) return { bytes: NO_BYTES, more: false };
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };
-    return { bytes: this.#parts.streamSeal.wrap(answer, false), more: answer[0] === MESSAGE.sync };
+    const { streamSeal } = this.#parts;
+    return { bytes: yield* streamSeal.wrapInTurns(streamSeal.pack(answer), false), more: answer[0] === MESSAGE.sync };
   }
 
   #advance(nowMs: number): void {

@@ -1,6 +1,6 @@
 import { PICK } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
-import { bytesOf, concatBytes } from '../util/bytes.ts';
+import { bytesOf, concatBytes, keepable } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EXT, STATUS } from '../wire/constants.ts';
 import type { Context } from './context.ts';
@@ -156,7 +156,7 @@ export class Layers {
     stats.layerMessagesReceived++;
     const member = from >= 0 ? this.#refs.at(from) : new Stranger(address ?? NOWHERE, address ? message.length : 0);
     if (from >= 0) running.heard.add(member);
-    const body = message.slice(1);
+    const body = keepable(message.subarray(1));
     running.answersLeft = running.kind.limits.answers;
     this.#passTo(nowMs, running, member, (layer) => {
       if ((id & STATE_BIT) === 0) layer.receive?.(nowMs, member, body, isReliable);

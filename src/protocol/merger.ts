@@ -1,4 +1,4 @@
-import { grownPacketCodecArena, shrinkStateCodec } from '../kernels/arenas/packet-codec.ts';
+import { grownPacketCodecArena } from '../kernels/arenas/packet-codec.ts';
 import { STATUS_UNKNOWN } from '../kernels/contract.ts';
 import { CODEC } from '../kernels/layout.ts';
 import { sameEndpoint } from '../util/address.ts';
@@ -32,6 +32,9 @@ const CHANGE_POINTS = 6;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;
 const APPLY_NODES = 160;
+/** Most bytes for one call of the codec, and how many bytes cost a point. A node state has at most 64 KiB. */
+const CALL_BYTES = 256 * 1024;
+const POINT_BYTES = 256;
 /** Reserve for node states that are longer than the others. */
 const NODE_BYTES = 1024;
 /**
@@ -176,10 +179,11 @@ export class Merger {
       job.versions ??= new VersionCheck(this.#context.self.vsn);
       if (job.left > 0) {
         if (left <= 0) return 0;
+        const { at } = job;
         indexed = this.#index(job, CHECK_NODES);
         if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state cannot be read');
         this.#check(job, job.versions, indexed);
-        left -= indexed * NODE_POINTS;
+        left -= Math.max(indexed * NODE_POINTS, (job.at - at) / POINT_BYTES);
         if (job.left > 0) continue;
       }
       const problem = this.#verdict(job, job.versions);
@@ -187,7 +191,7 @@ export class Merger {
       job.isChecked = true;
       this.#membership.expect(job.nodes, job.source);
       // A short list is still indexed from the check.
-      if (job.nodes <= APPLY_NODES) left -= this.#apply(nowMs, job, job.nodes);
+      if (job.nodes <= APPLY_NODES && indexed === job.nodes) left -= this.#apply(nowMs, job, job.nodes);
       else {
         job.at = 0;
         job.left = job.nodes;
@@ -195,18 +199,18 @@ export class Merger {
     }
     while (job.left > 0) {
       if (left <= 0) return 0;
+      const { at } = job;
       indexed = this.#index(job, APPLY_NODES);
       // It was readable before, so somebody has changed it.
       if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state was changed while it was merged');
-      left -= this.#apply(nowMs, job, indexed);
+      left -= Math.max(this.#apply(nowMs, job, indexed), (job.at - at) / POINT_BYTES);
     }
     return this.#finish(nowMs, job, left, undefined);
   }
 
   #finish(nowMs: number, job: Job, points: number, problem: string | undefined): number {
-    const { config, kernels, stats } = this.#context;
+    const { config, stats } = this.#context;
     this.#jobs.splice(this.#jobs.indexOf(job), 1);
-    shrinkStateCodec(kernels.stateCodec);
     this.#waitingBytes -= job.bytes;
     if (problem === undefined) {
       stats.pushPullsMerged++;
@@ -256,11 +260,13 @@ export class Merger {
    */
   #index(job: Pick<Job, 'states' | 'at' | 'left'>, limit: number): number {
     const codec = this.#context.kernels.stateCodec;
-    const nodes = Math.min(job.left, limit);
     const rest = job.states.length - job.at;
-    // Copy the usual length of this many node states, and more when that was too little.
-    for (let length = Math.ceil(1.25 * nodes * (rest / job.left)) + NODE_BYTES; ; length *= 2) {
-      const taken = Math.min(length, rest);
+    const usual = 1.25 * (rest / job.left);
+    let nodes = Math.min(job.left, limit, Math.max(1, Math.floor(CALL_BYTES / usual)));
+    // Copy the usual length of this many node states, and more when that was too little. When they are
+    // too long for one call, take fewer of them.
+    for (let length = Math.ceil(nodes * usual) + NODE_BYTES; ; length *= 2) {
+      const taken = Math.min(length, rest, CALL_BYTES);
       if (codec.inboxBytes < taken || codec.recordCapacity < nodes) {
         codec.rehome(
           grownPacketCodecArena(codec.arena, { inboxBytes: taken, scratchBytes: taken, recordCapacity: nodes }),
@@ -275,7 +281,11 @@ export class Merger {
         job.left -= nodes;
         return nodes;
       }
-      if (taken < rest) continue;
+      const isFull = taken === CALL_BYTES;
+      if (taken < rest && (!isFull || nodes > 1)) {
+        if (isFull) nodes = Math.ceil(nodes / 2);
+        continue;
+      }
       countReject(this.#context.stats, end);
       return -1;
     }

@@ -1,6 +1,6 @@
 import { internerEntry } from '../kernels/arenas/interner.ts';
 import { type Arena, type EngineKernels, PROFILE } from '../kernels/contract.ts';
-import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
+import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../util/address.ts';
 import { latin1 } from '../util/bytes.ts';
 import { EXT, STATUS, type Status } from '../wire/constants.ts';
@@ -24,6 +24,10 @@ const ADDRESSES_MIN = 4096;
 
 /** So many IPs are looked up in the table each second. For more of them a map is made. */
 const SEARCHES_MAX = 8;
+
+/** Usual bytes of a name and a profile, and how many more all rows may have together. */
+const USUAL_BYTES = 64;
+const LONG_BYTES = 1048576;
 
 const NO_META = new Uint8Array(0);
 
@@ -385,6 +389,13 @@ export class Roster {
       if (key !== undefined) hosts.set(key, hosts.has(key) ? -1 : slot);
     }
     return hosts;
+  }
+
+  /** True when names and metadata together are much longer than usual, so that work on many rows is slow. */
+  get hasLongRows(): boolean {
+    const { names, profiles } = this.#kernels;
+    const bytes = (names.u32[INTERNER.heapTop >>> 2] as number) + (profiles.u32[INTERNER.heapTop >>> 2] as number);
+    return bytes > USUAL_BYTES * (names.u32[HEADER.live >>> 2] as number) + LONG_BYTES;
   }
 
   /** A number that changes whenever the table changes. */

@@ -1,8 +1,7 @@
 import type { MemberTable } from '../kernels/contract.ts';
 import { HEADER, ROW, TABLE } from '../kernels/layout.ts';
-import { bytesEqual } from '../util/bytes.ts';
+import { bytesEqual, COPIED_BYTES_MAX, roomFor } from '../util/bytes.ts';
 import { encodePushPullHeader } from '../wire/messages.ts';
-import { STREAM_LIMITS } from '../wire/stream-body.ts';
 import type { Gathering } from './crowd-rounds.ts';
 import type { Strangers } from './strangers.ts';
 
@@ -13,13 +12,10 @@ const SLOTS_PER_TURN = 2048;
  * members.
  */
 const HEADER_BYTES_MAX = 64;
+/** LZW makes random bytes up to half longer, and a reader with keys takes at most 20 MiB. */
+export const STATE_BYTES_MAX = 13 * 1048576;
 /** Reserve when the buffer grows, relative to the estimate from the members written so far. */
 const SPARE = 1.1;
-/**
- * A larger buffer gets the largest size at once. To copy it later would stop the engine, and memory that is
- * never written costs nothing.
- */
-const COPIED_BYTES_MAX = 4 * 1048576;
 
 /**
  * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred
@@ -38,7 +34,7 @@ export class StateDraft {
   readonly #ownUserState: Uint8Array;
   /** Limit without the user state. */
   readonly #bytesMax: number;
-  #out = new Uint8Array(0);
+  #out: Uint8Array = new Uint8Array(0);
   #at = HEADER_BYTES_MAX;
   #slot = 0;
   #nodes = 0;
@@ -52,7 +48,7 @@ export class StateDraft {
     strangers: Strangers,
     userState: () => Uint8Array,
     join: boolean,
-    bytesMax = STREAM_LIMITS.decompressedBytes,
+    bytesMax = STATE_BYTES_MAX,
     crowd?: Gathering,
   ) {
     this.#table = table;
@@ -63,7 +59,7 @@ export class StateDraft {
     this.#crowd = crowd;
     this.#changeCount = this.#changes();
     this.#ownUserState = userState();
-    this.#bytesMax = bytesMax - this.#ownUserState.length;
+    this.#bytesMax = bytesMax;
   }
 
   /** True while the table has not changed since the draft was begun. */
@@ -125,13 +121,15 @@ export class StateDraft {
     if (need > this.#bytesMax) return false;
     const done = Math.min(top, this.#slot + SLOTS_PER_TURN);
     const all = done === top ? need : Math.ceil((need / done) * top * SPARE);
-    const bytes = all > COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
+    // A large buffer gets the largest size at once. To copy it later would stop the engine, and memory that
+    // is never written costs nothing.
+    const bytes = all > 2 * COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
     this.#resize(bytes + this.#ownUserState.length);
     return true;
   }
 
   #resize(bytes: number): void {
-    const larger = new Uint8Array(bytes);
+    const larger = roomFor(bytes);
     larger.set(this.#out.subarray(0, this.#at));
     this.#out = larger;
   }

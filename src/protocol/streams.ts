@@ -1,11 +1,11 @@
 import type { Address } from '../util/address.ts';
+import type { Turns } from '../util/turns.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import { decodeMessage } from '../wire/decode.ts';
 import type { StreamSeal } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
 import type { Context } from './context.ts';
 import { TIMER } from './timers.ts';
-import type { Turns } from './turns.ts';
 import type { StreamAnswer, StreamRequest, WantedState } from './types.ts';
 
 /** The result of handling a message of an exchange. */
@@ -129,7 +129,8 @@ export class Streams {
     if (step === undefined || !step.expectsReply || step.problem !== undefined) {
       this.finish(this.#context.timers.nowMs, id, step?.problem === undefined ? reply : undefined, step?.problem ?? '');
     }
-    const bytes = step?.answer === undefined ? NO_BYTES : this.#seal.wrap(step.answer, true);
+    const bytes =
+      step?.answer === undefined ? NO_BYTES : yield* this.#seal.wrapInTurns(this.#seal.pack(step.answer), true);
     return { bytes, more: step?.expectsReply === true && step.problem === undefined };
   }
 

@@ -1,4 +1,5 @@
 import { shrinkStateCodec } from '../kernels/arenas/packet-codec.ts';
+import type { Turns } from '../util/turns.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
 import { rowsIn, SYNC_BYTES_MAX } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
@@ -10,7 +11,6 @@ import { RecordView } from './record-view.ts';
 import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
 import { SOURCE } from './sources.ts';
 import { countReject } from './stats.ts';
-import type { Turns } from './turns.ts';
 
 /**
  * If we missed only a few rows, others may have missed them too, so we pass them on. Above this number the
@@ -25,6 +25,8 @@ const MERGE_ROWS = 64;
 const TURN_CHANGES = 256;
 /** What a row costs that has no consequences of its own, in changes. */
 const ROW_CHANGES = 1 / 16;
+/** Bytes of blocks that are written in one turn. */
+const TURN_BYTES = 128 * 1024;
 /** Reserve in a message for everything except rows, and for the lengths of the blocks. */
 const OTHER_BYTES = 262_144;
 const BLOCK_HEAD_BYTES = 5;
@@ -187,8 +189,12 @@ export class SyncRows {
     const { delta } = kernels.sync;
     const blocks: Uint8Array[] = [];
     let room = SYNC_BYTES_MAX - OTHER_BYTES;
+    let pausedAt = room;
     for (let at = 0; at < slots.length && room >= delta.blockBytes; ) {
-      if (slots.length > BLOCK_ROWS) yield;
+      if (slots.length > BLOCK_ROWS || pausedAt - room > TURN_BYTES) {
+        pausedAt = room;
+        yield;
+      }
       const { used, bytes } = encodeBlock(kernels, slots.subarray(0, at + blockRows), at);
       // A block has room for any row, so this happens only with damaged memory.
       if (used === 0) break;

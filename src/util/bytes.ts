@@ -85,3 +85,25 @@ export function fromHex(hex: string): Uint8Array {
   for (let i = 0; i < out.length; i++) out[i] = Number.parseInt(hex.substr(2 * i, 2), 16);
   return out;
 }
+
+/**
+ * The engine's thread never copies more bytes than this at once. New memory costs up to 3 ms for each MiB.
+ */
+export const COPIED_BYTES_MAX = 2 * 1048576;
+
+/**
+ * A part of a received message that may be kept. A short part is copied, so that it does not keep the whole
+ * message in memory. A long part can only come from a stream, whose memory nobody writes to again.
+ */
+export function keepable(part: Uint8Array): Uint8Array {
+  return part.length > COPIED_BYTES_MAX ? part : part.slice();
+}
+
+/**
+ * Memory that the caller will write before anybody reads it. When it is long, it has any content: to fill it
+ * with zeros would stop the engine as a copy does.
+ */
+export function roomFor(length: number): Uint8Array<ArrayBuffer> {
+  if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);
+  return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
+}

@@ -1,3 +1,4 @@
+import type { CipherGCM } from 'node:crypto';
 import {
   type CipherGCMTypes,
   createCipheriv,
@@ -8,6 +9,7 @@ import {
   randomFillSync,
 } from 'node:crypto';
 import { assert } from '../util/assert.ts';
+import { inPieces, type Turns } from '../util/turns.ts';
 import { REJECT } from './constants.ts';
 
 /**
@@ -92,18 +94,48 @@ export function encryptInto(
   plain: Uint8Array,
   aad: Uint8Array,
 ): number {
-  assert(out.length - at >= encryptedBytes(version, plain.length), 'room for the encrypted message');
+  const cipher = beginEnvelope(out, at, key, version, nonces, plain.length, aad);
+  out.set(cipher.update(plain), at + HEAD_BYTES);
+  return endEnvelope(out, at, cipher, version, plain.length);
+}
+
+/** The same for a message that may be too long for one turn. */
+export function* encryptInTurns(
+  ...[out, at, key, version, nonces, plain, aad]: Parameters<typeof encryptInto>
+): Turns<number> {
+  const cipher = beginEnvelope(out, at, key, version, nonces, plain.length, aad);
+  yield* inPieces(plain, (piece, offset) => out.set(cipher.update(piece), at + HEAD_BYTES + offset));
+  return endEnvelope(out, at, cipher, version, plain.length);
+}
+
+function beginEnvelope(
+  out: Uint8Array,
+  at: number,
+  key: Uint8Array,
+  version: EncryptionVersion,
+  nonces: NonceSource,
+  length: number,
+  aad: Uint8Array,
+): CipherGCM {
+  assert(out.length - at >= encryptedBytes(version, length), 'room for the encrypted message');
   out[at] = version;
   const nonce = out.subarray(at + 1, at + HEAD_BYTES);
   nonces(nonce);
   const cipher = createCipheriv(algorithm(key), keyObject(key), nonce);
   if (aad.length > 0) cipher.setAAD(aad);
-  let end = at + HEAD_BYTES;
-  const body = cipher.update(plain);
-  out.set(body, end);
-  end += body.length;
+  return cipher;
+}
+
+function endEnvelope(
+  out: Uint8Array,
+  at: number,
+  cipher: CipherGCM,
+  version: EncryptionVersion,
+  length: number,
+): number {
+  let end = at + HEAD_BYTES + length;
   if (version === 0) {
-    const count = BLOCK_BYTES - (plain.length % BLOCK_BYTES);
+    const count = BLOCK_BYTES - (length % BLOCK_BYTES);
     const tail = cipher.update(PADDING.subarray((count - 1) * BLOCK_BYTES, (count - 1) * BLOCK_BYTES + count));
     out.set(tail, end);
     end += tail.length;

@@ -95,6 +95,14 @@ export class BodyScan {
     this.#valueLimit = type === MESSAGE.compress ? limits.compressedBytes : limits.valueBytes;
   }
 
+  /** The message cannot end after this offset. */
+  get endMax(): number {
+    const { statesBytes, valueBytes } = this.#limits;
+    if (this.#stage === STAGE.raw) return this.#pos + this.#rawLength;
+    if (this.#stage === STAGE.node) return this.#nodesAt + statesBytes + valueBytes + this.#rawLength;
+    return this.#valueAt + this.#valueLimit;
+  }
+
   /** The offset after the message; 0 when bytes[0, end) do not contain all of it yet; or -REJECT. */
   advance(bytes: Uint8Array, end: number): number {
     for (;;) {

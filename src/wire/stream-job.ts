@@ -143,7 +143,8 @@ function completed({ acceptor, isCompressed, limits }: OpenJob, bytes: Uint8Arra
   if (!isStreamType(type, acceptor) || (isCompressed && type === MESSAGE.sync)) return unknownType(type);
   const end = new BodyScan(type, 1, limits).advance(bytes, bytes.length);
   if (end <= 0) return { code: end === 0 ? REJECT.truncated : -end, text: BODY_TEXT, answered: false };
-  return { message: bytes.subarray(0, end) };
+  // Whatever follows the message must not stay in memory with it.
+  return { message: 2 * end < bytes.length ? bytes.slice(0, end) : bytes.subarray(0, end) };
 }
 
 export function unknownType(type: number): { code: number; text: string; answered: boolean } {

@@ -1,6 +1,7 @@
-import { bytesOf, concatBytes } from '../util/bytes.ts';
+import { bytesOf, COPIED_BYTES_MAX, concatBytes, roomFor } from '../util/bytes.ts';
+import { atOnce, inPieces, type Turns } from '../util/turns.ts';
 import { MESSAGE, REJECT, type RejectCode } from './constants.ts';
-import { encryptedBytes, encryptInto, encryptionVersion } from './crypto.ts';
+import { encryptedBytes, encryptInTurns, encryptionVersion } from './crypto.ts';
 import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
 import { encodeError } from './messages.ts';
 import type { SealOptions } from './packet.ts';
@@ -27,6 +28,10 @@ import {
  */
 
 const FRAME_HEADER_BYTES = 5;
+/** The chunk with the end of a message may have so many more bytes. */
+const CHUNK_BYTES = 128 * 1024;
+/** One in so many bytes of unwritten room counts as held. */
+const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 
 /** Wraps messages for a stream. It also makes the readers, because they have to wrap their error answers. */
@@ -67,20 +72,31 @@ export class StreamSeal {
 
   /** The last step of wrap(), for a message that pack() has returned. */
   wrapPacked(inner: Uint8Array, initiator: boolean): Uint8Array {
+    return atOnce(this.wrapInTurns(inner, initiator));
+  }
+
+  /** The same for a message that may be too long for one turn. */
+  *wrapInTurns(inner: Uint8Array, initiator: boolean): Turns<Uint8Array> {
     const { keyring, verifyOutgoing, protocolVersion, nonces, label } = this.options;
     const header = initiator ? this.#labelHeader : NONE;
     const key = verifyOutgoing ? keyring?.primary : undefined;
-    if (!key) return header.length === 0 ? inner : concatBytes([header, inner]);
+    if (!key && header.length === 0) return inner;
+    if (!key) {
+      const labelled = roomFor(header.length + inner.length);
+      labelled.set(header);
+      yield* inPieces(inner, (piece, at) => labelled.set(piece, header.length + at));
+      return labelled;
+    }
     const version = encryptionVersion(protocolVersion);
     const length = encryptedBytes(version, inner.length);
-    const out = new Uint8Array(header.length + FRAME_HEADER_BYTES + length);
+    const out = roomFor(header.length + FRAME_HEADER_BYTES + length);
     out.set(header);
     const frameAt = header.length;
     out[frameAt] = MESSAGE.encrypt;
     new DataView(out.buffer).setUint32(frameAt + 1, length);
     const bodyAt = frameAt + FRAME_HEADER_BYTES;
     const aad = concatBytes([out.subarray(frameAt, bodyAt), label]);
-    encryptInto(out, bodyAt, key, version, nonces, inner, aad);
+    yield* encryptInTurns(out, bodyAt, key, version, nonces, inner, aad);
     return out;
   }
 
@@ -122,8 +138,8 @@ const PHASE = { label: 0, type: 1, frame: 2, compressed: 3, body: 4 } as const;
 
 /**
  * Reads one message from a stream, in chunks of any size. It uses no sockets and no clock: the driver pushes
- * the received bytes, and closes the stream at its deadline. Memory stays within the limits and within twice
- * the received bytes. The work grows linearly with the bytes. Never throws.
+ * the received bytes, and closes the stream at its deadline. Memory that it writes stays within the limits
+ * and within twice the received bytes. The work grows linearly with the bytes. Never throws.
  */
 export class StreamReader {
   readonly #seal: StreamSeal;
@@ -178,7 +194,10 @@ export class StreamReader {
   /** Bytes of memory that the unfinished message uses. */
   get heldBytes(): number {
     const { data, envelope } = this.#deferred ?? {};
-    return this.#bytes.length + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
+    // Room that was never written needs no memory. A part of it counts, because it needs addresses.
+    const { length } = this.#bytes;
+    const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
+    return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
   }
 
   /** True while a job from pushOrDefer() is running. */
@@ -212,9 +231,10 @@ export class StreamReader {
   #append(chunk: Uint8Array): void {
     const need = this.#end + chunk.length;
     if (need > this.#bytes.length) {
-      const larger = new Uint8Array(
-        Math.max(need, Math.min(2 * this.#bytes.length, need + this.#limits.frameBytes), 512),
-      );
+      // A long message gets all the room that it may need, so that it is never copied again.
+      const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
+      const room = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
+      const larger = roomFor(Math.max(need, room, 512));
       larger.set(this.#bytes.subarray(0, this.#end));
       this.#bytes = larger;
     }

@@ -1,4 +1,6 @@
 import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES } from '../kernels/layout.ts';
+import { COPIED_BYTES_MAX, roomFor } from '../util/bytes.ts';
+import { atOnce, type Turns } from '../util/turns.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 
 /**
@@ -68,11 +70,16 @@ export const EMPTY_PARTS = {
 
 /** Encodes a message. */
 export function encodeSync(message: SyncMessage): Uint8Array {
+  return atOnce(encodeSyncInTurns(message));
+}
+
+/** The same for a message that may be too long for one turn. */
+export function* encodeSyncInTurns(message: SyncMessage): Turns<Uint8Array> {
   const { parts, sketch, ranges, blocks, wants, userState } = message;
   const rowBytes = blocks.reduce((sum, block) => sum + block.length + 5, 0);
   const room =
     HEAD_BYTES + SUM_BYTES + 40 + sketch.length + ranges.length + rowBytes + 4 * wants.length + userState.length;
-  const out = new Uint8Array(SYNC_HEADER_BYTES + room);
+  const out = roomFor(SYNC_HEADER_BYTES + room);
   const view = new DataView(out.buffer);
   let at = SYNC_HEADER_BYTES;
   const put = (bytes: Uint8Array): void => {
@@ -107,7 +114,12 @@ export function encodeSync(message: SyncMessage): Uint8Array {
   }
   if ((parts & SYNC_PART.rows) !== 0) {
     varint(blocks.length);
+    let pausedAt = 0;
     for (const block of blocks) {
+      if (at - pausedAt > COPIED_BYTES_MAX) {
+        pausedAt = at;
+        yield;
+      }
       varint(block.length);
       put(block);
     }

@@ -53,6 +53,7 @@ import { NEWCOMER_PINGS, NEWCOMERS_MAX } from '../../src/protocol/newcomers.ts';
 import { NEWS_KEPT } from '../../src/protocol/news-memory.ts';
 import { ENTRIES_MAX } from '../../src/protocol/news-queue.ts';
 import { RELAYS_MAX } from '../../src/protocol/responder.ts';
+import { STATE_BYTES_MAX } from '../../src/protocol/state-draft.ts';
 import { SUSPICIONS_KEPT } from '../../src/protocol/suspicion-log.ts';
 import { ZONES_MAX } from '../../src/protocol/zones.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
@@ -60,6 +61,7 @@ import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { READ_MS } from '../../src/transport/read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, STREAMS_FOR_MEMBERS, STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
+import { COPIED_BYTES_MAX } from '../../src/util/bytes.ts';
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
 import { isStreamType, STREAM_LIMITS } from '../../src/wire/stream-body.ts';
 import { LARGE_BYTES } from '../../src/wire/stream-job.ts';
@@ -86,6 +88,8 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   TURN_BYTES,
   PASS_MS,
   READ_MS,
+  COPIED_BYTES_MAX,
+  STATE_BYTES_MAX,
   MESSAGES_MAX,
   INSTANCES_MAX,
   RECORD_BYTES_MAX,

@@ -170,7 +170,8 @@ export const BANNED: readonly BannedWord[] = [
     why: 'outputs are polled, nothing is scheduled',
   },
   { where: PURE, word: /\bprocess\./, why: 'it knows no process' },
-  { where: PURE, word: /\bBuffer\b/, why: 'Uint8Array works everywhere' },
+  // bytes.ts asks Node for memory without zeros, where there is a Node.
+  { where: PURE, word: /\bBuffer\b/, except: ['src/util/bytes.ts'], why: 'Uint8Array works everywhere' },
   {
     where: /^(test|bench|examples|scripts)\//,
     word: /dist\/(kernels|protocol|util|wire|state|driver|transport|loadtest|pool|cluster|sim)\//,

@@ -1,6 +1,7 @@
 // @module-tag slow
 // Many members that join through one (protocol §24.5), in simulated clusters.
 import { describe, expect, it } from 'vitest';
+import { EXPECTED_MS } from '../../src/protocol/crowd-rounds.ts';
 import type { EngineStats } from '../../src/protocol/stats.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 
@@ -47,7 +48,11 @@ describe('many members that join through one', () => {
     joinAll(sim, newcomers, 2);
     sim.run(30);
     sim.crash('n0');
-    expect(sim.until(() => sim.isConverged(), 25_000)).toBeLessThan(25_000);
+    // Nobody waits to the end for the list. Members that run memberlist may need their next push/pull.
+    const ours = sim.up.filter(({ name }) => !name.startsWith('plain'));
+    const count = sim.up.length;
+    const isComplete = (): boolean => ours.every(({ engine }) => engine.aliveCount === count);
+    expect(sim.until(isComplete, EXPECTED_MS)).toBeLessThan(EXPECTED_MS);
   });
 
   it('a crowd that takes seconds is told once, and afterwards the ring watches the last of it', () => {

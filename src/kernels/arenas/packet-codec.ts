@@ -138,7 +138,7 @@ export function grownPacketCodecArena(arena: Arena, wanted: Partial<PacketCodecO
   return larger;
 }
 
-/** Call this after a push/pull. It shrinks the codec when one very large body has made it grow. */
+/** Call this after a delta push-pull. It shrinks the codec when one very large body has made it grow. */
 export function shrinkStateCodec(codec: PacketCodec): void {
   if (codec.arena.byteLength <= STATE_CODEC_BYTES_MAX) return;
   codec.rehome(createPacketCodecArena({ ...STATE_CODEC_SIZES, shared: codec.arena instanceof SharedArrayBuffer }));

@@ -1,5 +1,5 @@
-import { concatBytes } from '../../util/bytes.ts';
-import { type Part, partCount } from './part.ts';
+import { COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
+import { PART_BYTES, type Part, partCount } from './part.ts';
 
 /** Unfinished messages of a member, together. */
 export const ASSEMBLY_BYTES_MAX = 64 * 1024 * 1024;
@@ -8,8 +8,13 @@ export const ASSEMBLIES_MAX = 1024;
 /** If no part of a message arrives for this time, the message is given up. */
 export const ASSEMBLY_MS = 20_000;
 
+const COPIED = new Uint8Array(0);
+
 interface Unfinished {
+  /** A part that was copied into `whole` is empty here. */
   readonly parts: (Uint8Array | undefined)[];
+  /** Made at the end, or when so much has arrived that it could not be copied at once later. */
+  whole?: Uint8Array;
   readonly size: number;
   missing: number;
   bytes: number;
@@ -45,7 +50,13 @@ export class Assembly {
   add(nowMs: number, { first, index, size, bytes }: Part): Uint8Array | undefined {
     this.tick(nowMs);
     if (this.#finished.has(first)) return undefined;
-    const one = this.#unfinished.get(first) ?? { parts: [], size, missing: partCount(size), bytes: 0, lastMs: nowMs };
+    const one: Unfinished = this.#unfinished.get(first) ?? {
+      parts: [],
+      size,
+      missing: partCount(size),
+      bytes: 0,
+      lastMs: nowMs,
+    };
     if (one.parts[index] !== undefined || size !== one.size) return undefined;
     this.#unfinished.delete(first);
     while (this.#bytes + bytes.length > ASSEMBLY_BYTES_MAX || this.#unfinished.size >= ASSEMBLIES_MAX)
@@ -56,12 +67,13 @@ export class Assembly {
     one.bytes += bytes.length;
     one.lastMs = nowMs;
     this.#bytes += bytes.length;
+    if (one.missing === 0 || one.bytes >= COPIED_BYTES_MAX) copyParts(one);
     if (one.missing > 0) return undefined;
     this.#unfinished.delete(first);
     this.#bytes -= one.bytes;
     if (this.#finished.size >= ASSEMBLIES_MAX) this.#finished.delete(this.#finished.keys().next().value as string);
     this.#finished.set(first, nowMs);
-    return concatBytes(one.parts as Uint8Array[]);
+    return one.whole;
   }
 
   isFinished(id: string): boolean {
@@ -89,5 +101,14 @@ export class Assembly {
     this.#bytes -= this.#unfinished.get(id)?.bytes ?? 0;
     this.#unfinished.delete(id);
     this.#onGivenUp();
+  }
+}
+
+function copyParts(one: Unfinished): void {
+  one.whole ??= roomFor(one.size);
+  for (const [index, part] of one.parts.entries()) {
+    if (part === undefined || part === COPIED) continue;
+    one.whole.set(part, index * PART_BYTES);
+    one.parts[index] = COPIED;
   }
 }

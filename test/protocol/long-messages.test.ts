@@ -1,0 +1,146 @@
+// @module-tag slow
+// Messages of many MiB. No single turn may copy one of them, because that stops the engine.
+import { randomBytes } from 'node:crypto';
+import { describe, expect, it, vi } from 'vitest';
+import { JsDigest } from '../../src/kernels/js/digest.ts';
+import { Assembly } from '../../src/layers/broadcast/assembly.ts';
+import { idOf } from '../../src/layers/broadcast/id.ts';
+import { MESSAGE_BYTES_MAX, PART_BYTES, partCount } from '../../src/layers/broadcast/part.ts';
+import { StateDraft } from '../../src/protocol/state-draft.ts';
+import { Strangers } from '../../src/protocol/strangers.ts';
+import { COPIED_BYTES_MAX, concatBytes } from '../../src/util/bytes.ts';
+import { encodeUserHeader } from '../../src/wire/messages.ts';
+import { StreamSeal } from '../../src/wire/stream.ts';
+import { copiedBy } from '../helpers/copies.ts';
+import { Group, type TestNode } from '../helpers/pair.ts';
+import { encoded } from '../wire/encode.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
+import { sealOptions } from '../wire/seal-options.ts';
+
+const QUIET = { gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
+const FROM = { ip: Uint8Array.of(10, 0, 0, 99), port: 40000 };
+const KEY = new Uint8Array(16).fill(7);
+const NO_BYTES = new Uint8Array(0);
+const PAYLOAD = new Uint8Array(randomBytes(16 * 1048576));
+const LETTER = concatBytes([encoded((out, at) => encodeUserHeader(out, at, PAYLOAD.length)), PAYLOAD]);
+/** A turn copies one piece, and some small things. */
+const TURN_BYTES_MAX = 1.1 * COPIED_BYTES_MAX;
+
+const isSame = (a: Uint8Array | undefined, b: Uint8Array): boolean => a !== undefined && Buffer.compare(a, b) === 0;
+
+function read(seal: StreamSeal, wire: Uint8Array): Uint8Array | undefined {
+  const result = seal.reader(true).push(wire);
+  return result !== 'more' && result.kind === 'message' ? result.message : undefined;
+}
+
+describe('a long message', () => {
+  it('is not copied again while its chunks arrive', () => {
+    const reader = new StreamSeal(sealOptions({})).reader(true);
+    let result: ReturnType<typeof reader.push> | undefined;
+    for (let at = 0; at < LETTER.length; at += 65_536) {
+      const copied = copiedBy(() => {
+        result = reader.push(LETTER.subarray(at, at + 65_536));
+      });
+      expect(copied).toBeLessThan(TURN_BYTES_MAX);
+    }
+    expect(result !== 'more' && result?.kind === 'message' && isSame(result.message, LETTER)).toBe(true);
+  });
+
+  it('becomes an event without a copy', () => {
+    const group = new Group();
+    const node = group.add('a', QUIET);
+    const copied = copiedBy(() => group.act(node, (engine, now) => engine.handleStream(now, FROM, LETTER)));
+    expect(copied).toBeLessThan(TURN_BYTES_MAX);
+    expect(node.events.some((event) => event.type === 'message' && isSame(event.payload, PAYLOAD))).toBe(true);
+  });
+
+  it.each([
+    ['a label', sealOptions({ label: 'pool' })],
+    ['a key', sealOptions({ keys: [KEY] })],
+    ['a key and padding', sealOptions({ keys: [KEY], protocolVersion: 1 })],
+  ])('gets %s in several turns', (_, options) => {
+    const seal = new StreamSeal(options);
+    const work = seal.wrapInTurns(LETTER, true);
+    let wire: Uint8Array | undefined;
+    while (wire === undefined) {
+      const copied = copiedBy(() => {
+        wire = work.next().value;
+      });
+      expect(copied).toBeLessThan(TURN_BYTES_MAX);
+    }
+    expect(isSame(read(seal, wire), LETTER)).toBe(true);
+  });
+
+  it('is put together from the parts of a broadcast while they arrive, in any order', () => {
+    const assembly = new Assembly(() => {});
+    const count = partCount(MESSAGE_BYTES_MAX);
+    let whole: Uint8Array | undefined;
+    for (let i = 0; i < count; i++) {
+      const index = (i * 37) % count;
+      const bytes = PAYLOAD.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
+      const copied = copiedBy(() => {
+        whole = assembly.add(i, { first: idOf(1, 0), index, size: MESSAGE_BYTES_MAX, bytes });
+      });
+      expect(copied).toBeLessThan(TURN_BYTES_MAX);
+    }
+    expect(isSame(whole, PAYLOAD)).toBe(true);
+  });
+
+  it('is read in several turns when it is a list of few, long entries', () => {
+    const states = Array.from({ length: 150 }, (_, i) => nodeState(`m${i}`, 'x'.repeat(64_000)));
+    const list = encodePushPull(false, states, NO_BYTES);
+    const { engine } = new Group().add('a', QUIET);
+    expect(copiedBy(() => engine.handleStream(1, FROM, list))).toBeLessThan(TURN_BYTES_MAX);
+    for (let nowMs = 2; engine.stats.pushPullsMerged === 0; nowMs++) {
+      expect(copiedBy(() => engine.handleTimeout(nowMs))).toBeLessThan(TURN_BYTES_MAX);
+      expect(nowMs).toBeLessThan(1000);
+    }
+  });
+});
+
+describe('a table of members with long, random metadata', () => {
+  function fill(group: Group, node: TestNode, members: number, afterTurn = (): void => {}): void {
+    const states = Array.from({ length: members }, (_, i) => ({
+      ...nodeState(`m${i}`),
+      meta: PAYLOAD.subarray(i * 500, (i + 1) * 500),
+    }));
+    const count = node.engine.memberCount + members;
+    group.act(node, (engine, now) => engine.handleStream(now, FROM, encodePushPull(false, states, NO_BYTES)));
+    group.until(() => {
+      afterTurn();
+      return node.engine.memberCount === count;
+    }, 60_000);
+  }
+
+  it('is not copied again while it grows', () => {
+    const group = new Group();
+    const node = group.add('a', QUIET);
+    const arenas = new Set<unknown>();
+    fill(group, node, 32_000, () => {
+      if (node.engine.memberCount > 10_000) arenas.add(node.kernels.profiles.arena);
+    });
+    expect(arenas.size).toBe(1);
+  });
+
+  it('gives a state that a member with a key can read, also when compression makes it longer', () => {
+    const group = new Group();
+    const node = group.add('a', QUIET);
+    fill(group, node, 32_000);
+    const state = new StateDraft(node.kernels.table, new Strangers(node.kernels), () => NO_BYTES, false).finish();
+    expect(state.length).toBeGreaterThan(10 * 1048576);
+    const seal = new StreamSeal(sealOptions({ keys: [KEY], compression: true }));
+    expect(isSame(read(seal, seal.wrap(state, true)), state)).toBe(true);
+  });
+
+  it('is hashed for a delta push-pull in short steps', () => {
+    const group = new Group({ backend: 'js' });
+    const [a] = [group.add('a', QUIET), group.add('b', QUIET)];
+    group.joinAll();
+    fill(group, a, 4000);
+    const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
+    group.act(a, (engine, now) => engine.exchange(now, 'b'));
+    group.run(1000);
+    expect(hash.mock.calls.slice(0, 4).map(([, rows]) => rows)).toEqual([1024, 2048, 3072, 4096]);
+    hash.mockRestore();
+  });
+});
