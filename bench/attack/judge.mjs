@@ -125,5 +125,5 @@ export function table(results, method, earlier = []) {
   const isMixed = old.some((row) => !made.has(about(row)));
   const before = earlier.find((text) => text.includes('Command: `'));
   const head = [line(HEAD), line(HEAD.map((_, i) => (i < 3 ? '---' : '---:'))), line(LIMITS)];
-  return [...head, ...rows, ...added, '', NOTE, '', method, ...(isMixed ? ['', `The other rows: ${before}`] : [])];
+  return [...head, ...(isMixed ? [...rows, ...added] : made.values()), '', NOTE, '', method, ...(isMixed ? ['', `The other rows: ${before}`] : [])];
 }

@@ -259,7 +259,7 @@ export class DeltaSync {
       const found = this.#readSketch(theirs);
       return yield* found === undefined ? this.#allRows(hashed) : this.#differing(hashed, found, wants, merged);
     }
-    const unheard = has(SYNC_PART.wantsAll) ? this.#rows.unheard(merged.heard) : NO_WORDS;
+    const unheard = has(SYNC_PART.wantsAll) ? yield* this.#rows.unheard(merged.heard) : NO_WORDS;
     // Each step may go through a hundred thousand rows.
     if (unheard.length > HASHED_ROWS) yield;
     if (wants.length > 0) yield* this.#hashInTurns(conversation);

@@ -25,6 +25,8 @@ const MERGE_ROWS = 64;
 const TURN_CHANGES = 256;
 /** What a row costs that has no consequences of its own, in changes. */
 const ROW_CHANGES = 1 / 16;
+/** Slots that are looked at in one turn. */
+const TURN_SLOTS = 16_384;
 /** Bytes of blocks that are written in one turn. */
 const TURN_BYTES = 128 * 1024;
 /** Reserve in a message for everything except rows, and for the lengths of the blocks. */
@@ -76,7 +78,7 @@ export class SyncRows {
   }
 
   /** Slots that are not in `heard`, without members that are gone. */
-  unheard(heard: readonly number[]): Uint32Array {
+  unheard(heard: readonly number[]): Turns<Uint32Array> {
     const { roster } = this.#context;
     const isHeard = new Uint8Array(roster.slotsEnd);
     for (const slot of heard) isHeard[slot] = 1;
@@ -185,7 +187,7 @@ export class SyncRows {
    */
   *encode(wanted: Uint32Array, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
     const { kernels, stats, strangers } = this.#context;
-    const slots = strangers.isWary ? chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
+    const slots = strangers.isWary ? yield* chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
     const { delta } = kernels.sync;
     const blocks: Uint8Array[] = [];
     let room = SYNC_BYTES_MAX - OTHER_BYTES;
@@ -222,8 +224,12 @@ export class SyncRows {
 }
 
 /** Moves the slots that qualify to the front, and returns them. filter() takes three times as long. */
-function chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): Uint32Array {
+function* chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): Turns<Uint32Array> {
   let count = 0;
-  for (const slot of slots) if (qualifies(slot)) slots[count++] = slot;
+  for (let i = 0; i < slots.length; i++) {
+    if (i > 0 && i % TURN_SLOTS === 0) yield;
+    const slot = slots[i] as number;
+    if (qualifies(slot)) slots[count++] = slot;
+  }
   return slots.subarray(0, count);
 }

@@ -5,8 +5,13 @@ import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../kernels/layout.ts';
 import { COPIED_BYTES_MAX } from '../util/bytes.ts';
 import type { Context } from './context.ts';
 
-/** A large interner gets room for at most so many members at once, and so many bytes for each. */
+/**
+ * A large table or interner gets room for so many members at once, because the next copy would stop the
+ * engine. Memory that is never written costs nothing. An interner gets so many bytes for each.
+ */
 const LEAP = { members: 131_072, bytes: 1024 } as const;
+/** From which size they count as large. The sizes differ, so that they are not copied in the same turn. */
+const LARGE = { rows: 32_768, ids: 16_384 } as const;
 
 /** Enlarges what a merge needs (NEED). Returns false when the limit of members is reached. */
 export function growTable({ config, kernels, strangers }: Context, need: number): boolean {
@@ -18,7 +23,8 @@ export function growTable({ config, kernels, strangers }: Context, need: number)
     return true;
   }
   if (need === NEED.rows) {
-    const capacity = Math.min(strangers.membersMax(config.membersMax), 2 * table.capacity);
+    const wanted = Math.max(2 * table.capacity, table.capacity >= LARGE.rows ? LEAP.members : 0);
+    const capacity = Math.min(strangers.membersMax(config.membersMax), wanted);
     if (capacity <= table.capacity) return false;
     table.rehome(grownMemberTableArena(table.arena, { capacity }));
   } else if (need === NEED.profiles) {
@@ -37,20 +43,19 @@ export function growTable({ config, kernels, strangers }: Context, need: number)
 
 /**
  * Makes room for more ids, more bytes, or both. When half of the heap consists of freed blocks, packing is
- * enough. A large interner gets all the room that it may need, because the next copy would stop the engine.
- * Memory that is never written costs nothing.
+ * enough.
  */
 function grow(interner: Interner, membersMax: number): void {
   const { u32, capacity } = interner;
   const heapBytes = u32[INTERNER.heapBytes >>> 2] as number;
-  const isFull = (u32[HEADER.live >>> 2] as number) >= capacity;
+  const ids = u32[HEADER.live >>> 2] as number;
   const usedBytes = internerUsedBytes(interner.arena);
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
   // A member that changes needs a second id for a moment.
-  const least = usedBytes > COPIED_BYTES_MAX ? Math.min(membersMax, LEAP.members) + 1 : 0;
+  const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
   interner.rehome(
     grownInternerArena(interner.arena, {
-      capacity: Math.max(least, isFull ? 2 * capacity : capacity),
+      capacity: Math.max(least, ids >= capacity ? 2 * capacity : capacity),
       heapBytes: Math.max(least * LEAP.bytes, isPacked ? 2 * heapBytes : heapBytes),
     }),
   );

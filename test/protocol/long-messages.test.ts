@@ -98,6 +98,18 @@ describe('a long message', () => {
   });
 });
 
+it('a table with very many members is not copied again while it grows', () => {
+  const group = new Group();
+  const { engine, kernels } = group.add('a', QUIET);
+  const states = Array.from({ length: 70_000 }, (_, i) => nodeState(`m${i}`));
+  group.act(group.node('a'), (_, now) => engine.handleStream(now, FROM, encodePushPull(false, states, NO_BYTES)));
+  const arenas = (): unknown[] => [kernels.table.arena, kernels.names.arena];
+  group.until(() => engine.memberCount > 35_000, 60_000);
+  const before = arenas();
+  group.until(() => engine.memberCount > 70_000, 60_000);
+  expect(arenas().map((arena, i) => arena === before[i])).toEqual([true, true]);
+});
+
 describe('a table of members with long, random metadata', () => {
   function fill(group: Group, node: TestNode, members: number, afterTurn = (): void => {}): void {
     const states = Array.from({ length: members }, (_, i) => ({

@@ -145,7 +145,9 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
   u32[TABLE.outCapacity / 4] = outCapacity;
   u32[TABLE.pickCapacity / 4] = pickCapacity;
   target.set(source.subarray(from.outOffset, from.picksOffset), to.outOffset);
-  target.set(source.subarray(from.rowsOffset, from.orderOffset), to.rowsOffset);
+  // Rows that were never used are not touched, so they need no memory.
+  const rowsEnd = from.rowsOffset + (u32[TABLE.rowTop / 4] as number) * ROW.stride;
+  target.set(source.subarray(from.rowsOffset, rowsEnd), to.rowsOffset);
   target.set(source.subarray(from.orderOffset, from.orderOffset + from.capacity * 4), to.orderOffset);
   target.set(source.subarray(from.slotOfOffset, from.slotOfOffset + from.nameCapacity * 4), to.slotOfOffset);
   return arena;
