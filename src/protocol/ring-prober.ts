@@ -114,6 +114,9 @@ export class RingProber {
   #isAsleep = false;
   /** When we last knew that the successor was alive. */
   #heardMs = 0;
+  /** The last beat that came. It is kept when the successor changes. */
+  #beatSlot = -1;
+  #beatMs = 0;
   #walked = 0;
   #walkToken = 0;
   #tickToken = 0;
@@ -235,6 +238,8 @@ export class RingProber {
   onBeat(nowMs: number, from: number): void {
     const { awareness, roster, stats } = this.#context;
     stats.ringBeatsReceived++;
+    this.#beatSlot = from;
+    this.#beatMs = nowMs;
     const { slot, nameId } = this.#successor;
     if (slot < 0 || from !== slot || roster.nameId(slot) !== nameId) return;
     if (this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(this.#successor)) this.#watchAt(nowMs, 0);
@@ -410,9 +415,12 @@ export class RingProber {
     else this.#accuse(nowMs, probe);
   }
 
-  #isBeating(nowMs: number, { slot }: RingProbe): boolean {
+  /** True when no beat is missing, or when one has come late. */
+  #isBeating(nowMs: number, { slot, startMs }: RingProbe): boolean {
+    const { ringIntervalMs } = this.#context.config;
+    if (slot === this.#beatSlot && this.#beatMs > startMs - ringIntervalMs) return true;
     const { graceMs, heardMs } = this.#beats;
-    return slot === this.#successor.slot && nowMs <= heardMs + this.#context.config.ringIntervalMs + graceMs;
+    return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
   /**

@@ -30,3 +30,21 @@ test.each([
     }
   },
 );
+
+test('a member that hears nothing is not declared dead when one of its beats is missing, too', () => {
+  for (let seed = 1; seed <= 40; seed++) {
+    const sim = new Simulation({ seed, profile: 'fast' });
+    const [deaf] = sim.addNodes(5) as [SimNode];
+    sim.joinAll();
+    sim.run(20_000 + 13 * seed);
+    const speak = sim.network.add(({ from, kind }) => (from === deaf.name && kind === 'packet' ? 'drop' : undefined));
+    sim.network.add(({ to, kind }) => (to === deaf.name && kind === 'packet' ? 'drop' : undefined));
+    sim.run(deaf.engine.config.ringIntervalMs);
+    speak();
+    const deaths = (): number => sim.up.filter((node) => node.member(deaf.name)?.status === STATUS.dead).length;
+    for (let ms = 0; ms < 1200; ms += 10) {
+      sim.run(10);
+      expect(deaths(), `seed ${seed}`).toBe(0);
+    }
+  }
+});
