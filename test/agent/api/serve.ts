@@ -1,4 +1,4 @@
-import { mkdtempSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from 'vitest';
@@ -10,10 +10,12 @@ import { systemClock } from '../../../src/cluster/system-clock.ts';
 import type { Cluster } from '../../../src/index.ts';
 import { fakeContext } from '../fake-context.ts';
 
-const open = new Set<HttpServer>();
+/** The servers of this test, each with the folder of its socket. */
+const open = new Map<HttpServer, string>();
 
 afterEach(async () => {
-  await Promise.all([...open].map((server) => server.close(0)));
+  await Promise.all([...open.keys()].map((server) => server.close(0)));
+  for (const folder of open.values()) rmSync(folder, { recursive: true });
   open.clear();
 });
 
@@ -22,9 +24,10 @@ export async function serve(cluster: Cluster): Promise<HttpServer> {
   const agent = fakeContext(cluster);
   const clock = systemClock(true);
   const view = new View(agent, clock);
+  const folder = mkdtempSync(join(tmpdir(), 'hearsay-api-'));
   const server = await listen({
     addresses: [{ host: '127.0.0.1', port: 0 }],
-    socket: join(mkdtempSync(join(tmpdir(), 'hearsay-api-')), 'agent.sock'),
+    socket: join(folder, 'agent.sock'),
     server: 'node',
     routes: routesOf(agent, view, clock),
     channels: [view],
@@ -35,6 +38,6 @@ export async function serve(cluster: Cluster): Promise<HttpServer> {
       }),
   });
   view.publishOn(server);
-  open.add(server);
+  open.set(server, folder);
   return server;
 }

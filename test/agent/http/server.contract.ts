@@ -4,7 +4,7 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { HttpError, text } from '../../../src/agent/http/answers.ts';
 import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';
@@ -95,6 +95,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
       server = await start();
     });
     afterEach(() => server.close(0));
+    afterAll(() => rmSync(folder, { recursive: true }));
 
     test('a handler gets the parts of the path, the query and the body as its own copies', async () => {
       expect((await ask(server, '/echo/a%20b?q=1%2B1')).text).toBe('a b 1+1\n');
