@@ -11,7 +11,7 @@ import { WorkingCluster } from './work.mjs';
  * Attacks that fill the member table come last, because the short form runs all attacks against the same
  * cluster.
  */
-const ATTACKS = ['calm', 'dead', 'reflect', 'replay', 'silent', 'junk', 'nils', 'volley', 'giants', 'flood', 'ghosts', 'rows', 'answers', 'noise'];
+const ATTACKS = ['calm', 'dead', 'reflect', 'replay', 'silent', 'junk', 'nils', 'volley', 'giants', 'flood', 'ghosts', 'rows', 'answers', 'noise', 'swell'];
 /** Attacks of the short form: they need little processor time on both sides. */
 const CHEAP = ['dead', 'reflect', 'replay', 'silent', 'flood'];
 const BACKENDS = ['native', 'js'];

@@ -25,13 +25,13 @@ export function aliveGhost(i, { addr, port } = NOBODY) {
 }
 
 /** A push/pull with `count` invented members. With 0 it only asks for the state of the other side. */
-export function pushPull(count, { metaBytes = 0, isNoise = false, first = 0, addressOf = () => NOBODY } = {}) {
+export function pushPull(count, { metaBytes = 0, isNoise = false, first = 0, incarnation = 1, addressOf = () => NOBODY } = {}) {
   const list = new Uint8Array(64 + count * (160 + metaBytes));
   const meta = new Uint8Array(metaBytes).fill(65);
   let end = encodePushPullHeader(list, 0, { nodes: count, userStateLength: 0, join: false });
   for (let i = first; i < first + count; i++) {
     if (isNoise) randomFillSync(meta);
-    end = encodeNodeState(list, end, { name: ghost(i), ...addressOf(i), meta, incarnation: 1, state: 0, vsn: VERSIONS });
+    end = encodeNodeState(list, end, { name: ghost(i), ...addressOf(i), meta, incarnation, state: 0, vsn: VERSIONS });
   }
   return list.subarray(0, end);
 }

@@ -17,7 +17,7 @@ export function filledTable(
   newer = 0,
 ): { readonly table: MemberTable; readonly names: Interner; readonly profiles: Interner } {
   const names = backend.createInterner({ capacity: members, heapBytes: members * 16, hashSeed: 1 });
-  const profiles = backend.createInterner({ capacity: members, heapBytes: members * 48, hashSeed: 2 });
+  const profiles = backend.createInterner({ capacity: members, heapBytes: members * 64, hashSeed: 2 });
   const table = backend.createMemberTable(
     { capacity: members, nameCapacity: members, outCapacity: members, rngSeed: 3 },
     names,

@@ -27,7 +27,7 @@ class TableSubject {
     this.members = members;
     const capacity = members + 1;
     this.names = backend.createInterner({ capacity, heapBytes: capacity * 16, hashSeed: 1 });
-    this.profiles = backend.createInterner({ capacity, heapBytes: capacity * 48, hashSeed: 2 });
+    this.profiles = backend.createInterner({ capacity, heapBytes: capacity * 64, hashSeed: 2 });
     this.table = backend.createMemberTable(
       { capacity, nameCapacity: capacity, outCapacity: capacity, rngSeed: 3 },
       this.names,

@@ -3,6 +3,7 @@
 // before use.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -12,28 +13,29 @@ namespace hearsay {
 class BlockHeap {
  public:
   static constexpr uint32_t kBlockBytesMax = 2048;
-  static constexpr uint32_t kClassBytes = 16;
-  static constexpr uint32_t kClassCount = kBlockBytesMax / kClassBytes;
+  // BLOCK_SIZES in src/kernels/arenas/interner.ts.
+  static constexpr std::array<uint32_t, 7> kSizes = {16, 32, 64, 128, 256, 544, kBlockBytesMax};
 
   BlockHeap() = default;
-  // `heads`: kClassCount words. `top`: the word with the relative end of the used part. `heap`: the section,
+  // `heads`: a word per size. `top`: the word with the relative end of the used part. `heap`: the section,
   // aligned to 8 bytes. The caller has checked that all of them are inside the arena.
   BlockHeap(uint32_t* heads, uint32_t* top, uint8_t* heap, uint32_t heap_bytes)
       : heads_(heads), top_(top), heap_(heap), bytes_(heap_bytes) {}
 
-  // 1 for 0..16 bytes, kClassCount for kBlockBytesMax.
+  // Index of the smallest size that holds this length. The length is at most kBlockBytesMax.
   static constexpr uint32_t class_of(uint32_t length) {
-    const uint32_t block_class = (length + kClassBytes - 1) / kClassBytes;
-    return block_class == 0 ? 1 : (block_class > kClassCount ? kClassCount : block_class);
+    uint32_t block_class = 0;
+    while (kSizes[block_class] < length) block_class++;
+    return block_class;
   }
 
   // Relative offset of a zeroed block, or -1.
   int64_t alloc(uint32_t length) {
     if (length > kBlockBytesMax) return -1;
     const uint32_t block_class = class_of(length);
-    const uint64_t size = uint64_t{block_class} * kClassBytes;
+    const uint64_t size = kSizes[block_class];
     const uint32_t top = *top_;
-    uint32_t& head = heads_[block_class - 1];
+    uint32_t& head = heads_[block_class];
     if (head != 0) {
       const uint32_t offset = head - 1;
       if (offset + size <= top && top <= bytes_ && (offset & 15u) == 0) {
@@ -51,9 +53,9 @@ class BlockHeap {
   void free(uint32_t offset, uint32_t length) {
     if (length > kBlockBytesMax) return;
     const uint32_t block_class = class_of(length);
-    const uint64_t size = uint64_t{block_class} * kClassBytes;
+    const uint64_t size = kSizes[block_class];
     if (offset + size > bytes_ || (offset & 15u) != 0) return;
-    uint32_t& head = heads_[block_class - 1];
+    uint32_t& head = heads_[block_class];
     std::memset(heap_ + offset, 0, size);
     std::memcpy(heap_ + offset, &head, sizeof head);
     head = offset + 1;

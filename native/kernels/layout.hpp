@@ -15,9 +15,8 @@
 
 /// X(C++ name, TypeScript name, value)
 #define HEARSAY_SCALARS(X) \
-  X(kLayoutVersion, LAYOUT_VERSION, 1) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
-  X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kBlockClassBytes, BLOCK_CLASS_BYTES, 16)                                 \
-  X(kBlockClassCount, BLOCK_CLASS_COUNT, 128) X(kNoRecord, NO_RECORD, 0xffffffff)                                     \
+  X(kLayoutVersion, LAYOUT_VERSION, 2) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
+  X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kNoRecord, NO_RECORD, 0xffffffff)                                        \
   X(kChainMax, CHAIN_MAX, 64) X(kCrowded, CROWDED, 0xffffffff) X(kLeapMax, LEAP_MAX, 0x1000000)                       \
   X(kLeapPauseMs, LEAP_PAUSE_MS, 1000) X(kMessagesMax, MESSAGES_MAX, 255)                                             \
   X(kStatusUnknown, STATUS_UNKNOWN, 255) X(kNestingMax, NESTING_MAX, 4) X(kNameBytesMax, NAME_BYTES_MAX, 512)         \
@@ -34,7 +33,7 @@
 
 #define HEARSAY_INTERNER(X) \
   X(bucketCount, 64) X(heapBytes, 68) X(heapTop, 72) X(freeId, 76) X(idTop, 80) X(hashSeed, 84) X(hashKey, 88)        \
-  X(hashEpoch, 104) X(headsOffset, 128) X(bucketsOffset, 640)
+  X(hashEpoch, 104) X(headsOffset, 128) X(bucketsOffset, 192)
 
 #define HEARSAY_INTERNER_ENTRY(X) \
   X(hash, 0) X(next, 4) X(offset, 8) X(length, 12) X(refs, 16) X(hashEpoch, 20) X(hash64, 24)       \

@@ -8,7 +8,7 @@
  * heap section, so that an arena can grow by copying sections.
  */
 
-export const LAYOUT_VERSION = 1;
+export const LAYOUT_VERSION = 2;
 /** "HRSY" in little-endian. */
 export const ARENA_MAGIC = 0x59535248;
 
@@ -47,14 +47,12 @@ export const HEADER = {
 } as const;
 export const HEADER_BYTES = 64;
 
-/** The largest block of a heap. There are 128 sizes: multiples of 16 bytes. */
+/** The largest block of a heap. */
 export const BLOCK_BYTES_MAX = 2048;
-export const BLOCK_CLASS_BYTES = 16;
-export const BLOCK_CLASS_COUNT = BLOCK_BYTES_MAX / BLOCK_CLASS_BYTES;
 
 /**
- * A heap of byte blocks inside an arena. `heads` consists of BLOCK_CLASS_COUNT u32 words. Word c - 1 starts
- * the list of free blocks of 16c bytes: it is the relative offset + 1 of the first free block, whose first
+ * A heap of byte blocks inside an arena. `heads` has one u32 word for each size of block. The word starts
+ * the list of free blocks of its size: it is the relative offset + 1 of the first free block, whose first
  * u32 links to the next one in the same form. The rest of a free block is zero.
  */
 
@@ -77,7 +75,7 @@ export const INTERNER = {
   hashKey: 88, // four words: the SipHash key of the hashes in the entries
   hashEpoch: 104, // incremented with each new key; 0 = no key yet
   headsOffset: 128,
-  bucketsOffset: 128 + BLOCK_CLASS_COUNT * 4, // u32 per bucket: id of the chain head, 0 = none
+  bucketsOffset: 192, // u32 per bucket: id of the chain head, 0 = none
 } as const;
 /** The entry of id i is at entriesOffset + (i - 1) * INTERNER_ENTRY.stride. */
 export const INTERNER_ENTRY = {

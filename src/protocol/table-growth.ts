@@ -1,4 +1,4 @@
-import { grownInternerArena, internerUsedBytes } from '../kernels/arenas/interner.ts';
+import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../kernels/arenas/interner.ts';
 import { grownMemberTableArena } from '../kernels/arenas/member-table.ts';
 import { type Interner, NEED } from '../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../kernels/layout.ts';
@@ -7,9 +7,10 @@ import type { Context } from './context.ts';
 
 /**
  * A large table or interner gets room for so many members at once, because the next copy would stop the
- * engine. Memory that is never written costs nothing. An interner gets so many bytes for each.
+ * engine. Memory that is never written costs nothing. An interner gets one block of each size that
+ * a member can use, for each member. So its heap never fills, however the lengths of metadata change.
  */
-const LEAP = { members: 131_072, bytes: 1024 } as const;
+const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** From which size they count as large. The sizes differ, so that they are not copied in the same turn. */
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createInternerArena, grownInternerArena } from '../../src/kernels/arenas/interner.ts';
+import { BLOCK_SIZES, createInternerArena, grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import type { Arena, Interner } from '../../src/kernels/contract.ts';
 import { JsInterner } from '../../src/kernels/js/interner.ts';
 import { NativeInterner } from '../../src/kernels/native/interner.ts';
@@ -16,9 +16,9 @@ const RUNS = Math.ceil(Number(process.env['HEARSAY_TWIN_OPS'] ?? 16_000) / STEPS
  */
 function step(random: Prng, interner: Interner, held: readonly number[]): { result: number; kind: string } {
   const kind = random.below(10);
-  // There are few different names, so that names repeat, collide and reuse ids. Their lengths belong to
-  // several block sizes.
-  const name = new Uint8Array(1 + random.below(6) * 13);
+  // There are few different names, so that names repeat, collide and reuse ids. Their lengths are those
+  // where one block size ends and the next begins.
+  const name = new Uint8Array((BLOCK_SIZES[random.below(BLOCK_SIZES.length - 1)] as number) + random.below(2));
   new Prng(random.below(40)).fill(name);
   const id = held[random.below(Math.max(1, held.length))] ?? 0;
   if (kind < 5) return { result: interner.intern(name), kind: 'intern' };
@@ -38,7 +38,7 @@ describe.runIf(loadNative().addon)('both interners', () => {
   test(`both interners leave the same bytes after each step of ${RUNS} random runs`, () => {
     for (let seed = 1; seed <= RUNS; seed++) {
       // Small enough to run out of ids and of heap.
-      const options = { capacity: 24, heapBytes: 1024, hashSeed: seed * 77, shared: seed % 2 === 0 };
+      const options = { capacity: 24, heapBytes: 8192, hashSeed: seed * 77, shared: seed % 2 === 0 };
       const pair: Interner[] = [
         new JsInterner(createInternerArena(options)),
         new NativeInterner(createInternerArena(options)),
@@ -56,7 +56,7 @@ describe.runIf(loadNative().addon)('both interners', () => {
         if (kind === 'release') held = held.toSpliced(held.indexOf(result), 1);
         if (at === STEPS / 2) {
           for (const interner of pair)
-            interner.rehome(grownInternerArena(interner.arena, { capacity: 40, heapBytes: 2048 }));
+            interner.rehome(grownInternerArena(interner.arena, { capacity: 40, heapBytes: 16_384 }));
         }
       }
       expect(held.length, `seed ${seed}`).toBeGreaterThan(0);

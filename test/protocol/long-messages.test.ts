@@ -134,6 +134,25 @@ describe('a table of members with long, random metadata', () => {
     expect(arenas.size).toBe(1);
   });
 
+  it('is not copied again while the lengths of the metadata change', () => {
+    const group = new Group();
+    const members = 12_000;
+    const node = group.add('a', { ...QUIET, membersMax: members + 1 });
+    fill(group, node, members);
+    const { arena } = node.kernels.profiles;
+    for (const [round, length] of [512, 480, 440, 400, 230, 100, 40, 10, 2].entries()) {
+      const incarnation = round + 2;
+      const states = Array.from({ length: members }, (_, i) => ({
+        ...nodeState(`m${i}`),
+        incarnation,
+        meta: PAYLOAD.subarray(i * 500, i * 500 + length),
+      }));
+      group.act(node, (engine, now) => engine.handleStream(now, FROM, encodePushPull(false, states, NO_BYTES)));
+      group.until(() => node.engine.member(`m${members - 1}`)?.incarnation === incarnation, 60_000);
+      expect(node.kernels.profiles.arena === arena).toBe(true);
+    }
+  });
+
   it('gives a state that a member with a key can read, also when compression makes it longer', () => {
     const group = new Group();
     const node = group.add('a', QUIET);

@@ -1,11 +1,11 @@
 import type { Arena } from '../contract.ts';
-import { align8, BLOCK_CLASS_BYTES, HEADER, INTERNER, INTERNER_ENTRY, KERNEL_ID } from '../layout.ts';
+import { align8, BLOCK_BYTES_MAX, HEADER, INTERNER, INTERNER_ENTRY, KERNEL_ID } from '../layout.ts';
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
 export interface InternerArenaOptions {
   /** Most byte strings at the same time. */
   readonly capacity: number;
-  /** Room for their bytes. Each string takes its length, rounded up to 16. */
+  /** Room for their bytes. Each string takes the smallest of BLOCK_SIZES that holds it. */
   readonly heapBytes: number;
   /**
    * Seed of the hash function. With random seeds an attacker cannot prepare names that collide. Default 0.
@@ -32,6 +32,12 @@ export interface InternerSections {
   readonly heapOffset: number;
   readonly end: number;
 }
+
+/**
+ * The sizes of blocks. A free block serves only its own size, so there are few sizes. The longest name and
+ * the longest profile fit into 544 bytes.
+ */
+export const BLOCK_SIZES = [16, 32, 64, 128, 256, 544, BLOCK_BYTES_MAX] as const;
 
 const CAPACITY_MAX = 1 << 24;
 const HEAP_BYTES_MAX = 0x7ffffff0;
@@ -91,9 +97,16 @@ export function internerUsedBytes(arena: Arena): number {
   return used;
 }
 
+/** Index of the smallest of BLOCK_SIZES that holds this length. The length is at most BLOCK_BYTES_MAX. */
+export function blockClassOf(length: number): number {
+  let blockClass = 0;
+  while ((BLOCK_SIZES[blockClass] as number) < length) blockClass++;
+  return blockClass;
+}
+
 /** Bytes that a string of this length takes in the heap. */
 function blockBytes(length: number): number {
-  return Math.max(1, Math.ceil(length / BLOCK_CLASS_BYTES)) * BLOCK_CLASS_BYTES;
+  return BLOCK_SIZES[blockClassOf(length)] as number;
 }
 
 /**

@@ -1,4 +1,5 @@
-import { BLOCK_BYTES_MAX, BLOCK_CLASS_BYTES, BLOCK_CLASS_COUNT } from '../layout.ts';
+import { BLOCK_SIZES, blockClassOf } from '../arenas/interner.ts';
+import { BLOCK_BYTES_MAX } from '../layout.ts';
 
 /**
  * A heap of byte blocks inside an arena. It has no state of its own: `heads` and the end of the used part are
@@ -19,7 +20,7 @@ export class BlockHeap {
   /**
    * @param u8 bytes of the whole arena
    * @param u32 words of the same arena
-   * @param headsOffset absolute offset of the BLOCK_CLASS_COUNT head words
+   * @param headsOffset absolute offset of the head words, one for each of BLOCK_SIZES
    * @param topOffset absolute offset of the word that holds the relative end of the bump-allocated part
    * @param heapOffset absolute offset of the heap section, 8-byte aligned
    * @param heapBytes its size
@@ -47,8 +48,8 @@ export class BlockHeap {
   alloc(length: number): number {
     if (length > BLOCK_BYTES_MAX) return -1;
     const blockClass = blockClassOf(length);
-    const size = blockClass * BLOCK_CLASS_BYTES;
-    const head = this.#heads + blockClass - 1;
+    const size = BLOCK_SIZES[blockClass] as number;
+    const head = this.#heads + blockClass;
     const top = this.#u32[this.#top] as number;
     const linked = this.#u32[head] as number;
     if (linked !== 0) {
@@ -72,18 +73,12 @@ export class BlockHeap {
   free(offset: number, length: number): void {
     if (length > BLOCK_BYTES_MAX) return;
     const blockClass = blockClassOf(length);
-    const size = blockClass * BLOCK_CLASS_BYTES;
+    const size = BLOCK_SIZES[blockClass] as number;
     if (offset + size > this.#bytes || (offset & 15) !== 0) return;
-    const head = this.#heads + blockClass - 1;
+    const head = this.#heads + blockClass;
     const at = this.#base + offset;
     this.#u8.fill(0, at, at + size);
     this.#u32[at >>> 2] = this.#u32[head] as number;
     this.#u32[head] = offset + 1;
   }
-}
-
-/** Size class of a length: 1 for 0..16 bytes, BLOCK_CLASS_COUNT for BLOCK_BYTES_MAX. */
-function blockClassOf(length: number): number {
-  const blockClass = (length + BLOCK_CLASS_BYTES - 1) >>> 4;
-  return blockClass === 0 ? 1 : Math.min(blockClass, BLOCK_CLASS_COUNT);
 }
