@@ -18,9 +18,11 @@ export interface SharedArenas {
 }
 
 /**
- * After this many attempts a reader uses its previous snapshot. Each attempt only reads the sequence word.
+ * After this many attempts a reader uses its previous snapshot. Most attempts only read the sequence word.
  */
 const ATTEMPTS_MAX = 100_000;
+/** It does the same after it has copied so many bytes that the engine changed meanwhile. */
+const WASTED_BYTES_MAX = 64 * 1048576;
 /** How often a reader without a previous snapshot waits for the engine's thread, and how long each time. */
 const PAUSES_MAX = 1000;
 const PAUSE_MS = 1;
@@ -81,7 +83,7 @@ export class SharedTableReader {
   #update(): boolean {
     const seqWord = HEADER.seq / 4;
     const changeWord = HEADER.changeCount / 4;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0, wasted = 0; attempt < ATTEMPTS_MAX && wasted < WASTED_BYTES_MAX; attempt++) {
       const before = Atomics.load(this.#header, seqWord);
       if (before & 1) continue;
       const changeCount = Atomics.load(this.#header, changeWord);
@@ -91,7 +93,10 @@ export class SharedTableReader {
       // read-modify-write comes after them. It also comes before any later change, because the owner changes
       // this word only with Atomics.add (fetch_add), so its next add sees the one here. Adding 0 does not
       // change the owner's count.
-      if (Atomics.add(this.#header, seqWord, 0) !== before) continue;
+      if (Atomics.add(this.#header, seqWord, 0) !== before) {
+        wasted += copy.rows.byteLength + copy.names.heap.length + copy.profiles.heap.length;
+        continue;
+      }
       this.#members = this.#decode(copy);
       this.#changeCount = changeCount;
       return true;

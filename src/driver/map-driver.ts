@@ -6,6 +6,11 @@ import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */
 const TICK_MS_MIN = 5;
+/**
+ * A very large list of members that changes all the time is slow to read. After a read of more than `slowMs`
+ * the next one waits `factor` times as long, but at most `msMax`. So the program keeps most of its time.
+ */
+const READ_PAUSE = { slowMs: 20, factor: 9, msMax: 3000 } as const;
 
 /** What the maps of a node need from it. */
 export interface MapHost extends Pick<ReplicatorOptions, 'node' | 'seed' | 'clockRefused'> {
@@ -30,6 +35,8 @@ export class MapDriver {
   readonly #replicator: Replicator;
   readonly #peers = new PeerTracker();
   #members: readonly MemberLike[] = [];
+  #isReadPaused = false;
+  #forgetPause: () => void = () => {};
   #forgetTimer: () => void = () => {};
   #timerAtMs = Number.POSITIVE_INFINITY;
   #isAwake = false;
@@ -74,6 +81,7 @@ export class MapDriver {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#forgetTimer();
+    this.#forgetPause();
     this.#replicator.close(this.#now());
   }
 
@@ -126,10 +134,21 @@ export class MapDriver {
 
   /** Passes the members to the Replicator if they have changed. */
   #updatePeers(): void {
+    if (this.#isReadPaused) return;
+    const beganMs = this.#now();
     const members = this.#host.members();
+    const nowMs = this.#now();
+    if (nowMs - beganMs > READ_PAUSE.slowMs) this.#pauseReads(nowMs - beganMs);
     if (members === this.#members) return;
     this.#members = members;
-    const nowMs = this.#now();
     this.#replicator.setPeers(nowMs, this.#peers.of(nowMs, members, this.#host.node));
+  }
+
+  #pauseReads(readMs: number): void {
+    this.#isReadPaused = true;
+    this.#forgetPause = this.#host.clock.after(Math.min(READ_PAUSE.msMax, readMs * READ_PAUSE.factor), () => {
+      this.#isReadPaused = false;
+      this.#wake();
+    });
   }
 }

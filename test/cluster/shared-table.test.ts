@@ -120,3 +120,24 @@ it('a reader makes no copies in shared memory, which the garbage collector does 
   expect(slice).not.toHaveBeenCalled();
   slice.mockRestore();
 });
+
+it('a reader keeps its last list when the engine changes a large table during each copy', async () => {
+  const { host, join } = await sharedHost('js');
+  join(0, 400);
+  const arenas = host.arenas() as SharedArenas;
+  const reader = new SharedTableReader(arenas);
+  const last = reader.read();
+  join(400, 401);
+  // The reader ends each copy with this call. Here the engine has made a change just before it.
+  const add = Atomics.add;
+  const ends = vi.spyOn(Atomics, 'add').mockImplementation(((header: Uint32Array, at: number) => {
+    if (ends.mock.calls.length > 1000) throw new Error('The reader does not stop copying.');
+    return add(header, at, 2) + 2;
+  }) as unknown as typeof Atomics.add);
+  try {
+    expect(reader.read()).toBe(last);
+  } finally {
+    ends.mockRestore();
+  }
+  expect(reader.read()).toHaveLength(402);
+});
