@@ -13,9 +13,14 @@ const MEMBERS_MAX = lan({ name: 'a', address: { ip: new Uint8Array(4), port: 1 }
  * full.
  */
 const MEMBER_BYTES = 2048;
-/** The sum of all memory limits in docs/limits.md. */
+/** The sum of the memory limits in docs/limits.md, without events about members. */
 const MEMORY_MIB =
   (MEMBERS_MAX * MEMBER_BYTES + STREAM_BYTES_MAX + WAITING_BYTES_MAX + STREAM_LIMITS.decompressedBytes + SYNC_BYTES_MAX + EVENT_LIMITS.messageBytes) / MIB;
+/**
+ * Events about members that wait for the program. Only an attack that changes members all the time fills
+ * this.
+ */
+const EVENTS_MIB = ((EVENT_LIMITS.memberEvents + MEMBERS_MAX) * MEMBER_BYTES) / MIB;
 
 const whole = (number) => (Number.isFinite(number) ? Math.round(number).toLocaleString('en') : 'never');
 const ratio = (got, spent) => (got === 0 ? 0 : got / spent);
@@ -54,9 +59,9 @@ const COSTS = [
   },
   {
     title: 'memory, MiB',
-    limit: whole(MEMORY_MIB),
+    limit: `${whole(MEMORY_MIB)}; for \`swell\` ${whole(MEMORY_MIB + EVENTS_MIB)}`,
     text: ({ paid }) => whole(paid.memoryBytes / MIB),
-    holds: ({ paid }) => paid.memoryBytes <= MEMORY_MIB * MIB,
+    holds: ({ paid, changesMembers }) => paid.memoryBytes <= (MEMORY_MIB + (changesMembers ? EVENTS_MIB : 0)) * MIB,
   },
   {
     title: 'sent to others, per packet and per byte',

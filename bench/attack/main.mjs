@@ -58,8 +58,8 @@ function readArguments() {
 async function plan({ attacks, backend, short }) {
   const all = [];
   for (const name of attacks) {
-    const { attackers, isBelieved = false, fillsTable = false } = await import(`./attacks/${name}.mjs`);
-    for (const by of attackers) all.push({ attacks: [name], by, isBelieved, fillsTable });
+    const { attackers, isBelieved = false, fillsTable = false, changesMembers = false } = await import(`./attacks/${name}.mjs`);
+    for (const by of attackers) all.push({ attacks: [name], by, isBelieved, fillsTable, changesMembers });
   }
   if (!short) return (backend ? [backend] : BACKENDS).flatMap((one) => all.map((run) => ({ ...run, backend: one })));
   return ['anybody', 'stranger'].flatMap((by, i) => {

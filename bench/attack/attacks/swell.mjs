@@ -8,6 +8,7 @@ const META_BYTES = [500, 480, 460, 440, 420, 400, 230, 100];
 
 export const attackers = ['member'];
 export const fillsTable = true;
+export const changesMembers = true;
 
 export async function prepare(attacker) {
   let incarnation = 0;
