@@ -35,8 +35,8 @@ export class MapDriver {
   readonly #replicator: Replicator;
   readonly #peers = new PeerTracker();
   #members: readonly MemberLike[] = [];
-  #isReadPaused = false;
-  #forgetPause: () => void = () => {};
+  /** Is set while reads of the members pause. */
+  #forgetPause: (() => void) | undefined;
   #forgetTimer: () => void = () => {};
   #timerAtMs = Number.POSITIVE_INFINITY;
   #isAwake = false;
@@ -81,7 +81,7 @@ export class MapDriver {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#forgetTimer();
-    this.#forgetPause();
+    this.#forgetPause?.();
     this.#replicator.close(this.#now());
   }
 
@@ -134,7 +134,7 @@ export class MapDriver {
 
   /** Passes the members to the Replicator if they have changed. */
   #updatePeers(): void {
-    if (this.#isReadPaused) return;
+    if (this.#forgetPause !== undefined) return;
     const beganMs = this.#now();
     const members = this.#host.members();
     const nowMs = this.#now();
@@ -145,9 +145,8 @@ export class MapDriver {
   }
 
   #pauseReads(readMs: number): void {
-    this.#isReadPaused = true;
     this.#forgetPause = this.#host.clock.after(Math.min(READ_PAUSE.msMax, readMs * READ_PAUSE.factor), () => {
-      this.#isReadPaused = false;
+      this.#forgetPause = undefined;
       this.#wake();
     });
   }
