@@ -9,6 +9,11 @@ import { Prng } from '../../src/util/prng.ts';
 const STEPS = 400;
 /** HEARSAY_TWIN_OPS makes a longer run. */
 const RUNS = Math.ceil(Number(process.env['HEARSAY_TWIN_OPS'] ?? 16_000) / STEPS);
+/**
+ * Lengths of names. The first ones end with each possible rest after the hash's words of four bytes. The
+ * others are where one block size ends and the next begins.
+ */
+const LENGTHS = [1, 14, 27, 40, 53, 66, ...BLOCK_SIZES.slice(0, -1).flatMap((size) => [size, size + 1])];
 
 /**
  * Runs one random step on an interner. The same random numbers give the same step. Returns the interner's
@@ -16,9 +21,8 @@ const RUNS = Math.ceil(Number(process.env['HEARSAY_TWIN_OPS'] ?? 16_000) / STEPS
  */
 function step(random: Prng, interner: Interner, held: readonly number[]): { result: number; kind: string } {
   const kind = random.below(10);
-  // There are few different names, so that names repeat, collide and reuse ids. Their lengths are those
-  // where one block size ends and the next begins.
-  const name = new Uint8Array((BLOCK_SIZES[random.below(BLOCK_SIZES.length - 1)] as number) + random.below(2));
+  // There are few different names, so that names repeat, collide and reuse ids.
+  const name = new Uint8Array(LENGTHS[random.below(LENGTHS.length)] as number);
   new Prng(random.below(40)).fill(name);
   const id = held[random.below(Math.max(1, held.length))] ?? 0;
   if (kind < 5) return { result: interner.intern(name), kind: 'intern' };
