@@ -6,7 +6,7 @@
 //
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul
+//                                           consul, bursts
 //     --write         installs, dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -36,6 +36,7 @@ const SUITES = [
   'tools',
   'installs',
   'attack',
+  'bursts',
   'uws',
   'prometheus',
   'deploy',
@@ -333,6 +334,7 @@ function runSuites() {
     tools,
     installs: tools,
     attack: !options.baseline,
+    bursts: !options.baseline,
     prometheus,
     deploy: kubernetes,
     uws,

@@ -61,6 +61,7 @@ import { MemberSnapshot } from './member-snapshot.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './nearest.ts';
 import type { ClusterOptions } from './options.ts';
 import { chooseOwners, type OwnersOptions } from './owners.ts';
+import { PacedLink } from './paced-link.ts';
 import { type Answers, type QuestionHandler, Questions } from './questions.ts';
 import { openRegistry } from './registry-host.ts';
 import { type ResolvedOptions, resolveOptions } from './resolve-options.ts';
@@ -172,10 +173,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const cluster = new Cluster(settings, readableLogger(options.logger), systemClock(settings.unref));
     const sink = cluster.#sink();
     try {
-      cluster.#link =
+      const link =
         thread === 'worker'
           ? await WorkerLink.start(settings, requireJoin, sink, signal)
           : await startInline(settings, hooks, requireJoin, sink, signal);
+      cluster.#link = new PacedLink(link, cluster.#clock);
     } catch (error) {
       throw signal?.aborted ? aborted(signal) : calledFromHere(error);
     }

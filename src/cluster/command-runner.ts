@@ -216,6 +216,7 @@ export class CommandRunner {
       ),
     giveUp: async (names) =>
       this.#driver.turn((now) => names.filter((name) => this.#driver.engine.giveUp(now, name)).length),
+    barrier: async () => undefined,
     stats: async () => this.#driver.stats(),
     addKey: async (key) => {
       if (this.#driver.keyring.size === 0) {

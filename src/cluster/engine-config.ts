@@ -1,5 +1,6 @@
 import { getRandomValues } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
+import type { ProgramQueue } from '../layers/broadcast/receiver.ts';
 import { layersOf } from '../layers/index.ts';
 import { type EngineConfig, type EngineOptions, PROFILES, type Stopwatch } from '../protocol/config.ts';
 import type { LayerSetup } from '../protocol/layer.ts';
@@ -39,6 +40,7 @@ export function engineConfig(
   address: Address,
   keyring: Keyring,
   layers: readonly LayerSetup[] = [],
+  queue?: ProgramQueue,
 ): EngineConfig {
   const options: EngineOptions = {
     ...settings.tuning,
@@ -59,7 +61,7 @@ export function engineConfig(
     allowedCidrs: settings.allowedCidrs,
     probeEvents: settings.probeEvents,
     layers: [
-      ...layersOf({ ...settings, keyring }, settings.zone !== '', getRandomValues(new Uint8Array(32))),
+      ...layersOf({ ...settings, keyring }, settings.zone !== '', getRandomValues(new Uint8Array(32)), queue),
       ...layers,
     ],
     stopwatch: STOPWATCH,

@@ -1,3 +1,4 @@
+import type { ProgramQueue } from '../layers/broadcast/receiver.ts';
 import { isMemberEvent, payloadBytes } from '../protocol/events.ts';
 import type { GossipEvent } from '../protocol/types.ts';
 import { MergedEvents } from './merge-events.ts';
@@ -54,7 +55,7 @@ interface Handed {
  * Above the limit, the newest messages are dropped and counted. Events about members are never dropped: when
  * many wait, they are merged, so that only a few per member remain.
  */
-export class EventOutbox {
+export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };
   readonly #send: (events: readonly GossipEvent[], taken: () => void) => void;
   readonly #limits: EventLimits;
@@ -63,6 +64,8 @@ export class EventOutbox {
   readonly #merged = new MergedEvents();
   /** Waiting events that count against `messages`, and those that the program has not taken yet. */
   #droppable = 0;
+  /** Payloads of events that are counted already, and still to come in this turn. */
+  readonly #reserved = new Set<Uint8Array>();
   #memberEvents = 0;
   #untaken = 0;
 
@@ -77,22 +80,31 @@ export class EventOutbox {
     this.#hand();
   }
 
+  reserve(payload: Uint8Array): boolean {
+    if (!this.#admit(payload.length)) return false;
+    this.#reserved.add(payload);
+    return true;
+  }
+
+  cancel(payload: Uint8Array): void {
+    if (!this.#reserved.delete(payload)) return;
+    this.#droppable--;
+    this.stats.waitingBytes -= payload.length;
+  }
+
   #add(event: GossipEvent): void {
-    if (isMemberEvent(event)) {
-      this.#wait(event);
-      return;
-    }
-    const bytes = payloadBytes(event);
-    if (
-      this.#droppable >= this.#limits.messages ||
-      (bytes > 0 && this.stats.waitingBytes + bytes > this.#limits.messageBytes)
-    ) {
-      this.stats.messagesDropped++;
-      return;
-    }
-    this.#wait(event);
+    const isReserved = 'payload' in event && this.#reserved.delete(event.payload);
+    if (isMemberEvent(event) || isReserved || this.#admit(payloadBytes(event))) this.#wait(event);
+    else this.stats.messagesDropped++;
+  }
+
+  /** Counts a droppable event against the limits. Returns false when it does not fit. */
+  #admit(bytes: number): boolean {
+    const { messages, messageBytes } = this.#limits;
+    if (this.#droppable >= messages || (bytes > 0 && this.stats.waitingBytes + bytes > messageBytes)) return false;
     this.#droppable++;
     this.stats.waitingBytes += bytes;
+    return true;
   }
 
   #wait(event: GossipEvent): void {

@@ -118,7 +118,7 @@ export class ClusterHost {
       const settings = withName(this.#settings, self);
       this.#complaints = new Complaints(this.#sink, settings, self);
       const resolve = (seeds: readonly string[]) => findSeeds(seeds, (address) => isSelf(address, bound, self));
-      const config = engineConfig(settings, this.#hooks, self, this.#keyring, layers);
+      const config = engineConfig(settings, this.#hooks, self, this.#keyring, layers, this.#outbox);
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;

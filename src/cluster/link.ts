@@ -31,6 +31,8 @@ export interface HostCommands {
   failed: { args: [olderThanMs: number]; answer: readonly string[] };
   /** Tells all members that these failed members have left. Returns how many of them had failed. */
   giveUp: { args: [names: readonly string[]]; answer: number };
+  /** Does nothing. Its answer shows that the host has taken all earlier commands. */
+  barrier: { args: []; answer: undefined };
   stats: { args: []; answer: ClusterStats };
   addKey: { args: [key: Uint8Array]; answer: undefined };
   useKey: { args: [key: Uint8Array]; answer: undefined };

@@ -1,6 +1,7 @@
 import type { LayerSetup } from '../protocol/layer.ts';
 import { averaging } from './averaging.ts';
 import { broadcast } from './broadcast/index.ts';
+import type { ProgramQueue } from './broadcast/receiver.ts';
 import { coordinates } from './coordinates.ts';
 import type { KeyAccess } from './key-steps.ts';
 import { leaves } from './leaves/index.ts';
@@ -22,16 +23,18 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
 
 /**
  * The layers of a node, with the keys that other members may change. Members with a zone have one more.
- * `secret`: random bytes that nobody else knows.
+ * `secret`: random bytes that nobody else knows. `queue`: where events wait for the program.
  */
 export function layersOf(
   { keyring, verifyIncoming, verifyOutgoing }: KeyAccess,
   hasZone: boolean,
   secret?: Uint8Array,
+  queue?: ProgramQueue,
 ): readonly LayerSetup[] {
   const access: KeyAccess = { keyring, verifyIncoming, verifyOutgoing };
   const layers = OWN_LAYERS.map((layer) => {
     if (layer.kind === messages) return { ...layer, options: access };
+    if (layer.kind === broadcast) return { ...layer, options: queue };
     return layer.kind === leaves && secret ? { ...layer, options: { secret } } : layer;
   });
   return hasZone ? [...layers, { kind: zones }] : layers;

@@ -203,3 +203,16 @@ describe('a buffer of events', () => {
     expect(buffer.dropped).toBe(4);
   });
 });
+
+describe('room that a broadcast has reserved', () => {
+  it('is not taken by other messages, and is free again when it is cancelled', () => {
+    const { outbox, takeAll } = blocked({ messages: 2 });
+    const [kept, cancelled] = [message(1), message(2)] as (GossipEvent & { payload: Uint8Array })[];
+    if (!kept || !cancelled) throw new Error('no messages');
+    expect([kept, cancelled, kept].map(({ payload }) => outbox.reserve(payload))).toEqual([true, true, false]);
+    outbox.cancel(cancelled.payload);
+    outbox.push([message(3), message(4), kept]);
+    expect(takeAll().map((event) => 'payload' in event && event.payload.length)).toEqual([3, 1]);
+    expect(outbox.stats).toMatchObject({ waiting: 0, waitingBytes: 0, messagesDropped: 1 });
+  });
+});

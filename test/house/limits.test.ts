@@ -10,6 +10,7 @@ import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
 import { EVENT_LIMITS } from '../../src/cluster/event-outbox.ts';
 import { GUEST_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/leaf/guest-services.ts';
+import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/paced-link.ts';
 import { STREAM_MESSAGES_MAX } from '../../src/driver/accepted-stream.ts';
 import { STREAM_BYTES_MAX } from '../../src/driver/stream-budget.ts';
 import { TURN_CODEC_SIZES } from '../../src/kernels/backend.ts';
@@ -18,6 +19,7 @@ import { QUESTIONS_OPEN_MAX } from '../../src/layers/answers.ts';
 import { CYCLES_MAX } from '../../src/layers/average-message.ts';
 import { JOINED_MAX } from '../../src/layers/averaging.ts';
 import { ASSEMBLIES_MAX, ASSEMBLY_BYTES_MAX, ASSEMBLY_MS } from '../../src/layers/broadcast/assembly.ts';
+import { BACKLOG_MAX } from '../../src/layers/broadcast/backlog.ts';
 import {
   ASKED_BYTES_MAX,
   BROADCAST_BYTES_MAX,
@@ -124,6 +126,9 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   MESSAGE_AGE_MS_MAX,
   PAYLOAD_BYTES_MAX,
   BROADCASTS_MAX,
+  BACKLOG_MAX,
+  SEND_QUEUE_BYTES,
+  CALL_BYTES,
   ASKED_BYTES_MAX,
   ORDER_MS,
   ORDERED_BYTES_MAX,

@@ -21,12 +21,19 @@ interface Unfinished {
   lastMs: number;
 }
 
+/** A message whose parts have all arrived. */
+export interface Finished {
+  readonly atMs: number;
+  /** Whether the program has got it; undefined while it waits for an earlier one. */
+  isDelivered?: boolean;
+}
+
 /** Puts the parts of long messages together. */
 export class Assembly {
   /** By the id of the message. The one that got a part last comes last. */
   readonly #unfinished = new Map<string, Unfinished>();
   /** When messages were finished, the latest last. */
-  readonly #finished = new Map<string, number>();
+  readonly #finished = new Map<string, Finished>();
   readonly #onGivenUp: () => void;
   /** Of all unfinished messages. */
   #bytes = 0;
@@ -72,12 +79,12 @@ export class Assembly {
     this.#unfinished.delete(first);
     this.#bytes -= one.bytes;
     if (this.#finished.size >= ASSEMBLIES_MAX) this.#finished.delete(this.#finished.keys().next().value as string);
-    this.#finished.set(first, nowMs);
+    this.#finished.set(first, { atMs: nowMs });
     return one.whole;
   }
 
-  isFinished(id: string): boolean {
-    return this.#finished.has(id);
+  finished(id: string): Finished | undefined {
+    return this.#finished.get(id);
   }
 
   /** How many bytes of an unfinished message have arrived. */
@@ -91,7 +98,7 @@ export class Assembly {
       if (nowMs - lastMs < ASSEMBLY_MS) break;
       this.#giveUp(id);
     }
-    for (const [id, atMs] of this.#finished) {
+    for (const [id, { atMs }] of this.#finished) {
       if (nowMs - atMs < ASSEMBLY_MS) break;
       this.#finished.delete(id);
     }

@@ -1,4 +1,5 @@
 import { countOf, idOf, lifeOf } from './id.ts';
+import { PARTS_MAX } from './windows.ts';
 
 /**
  * Which messages of the last seconds a member has, on the acks to probes: for each sender
@@ -47,6 +48,29 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
     view.setUint8(i * ENTRY_BYTES + 9, Math.ceil(ageMs / AGE_UNIT_MS));
   }
   return new Uint8Array(view.buffer);
+}
+
+/** A sender's messages on streams may still be on their way for this long after the last one arrived, ms. */
+const TRANSFER_MS = 2000;
+
+/**
+ * Tells messages that are late from those that are lost. On a slow link others have a part seconds before we
+ * do, and requesting it would load the link with a second copy.
+ */
+export class Transfers {
+  /** The last message that arrived on a stream, by the life of its sender. The latest comes last. */
+  readonly #last = new Map<number, { readonly count: number; readonly atMs: number }>();
+
+  note(nowMs: number, id: string): void {
+    this.#last.delete(lifeOf(id));
+    if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);
+    this.#last.set(lifeOf(id), { count: countOf(id), atMs: nowMs });
+  }
+
+  mayBeUnderWay(nowMs: number, id: string): boolean {
+    const last = this.#last.get(lifeOf(id));
+    return last !== undefined && nowMs - last.atMs < TRANSFER_MS && ((last.count - countOf(id)) | 0) < PARTS_MAX;
+  }
 }
 
 /**

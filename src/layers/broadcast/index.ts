@@ -1,28 +1,18 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { bytesOf } from '../../util/bytes.ts';
-import { RoundTrips } from '../../util/round-trips.ts';
 import { agreementOf } from './agreement.ts';
+import { Backlog } from './backlog.ts';
 import { COMBINE } from './combine.ts';
-import { DIGEST_BYTES_MAX, encodeDigest, missingFrom } from './digest.ts';
-import { idOf } from './id.ts';
+import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { ALONE } from './interval.ts';
-import { encodeShort, KIND, type Place, parse, type TreeMessage } from './message.ts';
-import { OrderedSender } from './order.ts';
-import { PART_BYTES } from './part.ts';
-import { ASKED, encodeQuestion, parseQuestion, type TreeQuestion } from './question.ts';
-import { Receiver, type TreeAnswerRequest } from './receiver.ts';
-import { REPORT_MS, Relay } from './relay.ts';
+import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
+import { Outgoing, type OwnMessage } from './outgoing.ts';
+import { ASKED, parseQuestion, type TreeQuestion } from './question.ts';
+import { type ProgramQueue, Receiver, type TreeAnswerRequest } from './receiver.ts';
+import { Relay, type RelayParts } from './relay.ts';
 import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
-import { Upload } from './upload.ts';
+import { Timeouts } from './timeouts.ts';
 
-/** The shortest wait for an ack, and the wait before anything was measured, in ms. */
-const WAIT_MIN_MS = 10;
-const WAIT_FIRST_MS = 100;
-/** The same for members of other zones. */
-const WAIT_FAR_MS = 300;
-/** The wait is based on acks after this many have arrived. Before that it is based on probes. */
-const MEASURED_MIN = 8;
 /** How many messages are kept at the same time, and how many bytes they may have together. */
 export const BROADCASTS_MAX = 4096;
 export const BROADCAST_BYTES_MAX = 64 * 1024 * 1024;
@@ -33,6 +23,11 @@ export const BROADCAST_MS = 10_000;
  */
 export const ASKED_BYTES_MAX = 4 * 1024 * 1024;
 const SECOND_MS = 1000;
+/**
+ * How much each of our messages in flight may delay the ack to the next one, and all of them together, ms.
+ */
+const MESSAGE_MS = 2;
+const QUEUED_MS_MAX = 128;
 const FULL = 'too many broadcasts are under way; wait for one of them';
 
 /** Arguments of the command `send`. */
@@ -61,19 +56,16 @@ export interface TreeAskRequest extends TreeQuestion {
  * members (docs/internals/broadcast.md). The engine's thread passes the message on, so it does not matter
  * whether the program is busy.
  */
-export const broadcast: LayerKind<undefined> = {
+export const broadcast: LayerKind<ProgramQueue | undefined> = {
   id: 5,
   name: 'broadcast',
   limits: { bodyBytes: 70_000, perSecond: 20_000, answers: 256, ackBytes: DIGEST_BYTES_MAX, takesStrangers: true },
-  create: (port) => new Broadcast(port),
+  create: (port, queue) => new Broadcast(port, queue),
 };
 
 class Broadcast implements Layer {
   readonly #port: LayerPort;
-  readonly #silence = new Silence();
-  readonly #trips = new RoundTrips();
-  /** To members of other zones. */
-  #farTrips: RoundTrips | undefined;
+  readonly #parts: RelayParts;
   /**
    * By the message's id. Not sorted by age: a message that is repeated to us is older than others before it.
    */
@@ -83,23 +75,38 @@ class Broadcast implements Layer {
   /** All others, in the order in which they became so. They go first when there is no room. */
   readonly #idle = new Set<Relay>();
   readonly #receiver: Receiver;
+  readonly #outgoing: Outgoing;
+  readonly #backlog = new Backlog((from, message) => this.#accept(from, message));
+  readonly #transfers = new Transfers();
   /** When the first of all relays is to be forgotten, or earlier. */
   #forgetMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
-  #measured = 0;
   #bytes = 0;
-  /** Of the ids of our own messages. */
-  #life: number | undefined;
-  #count = 0;
-  readonly #ordered = new OrderedSender();
+  /** Questions of our program that have no result yet. */
+  #questions = 0;
   /** Bytes that others have asked for in the second that began at #askedFromMs. */
   #askedBytes = 0;
   #askedFromMs = 0;
   dueMs: number | undefined;
 
-  constructor(port: LayerPort) {
+  constructor(port: LayerPort, queue: ProgramQueue | undefined) {
     this.#port = port;
-    this.#receiver = new Receiver(port);
+    this.#receiver = new Receiver(port, queue);
+    this.#outgoing = new Outgoing({
+      nowMs: () => this.#nowMs,
+      random: () => Math.floor(port.random() * 2 ** 32),
+      begin: (message) => this.#begin(message),
+      progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, port.self.name, done, size),
+      // For the leaves of this member: the parts are not put together here.
+      uploaded: (id, data) => void port.deliverBroadcast(id, port.self.name, data),
+    });
+    this.#parts = {
+      port,
+      silence: new Silence(),
+      timeouts: new Timeouts(port.view),
+      queuedMs: () => Math.min(QUEUED_MS_MAX, Math.max(0, this.#outgoing.inFlight - 1) * MESSAGE_MS),
+      maySendLong: (bytes) => this.#maySendLong(bytes),
+    };
   }
 
   command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
@@ -118,82 +125,50 @@ class Broadcast implements Layer {
       this.#receiver.answered(args as TreeAnswerRequest);
       answer(undefined);
     } else answer(new Error(`there is no command ${name}`));
+    this.#endTurn();
   }
 
   #send({ data, wantsReport, isOrdered = false, leaf }: BroadcastRequest, answer: (value: unknown) => void): void {
     if (leaf) {
-      this.#sendFor(leaf, data, answer);
+      // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
+      // member gets it once. It is network input, so it is refused rather than queued.
+      if (!this.#relays.has(leaf.id) && !this.#makeRoom(data.length)) answer(new Error(FULL));
+      else this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, answer);
       return;
     }
     const { zones } = this.#port;
-    const lostZones = zones?.others().filter((zone) => zones.lost.has(zone)) ?? [];
-    // This member itself does not count.
-    const finish = (tally: Tally | Error): void =>
-      answer(tally instanceof Error ? tally : { ...tally, delivered: tally.delivered - 1, lostZones });
-    const place = isOrdered ? this.#ordered.next(this.#nowMs, this.#count) : undefined;
-    if (data.length > PART_BYTES) {
-      this.#upload(data, place, wantsReport ? finish : () => {});
-      if (!wantsReport) answer(undefined);
-      return;
-    }
-    const relay = this.#begin({ data, wantsReport, place });
-    if (relay === undefined) answer(new Error(FULL));
-    else if (wantsReport) relay.ask(0, finish);
-    else answer(undefined);
-  }
-
-  /**
-   * A leaf that lost its core member repeats the message through another one. It keeps its id, so each gets
-   * it once.
-   */
-  #sendFor({ id, name }: { id: string; name: string }, data: Uint8Array, answer: (value: unknown) => void): void {
-    const relay = this.#begin({ id, origin: name, data, wantsReport: true });
-    if (relay) relay.ask(0, answer);
-    else answer(new Error(FULL));
-  }
-
-  /** Sends a message in parts, then asks all members whether they have it. */
-  #upload(data: Uint8Array, place: Place | undefined, finish: (result: Tally | Error) => void): void {
-    const firstCount = this.#count;
-    const { name } = this.#port.self;
-    const upload = new Upload(
-      {
-        send: (part, done) => {
-          const relay = this.#begin({ data: part, wantsReport: true, isPart: true, place });
-          relay?.ask(0, done);
-          return relay !== undefined;
-        },
-        progress: (done, size) => this.#receiver.reportProgress(this.#nowMs, name, done, size),
-        finish: (isComplete) => {
-          if (!isComplete) {
-            finish(new Error(FULL));
-            return;
-          }
-          const id = idOf(this.#life ?? 0, firstCount);
-          // For the leaves of this member: the parts are not put together here.
-          this.#port.deliverBroadcast(id, name, data);
-          const question = { kind: COMBINE.first, limit: 0, about: ASKED.message, text: bytesOf(id) };
-          this.#ask(question, REPORT_MS, finish);
-        },
-      },
+    this.#outgoing.send({
       data,
-      firstCount,
-    );
-    upload.proceed();
+      wantsReport,
+      isOrdered,
+      started: () => {
+        if (!wantsReport) answer(undefined);
+      },
+      finished: (tally) => {
+        if (!wantsReport) return;
+        const lostZones = zones?.others().filter((zone) => zones.lost.has(zone)) ?? [];
+        // This member itself does not count.
+        answer({ ...tally, delivered: tally.delivered - 1, lostZones } satisfies BroadcastResult);
+      },
+    });
   }
 
   #ask(question: TreeQuestion, timeoutMs: number, answer: (result: Tally | Error) => void): void {
-    const timeMs = Math.min(timeoutMs, REPORT_MS);
-    const relay = this.#begin({ data: encodeQuestion(question), wantsReport: true, isQuestion: true, timeMs });
-    if (relay) relay.ask(0, answer);
-    else answer(new Error(FULL));
+    if (this.#questions >= BROADCASTS_MAX) {
+      answer(new Error(FULL));
+      return;
+    }
+    this.#questions++;
+    this.#outgoing.ask(question, timeoutMs, (tally) => {
+      this.#questions--;
+      answer(tally);
+    });
   }
 
-  /** Sends a message of our own. undefined when there is no room for it. */
-  #begin(own: Pick<TreeMessage, 'data' | 'wantsReport'> & Partial<TreeMessage>): Relay | undefined {
+  /** Sends a message that starts here. It always has room: the windows of Outgoing bound their number. */
+  #begin(own: OwnMessage): Relay {
     const message: TreeMessage = {
       kind: KIND.message,
-      id: own.id ?? this.#newId(own.isQuestion === true),
       level: 0,
       attempt: 0,
       isQuestion: false,
@@ -206,8 +181,8 @@ class Broadcast implements Layer {
       ...own,
     };
     const known = this.#relays.get(message.id);
-    const relay = known ?? this.#open(this.#nowMs, message);
-    if (relay === undefined) return undefined;
+    if (known === undefined) this.#makeRoom(message.data.length);
+    const relay = known ?? this.#open(message);
     if (message.isPart) relay.handOver(this.#nowMs);
     else relay.cover(this.#nowMs, message);
     if (known === undefined) this.#receiver.receive(this.#nowMs, relay, message);
@@ -225,14 +200,9 @@ class Broadcast implements Layer {
     }
     const known = this.#relays.get(message.id);
     if (message.kind === KIND.message) {
-      const relay = known ?? this.#open(nowMs, message);
-      if (relay === undefined) {
-        this.#port.refuse();
-        return;
-      }
-      relay.receive(nowMs, from, message);
-      if (known === undefined) this.#receiver.receive(nowMs, relay, message);
-      this.#plan(relay);
+      // Streams are paced by the transport.
+      if (known !== undefined || message.data.length > PACKET_BYTES_MAX) this.#accept(from, message);
+      else if (!this.#backlog.add(nowMs, from, message)) this.#port.refuse();
     } else if (known !== undefined) {
       if (message.kind === KIND.report) known.reported(nowMs, from, message.level, message, message.attempt);
       else if (message.kind === KIND.question) known.answer(from, message.level);
@@ -241,6 +211,27 @@ class Broadcast implements Layer {
       } else known.acked(nowMs, from, message.level, message.attempt);
       this.#plan(known);
     }
+    this.#wakeAt(this.#backlog.dueMs);
+    // Not now: the engine counts what we send here as answers to this message.
+    if (this.#outgoing.hasWaiting) this.#wakeAt(nowMs);
+    this.#wakeAt(this.#receiver.dueMs);
+  }
+
+  /** Passes another member's message on, then to the program, and then tells that member the outcome. */
+  #accept(from: MemberRef, message: TreeMessage): void {
+    const known = this.#relays.get(message.id);
+    if (known === undefined && !this.#makeRoom(message.data.length)) {
+      this.#port.refuse();
+      return;
+    }
+    const relay = known ?? this.#open(message);
+    relay.cover(this.#nowMs, message);
+    if (known === undefined) {
+      if (relay.isLong) this.#transfers.note(this.#nowMs, message.id);
+      this.#receiver.receive(this.#nowMs, relay, message);
+    }
+    relay.confirm(from, message);
+    this.#plan(relay);
   }
 
   ackPayload(nowMs: number): Uint8Array | undefined {
@@ -253,22 +244,25 @@ class Broadcast implements Layer {
    */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
     for (const id of missingFrom(nowMs, digest, this.#relays))
-      this.#port.send(member, encodeShort(KIND.want, id, ALONE));
+      if (!this.#transfers.mayBeUnderWay(nowMs, id)) this.#port.send(member, encodeShort(KIND.want, id, ALONE));
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.dueMs = undefined;
-    if (nowMs >= this.#forgetMs) this.#forgetOld(nowMs);
-    this.#wakeAt(this.#forgetMs);
-    for (const relay of this.#active) {
-      if (relay.dueMs <= nowMs) {
-        relay.tick(nowMs);
-        this.#plan(relay);
-      } else this.#wakeAt(relay.dueMs);
-    }
+    this.#backlog.tick(nowMs);
     this.#receiver.tick(nowMs);
-    this.#wakeAt(this.#receiver.dueMs);
+    if (nowMs >= this.#forgetMs) this.#forgetOld(nowMs);
+    for (const relay of this.#active) {
+      if (relay.dueMs <= nowMs) relay.tick(nowMs);
+      this.#plan(relay);
+    }
+    this.#endTurn();
+  }
+
+  #endTurn(): void {
+    this.#outgoing.proceed(this.#nowMs);
+    this.#wakeAt(Math.min(this.#outgoing.dueMs, this.#backlog.dueMs, this.#receiver.dueMs, this.#forgetMs));
   }
 
   #forgetOld(nowMs: number): void {
@@ -280,24 +274,19 @@ class Broadcast implements Layer {
     }
   }
 
-  /** undefined when there is no room: too many messages are under way. */
-  #open(nowMs: number, message: TreeMessage): Relay | undefined {
-    const { length } = message.data;
-    const isFull = (): boolean => this.#relays.size >= BROADCASTS_MAX || this.#bytes + length > BROADCAST_BYTES_MAX;
+  /** Forgets finished messages until a new one fits. Returns false when too many are under way. */
+  #makeRoom(bytes: number): boolean {
+    const isFull = (): boolean => this.#relays.size >= BROADCASTS_MAX || this.#bytes + bytes > BROADCAST_BYTES_MAX;
     for (const relay of this.#idle) {
       if (!isFull()) break;
       this.#forget(relay);
     }
-    if (isFull()) return undefined;
+    return !isFull();
+  }
+
+  #open(message: TreeMessage): Relay {
     const position = this.#port.view.places.positionOf(this.#port.self.name);
-    const parts = {
-      port: this.#port,
-      silence: this.#silence,
-      waitMs: (isFar: boolean) => (isFar ? this.#farWaitMs() : this.#waitMs()),
-      noteRoundTrip: (ms: number, isFar: boolean) => this.#noteRoundTrip(ms, isFar),
-      maySendLong: (bytes: number) => this.#maySendLong(bytes),
-    };
-    const relay = new Relay(nowMs, parts, position, message);
+    const relay = new Relay(this.#nowMs, this.#parts, position, message);
     this.#relays.set(relay.id, relay);
     this.#active.add(relay);
     this.#bytes += relay.bytes;
@@ -306,6 +295,8 @@ class Broadcast implements Layer {
   }
 
   #forget(relay: Relay): void {
+    // Whoever waits for its report gets one.
+    relay.end();
     this.#relays.delete(relay.id);
     this.#active.delete(relay);
     this.#idle.delete(relay);
@@ -324,7 +315,6 @@ class Broadcast implements Layer {
       this.#wakeAt(relay.dueMs);
     }
     this.#wakeAt(this.#forgetMs);
-    this.#wakeAt(this.#receiver.dueMs);
   }
 
   #wakeAt(ms: number): void {
@@ -341,34 +331,5 @@ class Broadcast implements Layer {
     if (this.#askedBytes <= ASKED_BYTES_MAX) return true;
     this.#port.refuse();
     return false;
-  }
-
-  #noteRoundTrip(ms: number, isFar: boolean): void {
-    if (isFar) {
-      this.#farTrips ??= new RoundTrips();
-      this.#farTrips.add(ms);
-      return;
-    }
-    this.#measured++;
-    this.#trips.add(ms);
-  }
-
-  /** The same for a member of another zone. */
-  #farWaitMs(): number {
-    return this.#farTrips?.timeoutMs(WAIT_MIN_MS) ?? WAIT_FAR_MS;
-  }
-
-  /** How long to wait for an ack. */
-  #waitMs(): number {
-    if (this.#measured >= MEASURED_MIN) return this.#trips.timeoutMs(WAIT_MIN_MS);
-    return Math.max(WAIT_MIN_MS, this.#port.view.answerMs() ?? WAIT_FIRST_MS);
-  }
-
-  #newId(isQuestion: boolean): string {
-    const life = (): number => Math.floor(this.#port.random() * 2 ** 32);
-    // Questions have numbers of their own, because digests tell of messages without a gap.
-    if (isQuestion) return idOf(life(), life());
-    this.#life ??= life();
-    return idOf(this.#life, this.#count++);
   }
 }

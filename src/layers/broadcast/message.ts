@@ -17,6 +17,10 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  */
 export const KIND = { message: 0, ack: 1, report: 2, question: 3, want: 4 } as const;
 
+/** A message with more data than this goes by stream, bytes. */
+export const PACKET_BYTES_MAX = 1200;
+/** How long the sender waits for a report, ms. What is left of it tells a receiver how old the message is. */
+export const REPORT_MS = 8000;
 /** Silent members that a message tells of, so that the receiver need not find out itself. */
 export const AVOIDED_MAX = 8;
 /** Bytes of these names. */

@@ -9,13 +9,21 @@ import { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
 import { ASKED, type TreeQuestion } from './question.ts';
 import type { Relay } from './relay.ts';
-import { DELIVERED, UNCONFIRMED } from './tally.ts';
+import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
 /** What the program says to a question that came as an event. */
 export interface TreeAnswerRequest {
   readonly id: number;
   readonly outcome: number;
   readonly data: Uint8Array;
+}
+
+/** The queue of events between the engine and the program. It drops messages when it is full. */
+export interface ProgramQueue {
+  /** Keeps room for the event with this payload. Returns false when there is none. */
+  reserve(payload: Uint8Array): boolean;
+  /** The event does not come. */
+  cancel(payload: Uint8Array): void;
 }
 
 /** The program hears of the progress of a message this often at most, ms. */
@@ -30,6 +38,7 @@ export const PROGRESS_EVENT = 0;
  */
 export class Receiver {
   readonly #port: LayerPort;
+  readonly #queue: ProgramQueue | undefined;
   readonly #assembly: Assembly;
   readonly #ordered = new OrderedReceiver();
   /** Questions that the program has, by their numbers. */
@@ -39,8 +48,10 @@ export class Receiver {
   #questionCount = PROGRESS_EVENT;
   #progressMs = 0;
 
-  constructor(port: LayerPort) {
+  /** Without `queue` the program takes each event at once. */
+  constructor(port: LayerPort, queue: ProgramQueue | undefined) {
     this.#port = port;
+    this.#queue = queue;
     this.#assembly = new Assembly(() => port.refuse());
   }
 
@@ -59,7 +70,7 @@ export class Receiver {
     const { question } = relay;
     if (question !== undefined) this.#ask(nowMs, relay, question, message.origin);
     else if (message.isPart) this.#addPart(nowMs, message);
-    else this.#deliver(nowMs, message, message.id, message.data);
+    else this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(relay, isDelivered));
   }
 
   answered({ id, outcome, data }: TreeAnswerRequest): void {
@@ -95,23 +106,50 @@ export class Receiver {
     const whole = this.#assembly.add(nowMs, part);
     this.reportProgress(nowMs, origin, whole ? size : this.#assembly.bytesOf(first), size);
     if (whole === undefined) return;
-    this.#deliver(nowMs, message, first, whole);
-    this.#awaited.get(first)?.answered(DELIVERED);
-    this.#awaited.delete(first);
+    this.#deliver(nowMs, message, first, whole, (isDelivered) => {
+      const finished = this.#assembly.finished(first);
+      if (finished) finished.isDelivered = isDelivered;
+      const asking = this.#awaited.get(first);
+      this.#awaited.delete(first);
+      if (asking) this.#confirm(asking, isDelivered);
+    });
   }
 
-  #deliver(nowMs: number, { origin, place }: TreeMessage, id: string, data: Uint8Array): void {
-    const pass = (): void => void this.#port.deliverBroadcast(id, origin, data);
+  /** Passes a message to the program, now or after earlier ones. `done` learns whether the program has it. */
+  #deliver(
+    nowMs: number,
+    { origin, place }: TreeMessage,
+    id: string,
+    data: Uint8Array,
+    done: (isDelivered: boolean) => void,
+  ): void {
+    const pass = (): void => done(this.#pass(id, origin, data));
     if (place === undefined) pass();
-    else if (!this.#ordered.add(nowMs, id, place, data.length, pass)) this.#port.refuse();
+    else if (!this.#ordered.add(nowMs, id, place, data.length, pass)) {
+      this.#port.refuse();
+      done(false);
+    }
+  }
+
+  #pass(id: string, origin: string, data: Uint8Array): boolean {
+    // The program that sent a message gets no event for it.
+    const queue = origin === this.#port.self.name ? undefined : this.#queue;
+    const hasRoom = queue?.reserve(data) ?? true;
+    if (!this.#port.deliverBroadcast(id, origin, data)) queue?.cancel(data);
+    return hasRoom;
+  }
+
+  #confirm(relay: Relay, isDelivered: boolean): void {
+    relay.answered(isDelivered ? DELIVERED : silentTally(1, this.#port.self.name));
   }
 
   #ask(nowMs: number, relay: Relay, question: TreeQuestion, origin: string): void {
     if (question.about === ASKED.members) this.#conclude(relay, ownList(nowMs, this.#port.view));
     else if (question.about === ASKED.message) {
       const id = textOf(question.text);
-      if (origin === this.#port.self.name || this.#assembly.isFinished(id)) relay.answered(DELIVERED);
-      else this.#awaited.set(id, relay);
+      const isDelivered = origin === this.#port.self.name || this.#assembly.finished(id)?.isDelivered;
+      if (isDelivered === undefined) this.#awaited.set(id, relay);
+      else this.#confirm(relay, isDelivered);
     } else {
       const event = new Uint8Array(8 + question.text.length);
       relay.number = ++this.#questionCount;

@@ -1,10 +1,21 @@
 import type { LayerPort, MemberRef, Places } from '../../protocol/layer.ts';
 import { isPlausible } from './combine.ts';
 import { ALONE, type Interval, inTurn, intervalAt, isInside, LEVEL_MAX, rangeOf, siblings } from './interval.ts';
-import { AVOIDED_MAX, encodeMessage, encodeReport, encodeShort, KIND, type TreeMessage } from './message.ts';
+import {
+  AVOIDED_MAX,
+  encodeMessage,
+  encodeReport,
+  encodeShort,
+  KIND,
+  PACKET_BYTES_MAX,
+  REPORT_MS,
+  type TreeMessage,
+} from './message.ts';
 import { parseQuestion, type TreeQuestion } from './question.ts';
 import type { Silence } from './silence.ts';
 import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
+import { type Asked, askedOf, newTask, type Task } from './task.ts';
+import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
 /**
  * A member that nobody else answers for gets the message again after so many waits for an ack. After the last
@@ -28,57 +39,13 @@ const SENDS_PER_TURN = 64;
 
 /** Those whom we tell must report so much sooner than we, in waits for an ack. */
 const EARLIER_WAITS = 2;
-/** What is longer goes by stream. */
-const PACKET_BYTES_MAX = 1200;
-/** The shortest wait for the ack to a message that goes by stream, ms. */
-const LONG_WAIT_MS = 500;
 /**
  * A timer is late after this part of the wait for an ack. The answer gets as much more time, up to this, ms.
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
-/** How long the sender waits for a report. What is left of it tells a receiver how old the message is. */
-export const REPORT_MS = 8000;
 /** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */
 const ASKERS_MAX = 64;
-
-interface Asked {
-  readonly member: MemberRef;
-  /** When the message was sent to it, one time for each attempt. */
-  readonly sentMs: number[];
-  /** How often it was asked for its report. */
-  questions: number;
-  /** It has acknowledged, and will report. */
-  isWorking: boolean;
-  /** Questions since its last answer. */
-  unanswered: number;
-}
-
-/** An interval, or a single member, that we have to see to. */
-interface Task {
-  readonly interval: Interval;
-  /** The level of the interval that was divided to get this task. */
-  readonly from: number;
-  /**
-   * The only member that must get the message. If undefined, one member of the interval gets it and tells the
-   * others there.
-   */
-  readonly single: MemberRef | undefined;
-  /** Members that have got the message for this, the present one last. */
-  readonly asked: Asked[];
-  /** The present one is at work, and will report. */
-  isAcked: boolean;
-  dueMs: number;
-  /** The present one got more time, because our own process was busy. */
-  isPostponed: boolean;
-  /** Nothing is left to do. */
-  isDone: boolean;
-  /**
-   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent
-   * all the same: perhaps the line is back.
-   */
-  isWrittenOff: boolean;
-}
 
 /** Somebody who wants a report about our interval of this level. */
 interface Asker {
@@ -92,10 +59,9 @@ interface Asker {
 export interface RelayParts {
   readonly port: LayerPort;
   readonly silence: Silence;
-  /** How long to wait for an ack, in ms. `isFar`: from a member of another zone. */
-  waitMs(isFar: boolean): number;
-  /** Records that an ack came after this time. */
-  noteRoundTrip(ms: number, isFar: boolean): void;
+  readonly timeouts: Timeouts;
+  /** How much longer an ack may take because earlier messages of ours are in front of this one, ms. */
+  queuedMs(): number;
   /** False when members have asked for so many bytes that they must wait. */
   maySendLong(bytes: number): boolean;
 }
@@ -119,7 +85,7 @@ export class Relay {
   readonly question: TreeQuestion | undefined;
   /** Under which our program knows the question. */
   number = 0;
-  /** Our own part of the result; undefined until our program has answered. */
+  /** Our own part of the result; undefined until our program has the message, or has answered it. */
   #own: Tally | undefined;
   #endMs: number;
   #hasAnswers = false;
@@ -139,7 +105,7 @@ export class Relay {
     this.id = message.id;
     this.#endMs = nowMs + message.timeMs;
     this.question = message.isQuestion ? parseQuestion(message.data) : undefined;
-    this.#own = message.isQuestion ? undefined : DELIVERED;
+    this.#own = message.isPart ? DELIVERED : undefined;
   }
 
   /** Number of bytes that are kept, because they may have to be sent again. */
@@ -147,13 +113,15 @@ export class Relay {
     return this.#message.data.length;
   }
 
-  /** Another member asks us to tell our interval of `message.level`. */
-  receive(nowMs: number, from: MemberRef, message: TreeMessage): void {
-    const { level, attempt, wantsReport } = message;
-    const { port } = this.#parts;
-    this.cover(nowMs, message);
-    if (!wantsReport) port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
-    else this.answer(from, level, attempt);
+  /** Members that we send the message to. */
+  get fanout(): number {
+    return this.#tasks.length;
+  }
+
+  /** Answers a member that has sent us the message. */
+  confirm(from: MemberRef, { level, attempt, wantsReport }: TreeMessage): void {
+    if (wantsReport) this.answer(from, level, attempt);
+    else this.#parts.port.send(from, encodeShort(KIND.ack, this.id, level, attempt));
   }
 
   /** Another member asks for a report. An answer that we can give at once repeats `attempt`. */
@@ -179,7 +147,7 @@ export class Relay {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
     if (!message.isQuestion)
-      this.#parts.port.send(member, encodeMessage(message), { isReliable: this.#isLong, isDense: true });
+      this.#parts.port.send(member, encodeMessage(message), { isReliable: this.isLong, isDense: true });
   }
 
   /**
@@ -226,7 +194,7 @@ export class Relay {
     const asked = this.#noteAnswer(nowMs, task, from, attempt);
     asked.isWorking = true;
     asked.unanswered = 0;
-    if (task.isAcked) return;
+    if (task.isAcked || task.isDone) return;
     task.isAcked = true;
     if (this.#message.wantsReport) this.#plan(task, nowMs + PATIENCE * this.#waitMs(from) * 2 ** asked.questions);
     else this.#finish(task, NOBODY);
@@ -243,10 +211,10 @@ export class Relay {
       return;
     }
     this.#noteAnswer(nowMs, task, from, attempt);
-    this.#finish(task, tally);
+    if (!task.isDone) this.#finish(task, tally);
   }
 
-  /** Our own program has answered the question. */
+  /** Our own program has the message, or has answered the question. */
   answered(tally: Tally): void {
     this.#own ??= tally;
     for (const asker of this.#askers) this.#answer(asker);
@@ -311,22 +279,33 @@ export class Relay {
    * tries another member.
    */
   #proceed(nowMs: number, task: Task): void {
-    const { port, silence } = this.#parts;
+    const { port, silence, timeouts } = this.#parts;
     const { interval, single } = task;
     const asked = task.asked.at(-1);
-    if (single) {
-      if ((asked?.sentMs.length ?? 0) < WAITS_ALONE.length) this.#send(nowMs, task, single, ALONE);
-      else this.#finish(task, silentTally(1, single.name));
-      return;
-    }
     const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < QUESTIONS_MAX);
     if (worker) {
       // Its report may have been lost, or it has died.
       task.isAcked = false;
       worker.questions++;
       worker.unanswered++;
-      port.send(worker.member, encodeShort(KIND.question, this.id, interval.level));
+      port.send(worker.member, encodeShort(KIND.question, this.id, single ? ALONE : interval.level));
       this.#plan(task, nowMs + this.#waitMs(worker.member));
+      return;
+    }
+    if (asked && !asked.isWorking) {
+      const waitMs = this.#waitMs(asked.member);
+      if (timeouts.isQueued(asked.member, asked.sentMs.at(-1) as number, nowMs - waitMs)) {
+        this.#plan(task, nowMs + waitMs);
+        return;
+      }
+    }
+    if (single) {
+      if (this.#message.isPart && single.name === this.#message.origin) this.#finish(task, NOBODY);
+      else if ((asked?.sentMs.length ?? 0) < WAITS_ALONE.length) this.#send(nowMs, task, single, ALONE);
+      else {
+        silence.begins(nowMs, port.view.places.positionOf(single.name));
+        this.#finish(task, silentTally(1, single.name));
+      }
       return;
     }
     const patientMs = asked && !asked.isWorking ? this.#patientUntilMs(nowMs) : 0;
@@ -357,17 +336,24 @@ export class Relay {
       return;
     }
     const waitMs = this.#waitMs(to);
-    let asked = task.asked.at(-1);
-    if (asked?.member !== to) {
-      asked = { member: to, sentMs: [], isWorking: false, questions: 0, unanswered: 0 };
-      task.asked.push(asked);
-    }
-    const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
-    const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * waitMs);
+    const asked = askedOf(task, to);
     const attempt = asked.sentMs.push(nowMs);
-    const body = encodeMessage({ ...this.#message, level, attempt, waitMs: this.#waitMs(), timeMs, avoided });
-    port.send(to, body, { isReliable: this.#isLong, isDense: true });
     this.#plan(task, nowMs + waitMs * (WAITS_ALONE[attempt - 1] ?? 1));
+    if (asked.isStreaming) return;
+    const avoided = level === ALONE ? [] : this.#silentIn(nowMs, task.interval);
+    const timeMs = Math.max(1, this.#endMs - nowMs - EARLIER_WAITS * Math.min(waitMs, STREAM_MIN_MS));
+    const body = encodeMessage({ ...this.#message, level, attempt, waitMs: this.#packetWaitMs(), timeMs, avoided });
+    if (!this.isLong) {
+      port.send(to, body, { isDense: true });
+      return;
+    }
+    asked.isStreaming = true;
+    const done = (problem: string | undefined): void => {
+      asked.isStreaming = false;
+      // If its ack is lost, a question is cheaper than the message.
+      if (problem === undefined) asked.isWorking = true;
+    };
+    port.send(to, body, { isReliable: true, isDense: true, done });
   }
 
   /**
@@ -387,16 +373,23 @@ export class Relay {
   /** Members without this layer get what fits in a packet. They answer no questions. */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isQuestion, isPart } = this.#message;
-    if (!isQuestion && !isPart && !this.#isLong) this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
+    if (!isQuestion && !isPart && !this.isLong) this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
+  }
+
+  /** `to`: from whom we expect an answer; if undefined, from a member near us. */
+  #waitMs(to?: MemberRef): number {
+    return Math.max(this.#packetWaitMs(to), this.isLong ? this.#parts.timeouts.streamMs : 0);
   }
 
   /**
    * What the members between the sender and us have measured counts too: perhaps the network is slow today.
-   * `to`: from whom we expect an answer; if undefined, from a member near us.
    */
-  #waitMs(to?: MemberRef): number {
-    const waitMs = this.#parts.waitMs(to !== undefined && this.#isFar(to));
-    return Math.max(waitMs, Math.ceil(BELIEF * this.#message.waitMs), this.#isLong ? LONG_WAIT_MS : 0);
+  #packetWaitMs(to?: MemberRef): number {
+    const { port, silence, timeouts, queuedMs } = this.#parts;
+    const waitMs = timeouts.packetMs(to !== undefined && this.#isFar(to));
+    // A dead member must not slow down a burst.
+    if (to && !silence.isEmpty && silence.lasts(port.view.places.positionOf(to.name))) return waitMs;
+    return Math.max(waitMs + queuedMs(), Math.ceil(BELIEF * this.#message.waitMs));
   }
 
   /** Lines between zones are slow, and must not be crossed again because we are impatient. */
@@ -412,7 +405,7 @@ export class Relay {
   }
 
   /** It goes by stream. */
-  get #isLong(): boolean {
+  get isLong(): boolean {
     return this.#message.data.length > PACKET_BYTES_MAX;
   }
 
@@ -427,9 +420,11 @@ export class Relay {
   #noteAnswer(nowMs: number, task: Task, from: MemberRef, attempt: number): Asked {
     const asked = task.asked.find(({ member }) => member === from) as Asked;
     const sentMs = asked.sentMs[attempt - 1];
-    if (sentMs !== undefined && !this.#isLong) this.#parts.noteRoundTrip(nowMs - sentMs, this.#isFar(from));
+    const { silence, port, timeouts } = this.#parts;
+    if (sentMs !== undefined) timeouts.noteAnswer(from, sentMs, nowMs);
+    if (sentMs !== undefined && this.isLong) timeouts.noteStream(nowMs - sentMs);
+    else if (sentMs !== undefined) timeouts.notePacket(nowMs - sentMs, this.#isFar(from));
     this.#hasAnswers = true;
-    const { silence, port } = this.#parts;
     if (!silence.isEmpty) silence.ends(port.view.places.positionOf(from.name));
     return asked;
   }
@@ -483,11 +478,14 @@ export class Relay {
     this.dueMs = Math.min(this.dueMs, dueMs);
   }
 
-  /** The task that a member answers: also one that was given to another one meanwhile. */
+  /**
+   * The task that a member answers: also one that was given to another one meanwhile. The answer to a stream
+   * counts even after the task has ended, because only it shows how slow the link is.
+   */
   #taskOf(from: MemberRef, level: number): Task | undefined {
-    return this.#tasks.find(({ single, interval, asked, isDone }) => {
+    return this.#tasks.findLast(({ single, interval, asked, isDone }) => {
       const isMeant = level === ALONE ? single !== undefined : !single && interval.level === level;
-      return !isDone && isMeant && asked.some(({ member }) => member === from);
+      return (!isDone || this.isLong) && isMeant && asked.some(({ member }) => member === from);
     });
   }
 
@@ -517,18 +515,4 @@ export class Relay {
   #sum(level: number): Tally {
     return sumOf([this.#own ?? NOBODY, ...this.#results.slice(level)], this.question);
   }
-}
-
-function newTask(interval: Interval, from: number, single?: MemberRef): Task {
-  return {
-    interval,
-    from,
-    single,
-    asked: [],
-    isAcked: false,
-    dueMs: 0,
-    isPostponed: false,
-    isDone: false,
-    isWrittenOff: false,
-  };
 }

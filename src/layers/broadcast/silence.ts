@@ -31,6 +31,11 @@ export class Silence {
     return untilMs !== undefined && nowMs < untilMs;
   }
 
+  /** True when the member has not answered since it was silent, however long ago. */
+  lasts(position: number): boolean {
+    return this.#untilMs.has(position);
+  }
+
   /** The latest of them for which `isMeant` returns true. */
   list(nowMs: number, isMeant: (position: number) => boolean): number[] {
     if (this.#untilMs.size === 0) return [];

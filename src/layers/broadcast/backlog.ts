@@ -1,0 +1,48 @@
+import type { MemberRef } from '../../protocol/layer.ts';
+import { Fifo } from '../../util/fifo.ts';
+import type { TreeMessage } from './message.ts';
+
+/** New messages that are handled in one ms of the engine's clock: a few ms of work. */
+const MESSAGES_PER_TURN = 16;
+/** Messages that wait. Their senders retransmit those that find no room. */
+export const BACKLOG_MAX = 4096;
+
+/**
+ * Defers the messages of a burst. All datagrams share one socket, so a heartbeat would otherwise wait until
+ * each broadcast in front of it has been passed on. This way the socket is emptied first.
+ */
+export class Backlog {
+  readonly #waiting = new Fifo<{ readonly from: MemberRef; readonly message: TreeMessage }>();
+  readonly #handle: (from: MemberRef, message: TreeMessage) => void;
+  #turnMs = 0;
+  #handled = 0;
+
+  constructor(handle: (from: MemberRef, message: TreeMessage) => void) {
+    this.#handle = handle;
+  }
+
+  get dueMs(): number {
+    return this.#waiting.size > 0 ? this.#turnMs + 1 : Number.POSITIVE_INFINITY;
+  }
+
+  /** Handles a message now or later. Returns false when there is no room for it. */
+  add(nowMs: number, from: MemberRef, message: TreeMessage): boolean {
+    if (this.#waiting.size >= BACKLOG_MAX) return false;
+    if (this.#waiting.size === 0 && this.#mayHandle(nowMs)) this.#handle(from, message);
+    else this.#waiting.push({ from, message });
+    return true;
+  }
+
+  tick(nowMs: number): void {
+    for (let next = this.#waiting.first; next !== undefined && this.#mayHandle(nowMs); next = this.#waiting.first) {
+      this.#waiting.shift();
+      this.#handle(next.from, next.message);
+    }
+  }
+
+  #mayHandle(nowMs: number): boolean {
+    if (nowMs > this.#turnMs) this.#handled = 0;
+    this.#turnMs = nowMs;
+    return this.#handled++ < MESSAGES_PER_TURN;
+  }
+}

@@ -1,0 +1,66 @@
+import type { MemberRef } from '../../protocol/layer.ts';
+import type { Interval } from './interval.ts';
+
+/** A member that was sent the message for a task. */
+export interface Asked {
+  readonly member: MemberRef;
+  /** When each attempt was made. */
+  readonly sentMs: number[];
+  /** How often it was asked for its report. */
+  questions: number;
+  /** It has the message, and will report. */
+  isWorking: boolean;
+  /** Questions since its last answer. */
+  unanswered: number;
+  /** A stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
+  isStreaming: boolean;
+}
+
+/** An interval, or a single member, that we have to see to. */
+export interface Task {
+  readonly interval: Interval;
+  /** The level of the interval that was divided to get this task. */
+  readonly from: number;
+  /**
+   * The only member that must get the message. If undefined, one member of the interval gets it and tells the
+   * others there.
+   */
+  readonly single: MemberRef | undefined;
+  /** Members that have got the message for this, the present one last. */
+  readonly asked: Asked[];
+  /** The present one is at work, and will report. */
+  isAcked: boolean;
+  dueMs: number;
+  /** The present one got more time, because our own process was busy. */
+  isPostponed: boolean;
+  /** Nothing is left to do. */
+  isDone: boolean;
+  /**
+   * Nobody reaches the zone of these members, so they were reported as silent at once. The message is sent
+   * all the same: perhaps the line is back.
+   */
+  isWrittenOff: boolean;
+}
+
+export function newTask(interval: Interval, from: number, single?: MemberRef): Task {
+  return {
+    interval,
+    from,
+    single,
+    asked: [],
+    isAcked: false,
+    dueMs: 0,
+    isPostponed: false,
+    isDone: false,
+    isWrittenOff: false,
+  };
+}
+
+/** The entry of the member that a task is sent to now. */
+export function askedOf(task: Task, member: MemberRef): Asked {
+  const last = task.asked.at(-1);
+  if (last?.member === member) return last;
+  const asked = { member, sentMs: [], isWorking: false, questions: 0, unanswered: 0, isStreaming: false };
+  task.asked.push(asked);
+  return asked;
+}

@@ -1,0 +1,69 @@
+import type { LayerView, MemberRef } from '../../protocol/layer.ts';
+import { RoundTrips } from '../../util/round-trips.ts';
+
+/** The shortest timeout for an ack, and the timeout before anything was measured, ms. */
+const MIN_MS = 10;
+const FIRST_MS = 100;
+/** The first timeout for members of other zones, ms. */
+const FIRST_FAR_MS = 300;
+/** Acks that are measured before they replace the round trips of probes. */
+const MEASURED_MIN = 8;
+/** Bounds of the timeout for a message on a stream, ms. The upper one leaves time for a second delegate. */
+export const STREAM_MIN_MS = 500;
+const STREAM_MAX_MS = 3000;
+/** Share of the slowest transfer that is still remembered after each further one. */
+const STREAM_DECAY = 0.9;
+
+/** How long to wait for the ack to a message, from the acks that came before. */
+export class Timeouts {
+  readonly #view: LayerView;
+  readonly #near = new RoundTrips();
+  #far: RoundTrips | undefined;
+  #measured = 0;
+  #slowestStreamMs = 0;
+  /** Of each member: when its last answer came, and when the latest message that it has answered was sent. */
+  readonly #progress = new WeakMap<MemberRef, { readonly atMs: number; readonly sentMs: number }>();
+
+  constructor(view: LayerView) {
+    this.#view = view;
+  }
+
+  /** For a message in a packet, ms. `isFar`: to a member of another zone. */
+  packetMs(isFar: boolean): number {
+    if (isFar) return this.#far?.timeoutMs(MIN_MS) ?? FIRST_FAR_MS;
+    if (this.#measured >= MEASURED_MIN) return this.#near.timeoutMs(MIN_MS);
+    return Math.max(MIN_MS, this.#view.answerMs() ?? FIRST_MS);
+  }
+
+  /** For a message on a stream, ms. Its time depends on the bandwidth and on the streams beside it. */
+  get streamMs(): number {
+    return Math.min(STREAM_MAX_MS, Math.max(STREAM_MIN_MS, Math.ceil(2 * this.#slowestStreamMs)));
+  }
+
+  /**
+   * True when a member is still working off the messages in front of one that was sent at `sentMs`: it has
+   * answered one of them since `sinceMs`, and no later one. A retransmission would only lengthen its queue.
+   */
+  isQueued(member: MemberRef, sentMs: number, sinceMs: number): boolean {
+    const last = this.#progress.get(member);
+    return last !== undefined && last.atMs >= sinceMs && last.sentMs <= sentMs;
+  }
+
+  noteAnswer(member: MemberRef, sentMs: number, atMs: number): void {
+    this.#progress.set(member, { atMs, sentMs: Math.max(sentMs, this.#progress.get(member)?.sentMs ?? 0) });
+  }
+
+  notePacket(ms: number, isFar: boolean): void {
+    if (isFar) {
+      this.#far ??= new RoundTrips();
+      this.#far.add(ms);
+      return;
+    }
+    this.#measured++;
+    this.#near.add(ms);
+  }
+
+  noteStream(ms: number): void {
+    this.#slowestStreamMs = Math.max(ms, STREAM_DECAY * this.#slowestStreamMs);
+  }
+}

@@ -1,0 +1,106 @@
+import { PART_BYTES } from './part.ts';
+
+/**
+ * Unconfirmed packets on a fast network. Their acks fit the default receive buffer of Linux, and a receiver
+ * works them off within one heartbeat interval.
+ */
+const PACKETS_MIN = 512;
+/** More for each ms of network latency: these packets are on the wire and wait in no queue. */
+const PACKETS_PER_MS = 16;
+const PACKETS_MAX = 8192;
+/** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
+const MESSAGE_PACKETS_MIN = 8;
+/** A question leaves the window after this time, ms: by then it waits for programs, not for the network. */
+const QUESTION_MS = 500;
+
+/** Ends a message's stay in a window. `isClean`: no member was silent. */
+export type Release = (nowMs: number, isClean: boolean) => void;
+
+interface InFlight {
+  readonly sinceMs: number;
+  readonly packets: number;
+}
+
+/** Flow control for this member's messages that travel in packets. */
+export class PacketWindow {
+  readonly #open = new Set<InFlight>();
+  /** The questions among them, the oldest first. */
+  readonly #questions = new Set<InFlight>();
+  #packets = 0;
+  /** Of the last message that had no other one in front of it. */
+  #latencyMs = 0;
+
+  /** Messages in flight. */
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /** When there is more room, if no report comes before. */
+  get dueMs(): number {
+    const [oldest] = this.#questions;
+    return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + QUESTION_MS;
+  }
+
+  hasRoom(nowMs: number): boolean {
+    for (const one of this.#questions) {
+      if (nowMs < one.sinceMs + QUESTION_MS) break;
+      this.#remove(one);
+    }
+    return this.#packets < Math.min(PACKETS_MAX, PACKETS_MIN + PACKETS_PER_MS * this.#latencyMs);
+  }
+
+  /** A message was sent to `members` members. */
+  take(sinceMs: number, members: number, isQuestion: boolean): Release {
+    const one = { sinceMs, packets: Math.max(MESSAGE_PACKETS_MIN, members) };
+    const isSample = this.#open.size === 0 && !isQuestion;
+    this.#open.add(one);
+    if (isQuestion) this.#questions.add(one);
+    this.#packets += one.packets;
+    return (nowMs, isClean) => {
+      this.#remove(one);
+      if (isSample && isClean) this.#latencyMs = nowMs - sinceMs;
+    };
+  }
+
+  #remove(one: InFlight): void {
+    this.#questions.delete(one);
+    if (this.#open.delete(one)) this.#packets -= one.packets;
+  }
+}
+
+/** Parts in flight: at the start, and at most. */
+const PARTS_FIRST = 2;
+export const PARTS_MAX = 8;
+/** A message counts as at least this many bytes, so its streams stay below a receiver's limit per host. */
+const MESSAGE_BYTES_MIN = 20 * 1024;
+/** The window grows while parts reach all members faster than this, and shrinks when they are slower, ms. */
+const FAST_MS = 1500;
+const SLOW_MS = 3000;
+/** A part waits this long for a silent member even on an idle link, ms. */
+const SILENT_MS = 3500;
+
+/** Congestion control for this member's messages that travel on streams. Its signal is the delay. */
+export class StreamWindow {
+  #limit = PARTS_FIRST * PART_BYTES;
+  #bytes = 0;
+  #shrunkMs = Number.NEGATIVE_INFINITY;
+
+  hasRoom(): boolean {
+    return this.#bytes < this.#limit;
+  }
+
+  take(sinceMs: number, length: number): Release {
+    const bytes = Math.max(MESSAGE_BYTES_MIN, length);
+    this.#bytes += bytes;
+    return (nowMs, isClean) => {
+      this.#bytes -= bytes;
+      const tookMs = nowMs - sinceMs - (isClean ? 0 : SILENT_MS);
+      if (tookMs < FAST_MS) this.#limit = Math.min(PARTS_MAX * PART_BYTES, this.#limit + bytes / 2);
+      // What was sent before the last reduction says nothing about the present window.
+      else if (tookMs > SLOW_MS && sinceMs >= this.#shrunkMs) {
+        this.#limit = Math.max(MESSAGE_BYTES_MIN, this.#limit / 2);
+        this.#shrunkMs = nowMs;
+      }
+    };
+  }
+}
