@@ -1,5 +1,5 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
-import { findAgents } from './places.ts';
+import { fileName, findAgents, HTTP_PORT } from './places.ts';
 
 /** How long an agent may take to begin its answer, ms. */
 const ANSWER_MS = 15_000;
@@ -60,7 +60,9 @@ export class AgentClient {
     if (address !== undefined) return AgentClient.#ofAddress(address, token);
     const agents = await findAgents();
     const found =
-      agent === undefined ? agents[0] : agents.find(({ name, socket }) => agent === name || agent === socket);
+      agent === undefined
+        ? agents[0]
+        : agents.find(({ name, socket }) => [name, socket].includes(agent) || name === fileName(agent));
     if (found) return AgentClient.ofSocket(found.socket);
     if (agent === undefined || agents.length === 0) {
       throw new AgentUnreachable(
@@ -71,9 +73,9 @@ export class AgentClient {
     throw new AgentUnreachable(`no agent named ${JSON.stringify(agent)} runs on this machine. There is: ${others}`);
   }
 
-  static #ofAddress(address: string, token: string | undefined): AgentClient {
-    if (address.startsWith('unix:')) return AgentClient.ofSocket(address.slice('unix:'.length));
-    const text = /^https?:\/\//.test(address) ? address : `http://${address}`;
+  static async #ofAddress(address: string, token: string | undefined): Promise<AgentClient> {
+    if (/^unix:/i.test(address)) return AgentClient.ofSocket(address.replace(/^unix:(\/\/(?=\/))?/i, ''));
+    const text = await urlOf(address);
     if (!URL.canParse(text)) {
       throw new AgentUnreachable(
         `${JSON.stringify(address)} is no address of an agent; expected one like 10.0.0.1:7380`,
@@ -90,7 +92,11 @@ export class AgentClient {
   }
 
   async text(method: string, path: string, options: AskOptions = {}): Promise<string> {
-    return textOf(await this.#ask(method, path, options));
+    return (await this.bytes(method, path, options)).toString();
+  }
+
+  async bytes(method: string, path: string, options: AskOptions = {}): Promise<Buffer> {
+    return bytesOf(await this.#ask(method, path, options));
   }
 
   /** An answer that goes on, line by line. Ends when the agent ends it, or when the signal aborts. */
@@ -125,7 +131,7 @@ export class AgentClient {
     while (!signal?.aborted) {
       try {
         const response = await this.#ask('GET', path, { query: { ...query, index }, signal, answerMs: 0 });
-        const answer = JSON.parse(await textOf(response)) as T;
+        const answer = JSON.parse((await bytesOf(response)).toString()) as T;
         const next = response.headers['x-consul-index'] as string | undefined;
         if (next !== index) yield answer;
         index = next;
@@ -139,7 +145,10 @@ export class AgentClient {
     const response = await this.#send(method, path, options);
     const { statusCode = 0 } = response;
     if (statusCode < 400) return response;
-    throw new AgentRefused(statusCode, (await textOf(response)).trim() || `the agent answered ${statusCode}`);
+    throw new AgentRefused(
+      statusCode,
+      (await bytesOf(response)).toString().trim() || `the agent answered ${statusCode}`,
+    );
   }
 
   async #send(
@@ -181,9 +190,17 @@ export class AgentClient {
   }
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
-  let text = '';
-  response.setEncoding('utf8');
-  for await (const chunk of response) text += chunk as string;
-  return text;
+/** Without a scheme, what the address leaves out is as for --http: this machine, and the agent's port. */
+export async function urlOf(address: string): Promise<string> {
+  if (/^https?:\/\//i.test(address)) return address;
+  // This module loads the library, which a command that uses the unix socket does not need.
+  const { formatHostPort, parseAddressParts } = await import('../util/address.ts');
+  const parts = parseAddressParts(address);
+  return `http://${parts ? formatHostPort(parts.host || '127.0.0.1', parts.port ?? HTTP_PORT) : address}`;
+}
+
+async function bytesOf(response: IncomingMessage): Promise<Buffer> {
+  const pieces: Buffer[] = [];
+  for await (const piece of response) pieces.push(piece as Buffer);
+  return Buffer.concat(pieces);
 }

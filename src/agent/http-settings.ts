@@ -1,24 +1,26 @@
-import { readFileSync } from 'node:fs';
 import { HearsayError } from '../index.ts';
+import { parseAddressParts } from '../util/address.ts';
 import type { ListenOptions } from './http/listen.ts';
 import { checkProtection } from './http/protection.ts';
+import { tokensIn } from './input/secrets.ts';
+import { readText, type Warn } from './input/text.ts';
+import { HTTP_PORT } from './places.ts';
 import type { Settings } from './settings/table.ts';
 
-const HTTP_PORT = 7380;
 /** Ports that the agents of one machine take one after the other. */
 const HTTP_PORTS = 16;
 /** Where programs look for Consul. */
 const CONSUL_PORT = 8500;
 
 /** Where the HTTP server listens and whom it serves, by the settings. */
-export function httpOptions(settings: Settings): Omit<ListenOptions, 'routes'> {
+export function httpOptions(settings: Settings, warn?: Warn): Omit<ListenOptions, 'routes'> {
   const { httpServer, httpCertificate, httpKey, httpName, behindProxy, allowRemoteWrite } = settings;
   if ((httpCertificate === undefined) !== (httpKey === undefined)) {
     throw invalid('httpCertificate and httpKey go together: give both, or none');
   }
   const certificate = httpCertificate && httpKey ? { certFile: httpCertificate, keyFile: httpKey } : undefined;
   const access = {
-    tokens: readTokens(settings),
+    tokens: readTokens(settings, warn),
     hostNames: httpName,
     isBehindProxy: behindProxy,
     allowsRemoteWrite: allowRemoteWrite,
@@ -31,10 +33,10 @@ export function httpOptions(settings: Settings): Omit<ListenOptions, 'routes'> {
 }
 
 /** The tokens of the file, one on each line. */
-export function readTokens({ httpTokens }: Settings): readonly string[] {
+export function readTokens({ httpTokens }: Settings, warn: Warn = () => undefined): readonly string[] {
   if (httpTokens === undefined) return [];
   try {
-    return readFileSync(httpTokens, 'utf8').split(/\s+/).filter(Boolean);
+    return tokensIn(readText(httpTokens), warn);
   } catch (error) {
     throw invalid(`httpTokens: ${(error as Error).message}`);
   }
@@ -52,9 +54,8 @@ export function addressesOf(http: string | undefined): ListenOptions['addresses'
 
 /** `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A port alone is one of this machine only. */
 export function addressOf(text: string, defaultPort: number): { readonly host: string; readonly port: number } {
-  if (/^\d+$/.test(text)) return { host: '127.0.0.1', port: Number(text) };
-  const [, name, port] = /^(.*?)(?::(\d+))?$/.exec(text) as unknown as [string, string, string?];
-  return { host: name.replace(/^\[(.*)\]$/, '$1') || '0.0.0.0', port: Number(port ?? defaultPort) };
+  const { host = '127.0.0.1', port = defaultPort } = parseAddressParts(text) ?? {};
+  return { host: host || '0.0.0.0', port };
 }
 
 function invalid(message: string): HearsayError {

@@ -30,6 +30,7 @@ export class LiveSettings {
   reload(): readonly SettingName[] {
     const next = this.#readAgain();
     if (next.problems.length > 0) throw new HearsayError('ERR_CONFIG_INVALID', next.problems.join('; '));
+    for (const warning of next.warnings) this.#log.warn({}, warning);
     const { values, origins } = this.#read;
     const live: SettingName[] = [];
     for (const [name, { isLive }] of allSettings()) {

@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { type ClusterOptions, HearsayError, type Logger } from '../index.ts';
-import { KEY, list } from './settings/kinds.ts';
+import { keysIn } from './input/secrets.ts';
+import { readText, type Warn } from './input/text.ts';
 import type { Settings } from './settings/table.ts';
 
 /** Versions of the protocol that a pool of Serf agents speaks. */
@@ -37,29 +37,18 @@ export function clusterOptions(settings: Settings, seeds: readonly string[], log
  * The keys of the settings, and those of the file. Once the file exists it counts alone: it follows each
  * rotation.
  */
-export function readKeys({ keys = [], keysFile }: Pick<Settings, 'keys' | 'keysFile'>): readonly string[] {
+export function readKeys(
+  { keys = [], keysFile }: Pick<Settings, 'keys' | 'keysFile'>,
+  warn: Warn = () => undefined,
+): readonly string[] {
   if (keysFile === undefined) return keys;
-  let text: string;
   try {
-    text = readFileSync(keysFile, 'utf8');
+    return keysIn(readText(keysFile), warn);
   } catch (error) {
+    const { message, cause } = error as Error;
     // The agent writes it after the first start.
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT' && keys.length > 0) return keys;
-    throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${(error as Error).message}`);
-  }
-  const found = list(KEY).check(parseJson(text));
-  if (found && found.length > 0) return found;
-  throw new HearsayError(
-    'ERR_CONFIG_INVALID',
-    `keysFile: expected ${keysFile} to hold a JSON list of keys in base64, such as ["$(hearsay keygen)"]`,
-  );
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
+    if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' && keys.length > 0) return keys;
+    throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${message}`);
   }
 }
 

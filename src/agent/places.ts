@@ -9,6 +9,8 @@ import { join } from 'node:path';
  * enter, so the rights of the folder and of the socket say who may steer an agent.
  */
 
+/** The port of the first agent's HTTP server. */
+export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
@@ -35,7 +37,8 @@ export function socketPath(name: string, folder: string = runtimeFolder()): stri
   return join(folder, `${fileName(name)}${SUFFIX}`);
 }
 
-function fileName(name: string): string {
+/** A member's name as far as a file can have it. */
+export function fileName(name: string): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
   if (plain === name) return name;
   return `${plain}-${createHash('sha256').update(name).digest('hex').slice(0, 8)}`;

@@ -1,8 +1,11 @@
 import type { Command } from 'commander';
 import { type AgentClient, AgentRefused, AgentUnreachable } from '../agent/client.ts';
+import { readStandardInput } from '../agent/input/text.ts';
 import type { Delivery } from '../index.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
-import { EXIT_FAILED, readInput } from './options.ts';
+import { parseList } from '../util/parse.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
+import { EXIT_FAILED } from './options.ts';
+import { complain, printJson, printLines } from './output.ts';
 
 /** Commands that make the agent do one thing. */
 
@@ -17,7 +20,7 @@ export function joinCommand(): Command {
       const agent = await connect(flags);
       const joined: string[] = [];
       const failed: { readonly address: string; readonly why: string }[] = [];
-      for (const address of addresses) {
+      for (const address of addresses.flatMap(parseList)) {
         try {
           await agent.text('PUT', `/v1/agent/join/${encodeURIComponent(address)}`);
           joined.push(address);
@@ -28,7 +31,7 @@ export function joinCommand(): Command {
       }
       if (flags.format === 'json') printJson({ joined, failed });
       else if (joined.length > 0) process.stdout.write(`joined through ${joined.join(', ')}\n`);
-      for (const { why } of failed) process.stderr.write(`hearsay: ${why}\n`);
+      for (const { why } of failed) complain(why);
       if (joined.length === 0) process.exitCode = EXIT_FAILED;
     });
 }
@@ -66,20 +69,20 @@ date | hearsay broadcast -`,
     .argument('<text>', 'the text, or "-" to read it from standard input')
     .action(async (text: string, flags: ClientFlags) => {
       const agent = await connect(flags);
-      const body = text === '-' ? readInput(text) : text;
+      const body = text === '-' ? await readStandardInput() : text;
       const delivery = await agent.json<Delivery>('POST', '/v1/hearsay/broadcast', { body, answerMs: 0 });
       if (delivery.silent > 0) process.exitCode = EXIT_FAILED;
       if (flags.format === 'json') printJson(delivery);
-      else process.stdout.write(deliveryText(delivery));
+      else printLines(deliveryLines(delivery));
     });
 }
 
-function deliveryText({ delivered, silent, unconfirmed, silentNames, lostZones }: Delivery): string {
+function deliveryLines({ delivered, silent, unconfirmed, silentNames, lostZones }: Delivery): string[] {
   const total = delivered + silent + unconfirmed;
-  if (total === 0) return 'there is no other member\n';
+  if (total === 0) return ['there is no other member'];
   const lines = [`${delivered} of ${total} other members have it`];
   if (unconfirmed > 0) lines.push(`  ${unconfirmed} cannot say so: they run memberlist or Serf`);
   if (silent > 0) lines.push(`  ${silent} did not answer: ${silentNames.join(', ')}`);
   if (lostZones) lines.push(`  no member of this zone reaches ${lostZones.join(', ')}`);
-  return `${lines.join('\n')}\n`;
+  return lines;
 }

@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
 import type { PruneLine, ReachabilityAnswer } from '../agent/api/admin.ts';
 import { time } from '../agent/settings/kinds.ts';
-import { type ClientFlags, clientCommand, connect, printJson, untilInterrupted } from './client-command.ts';
+import { printable } from '../util/printable.ts';
+import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { EXIT_FAILED, parsedAs } from './options.ts';
+import { printJson } from './output.ts';
 import { many, Terminal } from './terminal.ts';
 
 /** Up to this many members are named. Of the others only the number is printed. */
@@ -50,7 +52,7 @@ function verdict({ answered, missing, agreement }: ReachabilityAnswer): string {
 
 function named(names: readonly string[]): string {
   const rest = names.length - NAMED_MAX;
-  return `${names.slice(0, NAMED_MAX).join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
+  return `${printable(names.slice(0, NAMED_MAX).join(', '))}${rest > 0 ? ` and ${rest} more` : ''}`;
 }
 
 export function rttCommand(): Command {

@@ -1,7 +1,9 @@
 import { Command, Option } from 'commander';
-import { readSettings } from '../agent/settings/read.ts';
+import { variable } from '../agent/input/text.ts';
+import type { SettingsSources } from '../agent/settings/read.ts';
 import { allSettings, flagOf, GROUPS } from '../agent/settings/table.ts';
-import { EXIT_USAGE } from './options.ts';
+import { EXIT_USAGE, repeated } from './options.ts';
+import { complain, warn } from './output.ts';
 
 export interface AgentFlags {
   readonly config?: readonly string[];
@@ -28,34 +30,42 @@ tells what counts, and from where it comes.`,
   command.option('--dev', 'start three members in this process, for trying things out');
   addSettings(command);
   return command.action(async (flags: AgentFlags) => {
-    const read = () => readSettings({ flags, env: process.env, files: flags.config ?? [] });
+    // Loaded here, because no other command needs the agent and the library.
+    const { verifiedSettings } = await import('../agent/settings/verify.ts');
+    const read = () => verifiedSettings(sourcesOf(flags));
     const settings = read();
     if (settings.problems.length > 0) {
-      for (const problem of settings.problems) process.stderr.write(`hearsay: ${problem}\n`);
+      for (const warning of settings.warnings) warn(warning);
+      for (const problem of settings.problems) complain(problem);
       process.exit(EXIT_USAGE);
     }
-    // Load them here, because no other command needs the agent and the library.
     const { runAgent } = await import('../agent/run.ts');
     process.exit(await runAgent({ version, settings, readAgain: read }, flags.dev === true));
   });
 }
 
+/** Where the settings come from. `files`: more of what --config names. */
+export function sourcesOf(flags: AgentFlags, files: readonly string[] = []): SettingsSources {
+  const named = flags.config ?? [variable('HEARSAY_CONFIG') ?? []].flat();
+  return { flags, env: process.env, files: [...named, ...files] };
+}
+
 /** Adds a flag for each setting that can have one. */
 export function addSettings(command: Command): void {
-  command.addOption(
-    new Option('--config <path>', 'file or directory with settings; may be given several times')
-      .argParser((path: string, before: readonly string[] = []) => [...before, path])
-      .env('HEARSAY_CONFIG')
-      .helpGroup('Settings:'),
-  );
+  // The hidden ones are the names that Consul and Serf have for it.
+  for (const long of ['--config', '--config-dir', '--config-file']) {
+    const help = 'file or directory with settings; may be given several times; also HEARSAY_CONFIG';
+    const option = new Option(`${long} <path>`, help).argParser(repeated).hideHelp(long !== '--config');
+    option.attributeName = () => 'config';
+    command.addOption(option.helpGroup('Settings:'));
+  }
   for (const [name, { kind, group, help, flag, default: value, otherwise }] of allSettings()) {
     const long = flagOf(name);
     if (long === undefined) continue;
     const without =
       otherwise ?? (value === false || value === undefined ? undefined : (kind.toText?.(value) ?? String(value)));
     const option = new Option(`${long} ${flag}`.trim(), without === undefined ? help : `${help} (default: ${without})`);
-    if (flag !== '')
-      option.argParser((text: string, before: unknown) => kind.collect?.(text, before) ?? kind.fromText(text));
+    if (kind.merge) option.argParser(repeated);
     option.attributeName = () => name;
     // This is only for the help and for shells. The settings are checked later, all together, wherever they
     // come from.

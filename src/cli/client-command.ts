@@ -1,6 +1,8 @@
 import { Command, Option } from 'commander';
 import { AgentClient } from '../agent/client.ts';
-import { interruptSignal, readInput } from './options.ts';
+import { InputError, readTextOrInput, variable, withoutLineEnds } from '../agent/input/text.ts';
+import { interruptSignal } from './options.ts';
+import { warn } from './output.ts';
 
 /** Flags of all commands that talk to an agent. */
 export interface ClientFlags {
@@ -27,19 +29,36 @@ export function clientCommand(name: string, description: string, examples: strin
 }
 
 function agentOption(flags: string, description: string, variable?: string): Option {
-  const option = new Option(flags, description).helpGroup('Which agent:');
-  return variable === undefined ? option : option.env(variable);
+  return new Option(flags, variable ? `${description}; also ${variable}` : description).helpGroup('Which agent:');
 }
 
-/** Connects to the agent that the flags name. */
-export function connect({ agent, httpAddr, httpTokenFile }: ClientFlags): Promise<AgentClient> {
-  const token = httpTokenFile === undefined ? process.env['HEARSAY_HTTP_TOKEN'] : readInput(httpTokenFile).trim();
-  // A name on the command line is more important than an address in the environment.
-  return AgentClient.find({ agent, address: agent === undefined ? httpAddr : undefined, token });
+/** Connects to the agent that the flags name, or else the environment. */
+export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<AgentClient> {
+  await warnOfVariables();
+  const agent = flags.agent || (flags.httpAddr ? undefined : variable('HEARSAY_AGENT'));
+  const address = agent ? undefined : (flags.httpAddr || variable('HEARSAY_HTTP_ADDR'))?.trim();
+  return AgentClient.find({ agent: agent && withoutLineEnds(agent), address, token: await tokenOf(flags) });
 }
 
-export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value, undefined, 2)}\n`);
+/** The table of settings is loaded only when there is a variable to look up in it. */
+async function warnOfVariables(): Promise<void> {
+  if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name))) return;
+  const { unknownVariables } = await import('../agent/settings/variables.ts');
+  for (const warning of unknownVariables(process.env)) warn(warning);
+}
+
+/** The file may be the agent's own, with comments and several tokens: the first is sent. */
+async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): Promise<string | undefined> {
+  let token = variable('HEARSAY_HTTP_TOKEN')?.trim();
+  if (httpTokenFile !== undefined) {
+    const { tokensIn } = await import('../agent/input/secrets.ts');
+    [token] = tokensIn(await readTextOrInput(httpTokenFile), warn);
+    if (token === undefined) throw new InputError(`${httpTokenFile} holds no token`);
+  }
+  if (token === undefined || /^[!-~\u00a1-\u00ff]+$/.test(token)) return token;
+  throw new InputError(
+    `${httpTokenFile ?? 'HEARSAY_HTTP_TOKEN'}: expected one token, without spaces or control characters`,
+  );
 }
 
 /** Ctrl-C is the normal way to end a command that runs on, so it is no failure. */

@@ -1,7 +1,8 @@
 import { Argument, Command, type Option } from 'commander';
 import type { ConsulMember } from '../agent/api/members.ts';
-import { AgentClient } from '../agent/client.ts';
 import { findAgents } from '../agent/places.ts';
+import { printable } from '../util/printable.ts';
+import { connect } from './client-command.ts';
 
 /** At most this many names of members are offered. With more, type another letter. */
 const MEMBERS_MAX = 200;
@@ -10,8 +11,13 @@ type Candidate = readonly [word: string, meaning?: string];
 
 const SCRIPTS = {
   bash: `_hearsay() {
-  local IFS=$'\\n'
-  COMPREPLY=($(hearsay complete-words "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null | cut -f 1))
+  local word rest
+  COMPREPLY=()
+  # bash inserts a completion as it is, and members choose their own names.
+  while IFS=$'\\t' read -r word rest; do
+    printf -v word '%q' "$word"
+    COMPREPLY+=("$word")
+  done < <(hearsay complete-words "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
 }
 complete -o default -F _hearsay hearsay
 `,
@@ -19,6 +25,7 @@ complete -o default -F _hearsay hearsay
 _hearsay() {
   local -a found
   found=(\${(f)"$(hearsay complete-words "\${(@)words[2,CURRENT]}" 2>/dev/null)"})
+  found=("\${(@)found//\\\\/\\\\\\\\}")
   found=("\${(@)found//:/\\\\:}")
   found=("\${(@)found/$'\\t'/:}")
   if (( $#found )); then _describe hearsay found; else _files; fi
@@ -55,8 +62,11 @@ Examples:
 
 /** Prints all completions of the last word, one on each line. */
 export async function printCandidates(program: Command, words: readonly string[]): Promise<void> {
-  const typed = words.at(-1) ?? '';
-  const found = (await candidates(program, words.slice(0, -1), typed)).filter(([word]) => word.startsWith(typed));
+  // The shell passes the word as it was typed, with its backslashes.
+  const typed = (words.at(-1) ?? '').replace(/\\(.?)/g, '$1');
+  const all = await candidates(program, words.slice(0, -1), typed);
+  // A tab or line end would make two candidates of one name, and other control characters cannot be typed.
+  const found = all.filter(([word]) => word.startsWith(typed) && printable(word) === word);
   process.stdout.write(found.map(([word, meaning = '']) => `${word}\t${meaning}\n`).join(''));
 }
 
@@ -91,10 +101,7 @@ async function valuesOf({ argChoices, long }: Option): Promise<readonly Candidat
 }
 
 async function members(state: string | undefined): Promise<readonly Candidate[]> {
-  const agent = await AgentClient.find({
-    agent: process.env['HEARSAY_AGENT'],
-    address: process.env['HEARSAY_HTTP_ADDR'],
-  });
+  const agent = await connect({});
   const all = await agent.json<readonly ConsulMember[]>('GET', '/v1/agent/members');
   return all
     .filter(({ State }) => state === undefined || State === state)

@@ -1,23 +1,25 @@
 import { Command, Option } from 'commander';
-import { readSettings } from '../agent/settings/read.ts';
+import { type ReadSettings, readSettings } from '../agent/settings/read.ts';
 import { shownSettings } from '../agent/settings/show.ts';
-import type { Settings } from '../agent/settings/table.ts';
-import { type AgentFlags, addSettings } from './agent.ts';
-import { printJson } from './client-command.ts';
+import { type AgentFlags, addSettings, sourcesOf } from './agent.ts';
 import { EXIT_FAILED } from './options.ts';
+import { complain, printJson, warn } from './output.ts';
 import { alignedRows } from './table.ts';
+import { many } from './terminal.ts';
 
 export function configCommand(): Command {
   const check = new Command('check')
     .description('Finds mistakes in the settings, without starting anything. Takes the flags of `hearsay agent`.')
     .addHelpText('after', '\nExample:\n  hearsay config check /etc/hearsay')
     .action(async (files: readonly string[], flags: AgentFlags) => {
-      const { values, problems, warnings } = read(files, flags);
-      if (problems.length === 0) problems.push(...(await deeperProblems(values)));
-      for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-      for (const problem of problems) process.stderr.write(`${problem}\n`);
-      if (problems.length > 0) process.exitCode = EXIT_FAILED;
-      else process.stdout.write('the settings are good\n');
+      const { verifiedSettings } = await import('../agent/settings/verify.ts');
+      const settings = verifiedSettings(sourcesOf(flags, files));
+      report(settings);
+      const { length } = settings.warnings;
+      if (settings.problems.length === 0)
+        process.stdout.write(
+          length === 0 ? 'the settings are good\n' : `the settings are good, apart from ${many(length, 'warning')}\n`,
+        );
     });
   const show = new Command('show')
     .description(
@@ -26,12 +28,11 @@ export function configCommand(): Command {
     .addHelpText('after', '\nExample:\n  hearsay config show /etc/hearsay')
     .addOption(new Option('--format <format>', 'how they are printed').choices(['text', 'json']).default('text'))
     .action((files: readonly string[], flags: AgentFlags) => {
-      const settings = read(files, flags);
+      const settings = readSettings(sourcesOf(flags, files));
       const shown = shownSettings(settings);
       if (flags['format'] === 'json') printJson(shown);
       else process.stdout.write(settingRows(shown));
-      for (const problem of settings.problems) process.stderr.write(`${problem}\n`);
-      if (settings.problems.length > 0) process.exitCode = EXIT_FAILED;
+      report(settings);
     });
   for (const command of [check, show]) addSettings(command.argument('[file...]', 'the same as --config'));
   return new Command('config')
@@ -40,29 +41,11 @@ export function configCommand(): Command {
     .addCommand(show);
 }
 
-function read(files: readonly string[], flags: AgentFlags): ReturnType<typeof readSettings> {
-  return readSettings({ flags, env: process.env, files: [...(flags.config ?? []), ...files] });
-}
-
-/** What shows only when the agent starts: files that cannot be read, and settings that do not go together. */
-async function deeperProblems(settings: Settings): Promise<readonly string[]> {
-  const [{ clusterOptions, readKeys }, { httpOptions }, { resolveOptions }] = await Promise.all([
-    import('../agent/options.ts'),
-    import('../agent/http-settings.ts'),
-    import('../cluster/resolve-options.ts'),
-  ]);
-  return [
-    () => readKeys(settings),
-    () => resolveOptions(clusterOptions({ ...settings, keysFile: undefined }, [], console)),
-    () => httpOptions(settings),
-  ].flatMap((attempt) => {
-    try {
-      attempt();
-      return [];
-    } catch (error) {
-      return [(error as Error).message.replace(/^Cluster options: /, '')];
-    }
-  });
+/** Prints what is wrong, and sets the exit code. */
+function report({ problems, warnings }: ReadSettings): void {
+  for (const warning of warnings) warn(warning);
+  for (const problem of problems) complain(problem, '');
+  if (problems.length > 0) process.exitCode = EXIT_FAILED;
 }
 
 export function settingRows(settings: ReturnType<typeof shownSettings>): string {

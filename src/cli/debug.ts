@@ -7,8 +7,9 @@ import { type AgentClient, AgentRefused } from '../agent/client.ts';
 import type { LogLine } from '../agent/context.ts';
 import { readableLine } from '../agent/log.ts';
 import { time } from '../agent/settings/kinds.ts';
-import { type ClientFlags, clientCommand, connect, printJson, untilInterrupted } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { outputFile, parsedAs } from './options.ts';
+import { printJson } from './output.ts';
 
 interface DebugFlags extends ClientFlags {
   readonly for: number;

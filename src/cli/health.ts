@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { AgentRefused } from '../agent/client.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { EXIT_FAILED } from './options.ts';
+import { printJson } from './output.ts';
 
 export function healthCommand(): Command {
   return clientCommand(

@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import type { AgentStats } from '../agent/api/stats.ts';
 import type { AgentContext } from '../agent/context.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { settingRows } from './config.ts';
+import { printJson } from './output.ts';
 import { alignedRows } from './table.ts';
 
 interface InfoFlags extends ClientFlags {

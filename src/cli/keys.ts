@@ -1,7 +1,10 @@
 import { Command } from 'commander';
 import type { Keyring } from '../agent/api/keyring.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
-import { EXIT_FAILED, readInput } from './options.ts';
+import { keysIn } from '../agent/input/secrets.ts';
+import { InputError, readTextOrInput } from '../agent/input/text.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
+import { EXIT_FAILED } from './options.ts';
+import { printJson, warn } from './output.ts';
 import { alignedRows } from './table.ts';
 import { many } from './terminal.ts';
 
@@ -87,13 +90,20 @@ function step(
   return clientCommand(name, description, example)
     .argument(`<${argument}>`, meaning)
     .action(async (given: string, flags: ClientFlags) => {
-      const Key = (argument === 'file' ? readInput(given) : given).trim();
+      const Key = argument === 'file' ? await keyIn(given) : given.trim();
       const agent = await connect(flags);
       const [method, path] = STEPS[name];
       const answer = await agent.json(method, path, { body: JSON.stringify({ Key }), answerMs: 0 });
       if (flags.format === 'json') printJson(answer);
       else process.stdout.write(`done on all members\n${name === 'rotate' ? `${IN_SETTINGS}\n` : ''}`);
     });
+}
+
+async function keyIn(file: string): Promise<string | undefined> {
+  const input = await readTextOrInput(file);
+  const keys = keysIn(input, warn);
+  if (keys.length > 1) throw new InputError(`${input.name}: expected one key, got ${keys.length}`);
+  return keys[0];
 }
 
 function keyRows({ Keys, PrimaryKeys }: Keyring): string {

@@ -1,21 +1,25 @@
+import { isUtf8 } from 'node:buffer';
 import { Command } from 'commander';
 import { AgentRefused } from '../agent/client.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
-import { readInput } from './options.ts';
+import { readStandardInput } from '../agent/input/text.ts';
+import { printable } from '../util/printable.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
+import { printJson, printLines } from './output.ts';
 
 /** Keys and values that all agents share. */
 export function kvCommand(): Command {
   const get = clientCommand(
     'get',
-    'Prints the value of a key. Ends with 1 when there is none.',
-    'hearsay kv get app/limit',
+    'Prints the value of a key. Exits with 1 when there is none.\nOne line of text gets a line end; into a file or pipe, every other value goes byte for byte.',
+    'hearsay kv get app/limit\nhearsay kv get app/logo --raw > logo.png',
   )
     .argument('<key>', 'the key')
-    .action(async (key: string, flags: ClientFlags) => {
+    .option('--raw', 'the exact bytes in any case, also on a terminal')
+    .action(async (key: string, flags: ClientFlags & { readonly raw?: boolean }) => {
       const agent = await connect(flags);
       try {
         if (flags.format === 'json') printJson((await agent.json<unknown[]>('GET', pathOf(key)))[0]);
-        else process.stdout.write(`${await agent.text('GET', pathOf(key), { query: { raw: '' } })}\n`);
+        else printValue(await agent.bytes('GET', pathOf(key), { query: { raw: '' } }), flags.raw === true);
       } catch (error) {
         if (!(error instanceof AgentRefused) || error.status !== 404) throw error;
         throw new AgentRefused(404, `there is no key ${JSON.stringify(key)}`);
@@ -29,8 +33,8 @@ export function kvCommand(): Command {
     .argument('<key>', 'the key')
     .argument('<value>', 'the value, or "-" to read it from standard input')
     .action(async (key: string, value: string, flags: ClientFlags) => {
-      const body = value === '-' ? readInput(value) : value;
       const agent = await connect(flags);
+      const body = value === '-' ? await readStandardInput() : value;
       await agent.text('PUT', pathOf(key), { body });
       if (flags.format === 'json') printJson({ written: key });
     });
@@ -45,7 +49,7 @@ export function kvCommand(): Command {
           throw error;
         });
       if (flags.format === 'json') printJson(keys);
-      else process.stdout.write(keys.map((key) => `${key}\n`).join(''));
+      else printLines(keys);
     });
   const remove = clientCommand(
     'delete',
@@ -66,6 +70,19 @@ export function kvCommand(): Command {
     .addCommand(put)
     .addCommand(list)
     .addCommand(remove);
+}
+
+function printValue(value: Buffer, isRaw: boolean): void {
+  const text = value.toString();
+  const isLine = isUtf8(value) && value.length > 0 && printable(text) === text;
+  if (isRaw || !(isLine || process.stdout.isTTY)) process.stdout.write(value);
+  else
+    printLines(
+      text
+        .replace(/\r?\n$/, '')
+        .replaceAll('\t', '  ')
+        .split(/\r?\n/),
+    );
 }
 
 function pathOf(key: string): string {

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { EXIT_FAILED, EXIT_USAGE } from './options.ts';
+import { acceptAnyCase, EXIT_FAILED, EXIT_USAGE, withDoubleDashes } from './options.ts';
+import { complain } from './output.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   version: string;
@@ -164,6 +165,8 @@ for (const [group, commands] of Object.entries(GROUPS)) {
   }
 }
 
+acceptAnyCase(program);
+
 // The reader of a pipe may go before the end, as `head` does.
 process.stdout.on('error', () => process.exit(0));
 
@@ -171,11 +174,11 @@ const [, , first, ...words] = process.argv;
 try {
   // Shells call this while somebody types a command (completion.ts).
   if (first === 'complete-words') await (await import('./completion.ts')).printCandidates(program, words);
-  else await program.parseAsync();
+  else await program.parseAsync(withDoubleDashes(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
   const { name, code, exitCode, message } = error as Error & { code?: string; exitCode?: number };
   // Any other error is a bug of ours, and its stack helps to find it.
   if (exitCode === undefined && name !== 'HearsayError') throw error;
-  process.stderr.write(`hearsay: ${message}\n`);
+  complain(message);
   process.exit(exitCode ?? (code === 'ERR_CONFIG_INVALID' ? EXIT_USAGE : EXIT_FAILED));
 }

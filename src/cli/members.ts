@@ -3,12 +3,15 @@ import { type ConsulMember, toConsul } from '../agent/api/members.ts';
 import { STATE_NAMES } from '../agent/api/state.ts';
 import type { EventLine } from '../agent/api/streams.ts';
 import type { AgentClient } from '../agent/client.ts';
+import { InputError } from '../agent/input/text.ts';
 import { zoneNameOf } from '../cluster/zone-name.ts';
 import type { ZoneInfo } from '../index.ts';
 import { formatHostPort } from '../util/address.ts';
+import { parseList, parsePairs } from '../util/parse.ts';
 import { printable } from '../util/printable.ts';
-import { type ClientFlags, clientCommand, connect, printJson, untilInterrupted } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { pattern } from './options.ts';
+import { printJson, printJsonText, warn } from './output.ts';
 import { alignedRows } from './table.ts';
 import { Terminal } from './terminal.ts';
 
@@ -74,12 +77,19 @@ hearsay members --seed 10.0.0.1`,
 }
 
 async function membersOfSeed(seed: string, { label, keysFile }: MembersFlags): Promise<readonly ShownMember[]> {
-  const [{ membersOf }, { readKeys }] = await Promise.all([
+  const [{ membersOf }, { readKeys }, { readSettings }] = await Promise.all([
     import('../cluster/member-list.ts'),
     import('../agent/options.ts'),
+    import('../agent/settings/read.ts'),
   ]);
-  const keys = readKeys({ keys: process.env['HEARSAY_KEYS']?.split(','), keysFile });
-  const options = { ...(label === undefined ? {} : { label }), ...(keys.length === 0 ? {} : { keys }) };
+  const env = { HEARSAY_KEYS: process.env['HEARSAY_KEYS'] };
+  const { values, problems } = readSettings({ flags: { label: label || undefined, keysFile }, env, files: [] });
+  if (problems.length > 0) throw new InputError(problems.join('; '));
+  const keys = readKeys(values, warn);
+  const options = {
+    ...(values.label === undefined ? {} : { label: values.label }),
+    ...(keys.length === 0 ? {} : { keys }),
+  };
   return (await membersOf(seed, options, ANSWER_MS)).map(toConsul).map(toShown);
 }
 
@@ -90,7 +100,7 @@ function show(members: readonly ShownMember[], flags: MembersFlags): void {
   chosen.sort((a, b) => (place(a) < place(b) ? -1 : 1));
   if (flags.format === 'text') process.stdout.write(memberRows(chosen));
   else if (!flags.watch) printJson({ members: chosen });
-  else for (const member of chosen) process.stdout.write(`${JSON.stringify(member)}\n`);
+  else for (const member of chosen) printJsonText(JSON.stringify(member));
 }
 
 async function showMembers(flags: MembersFlags): Promise<void> {
@@ -106,7 +116,8 @@ async function showMembers(flags: MembersFlags): Promise<void> {
     const event = JSON.parse(line) as EventLine;
     const { name, state: status, tags = {} } = event;
     if (status === undefined || !isChosen({ name, status, tags }, flags)) continue;
-    process.stdout.write(flags.format === 'text' ? changeLine(event) : `${line}\n`);
+    if (flags.format === 'text') process.stdout.write(changeLine(event));
+    else printJsonText(line);
   }
 }
 
@@ -168,12 +179,12 @@ function changeLine({ at, kind, name, address }: EventLine): string {
 
 /** `dead` is another word for failed. */
 function statusPattern(text: string): RegExp {
-  const wanted = pattern(text.replace(/\bdead\b/g, 'failed'));
+  const wanted = new RegExp(pattern(parseList(text.replace(/\bdead\b/gi, 'failed')).join('|')), 'i');
   if (STATE_NAMES.some((name) => wanted.test(name))) return wanted;
   throw new InvalidArgumentError(`No member ever has this status. Expected ${STATE_NAMES.join(', ')}.`);
 }
 
 function tagPattern(text: string, before: MembersFlags['tag'] = []): MembersFlags['tag'] {
-  const at = text.indexOf('=');
-  return [...before, at < 0 ? [text, /./] : [text.slice(0, at), pattern(text.slice(at + 1))]];
+  const tags = parsePairs(text).map(([name, value]) => [name, value === undefined ? /./ : pattern(value)] as const);
+  return [...before, ...tags];
 }

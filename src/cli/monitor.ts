@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import type { LogLine } from '../agent/context.ts';
 import { readableLine } from '../agent/log.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
+import { printJsonText, printLines } from './output.ts';
 
 interface MonitorFlags extends ClientFlags {
   readonly logLevel: string;
@@ -22,7 +23,8 @@ export function monitorCommand(): Command {
       const agent = await connect(flags);
       const query = { loglevel: flags.logLevel, logjson: 'true' };
       for await (const line of agent.lines('GET', '/v1/agent/monitor', { query, signal: untilInterrupted() })) {
-        process.stdout.write(`${flags.format === 'json' ? line : readableLine(JSON.parse(line) as LogLine)}\n`);
+        if (flags.format === 'json') printJsonText(line);
+        else printLines([readableLine(JSON.parse(line) as LogLine)]);
       }
     });
 }

@@ -1,13 +1,14 @@
-import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import type { Kind } from '../agent/settings/kinds.ts';
+import { warn } from './output.ts';
 
 /** A parser for commander: an integer from `min` to `max`. */
 export function integer(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (!/^\d+$/.test(text) || value < min || value > max) {
+    if (!/^\d+$/.test(text.trim()) || value < min || value > max) {
       throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
     }
     return value;
@@ -43,12 +44,20 @@ export function outputFile(path: string): string {
   return path;
 }
 
+/** A parser for commander: a flag that may be given several times. */
+export function repeated(text: string, before: readonly string[] = []): readonly string[] {
+  return [...before, text];
+}
+
 /** A parser for commander that accepts the values of this kind of setting. */
-export function parsedAs<T>(kind: Kind<T>): (text: string) => T {
-  return (text) => {
-    const value = kind.check(kind.fromText(text));
-    if (value === undefined) throw new InvalidArgumentError(`Expected ${kind.expected}.`);
-    return value;
+export function parsedAs<T>(kind: Kind<T>): (text: string, before?: T) => T {
+  return (text, before) => {
+    try {
+      const value = kind.read(text, { source: 'flag', warn });
+      return kind.merge && before !== undefined ? kind.merge(before, value) : value;
+    } catch {
+      throw new InvalidArgumentError(`Expected ${kind.expected}.`);
+    }
   };
 }
 
@@ -61,6 +70,34 @@ export function pattern(text: string): RegExp {
   }
 }
 
+/** Lets all flags and arguments with fixed choices take them in any letter case. */
+export function acceptAnyCase(command: Command): void {
+  for (const one of [...command.options, ...command.registeredArguments]) {
+    const { argChoices, parseArg } = one;
+    if (!argChoices || !parseArg) continue;
+    const known = (text: string): string => argChoices.find((choice) => choice === text.trim().toLowerCase()) ?? text;
+    one.parseArg = (text, before) => parseArg.call(one, known(text), before) as typeof before;
+  }
+  for (const inner of command.commands) acceptAnyCase(inner);
+}
+
+/** Consul and Serf write long flags with one dash: `-config-dir` becomes `--config-dir`. */
+export function withDoubleDashes(program: Command, words: readonly string[]): string[] {
+  let command = program;
+  let isValue = false;
+  return words.map((word, i) => {
+    if (isValue || words.lastIndexOf('--', i) >= 0) {
+      isValue = false;
+      return word;
+    }
+    command = command.commands.find((inner) => inner.name() === word) ?? command;
+    const [flag] = word.split('=');
+    const option = command.options.find(({ long, short }) => [long, short, long?.slice(1)].includes(flag));
+    isValue = option?.required === true && flag === word;
+    return option && option.long?.slice(1) === flag ? `-${word}` : word;
+  });
+}
+
 /** Aborts at the first Ctrl-C (or SIGTERM). The second one ends the process at once. */
 export function interruptSignal(): AbortSignal {
   const controller = new AbortController();
@@ -71,15 +108,6 @@ export function interruptSignal(): AbortSignal {
     });
   }
   return controller.signal;
-}
-
-/** Reads a file that a command needs, or standard input if the path is "-". */
-export function readInput(path: string): string {
-  try {
-    return readFileSync(path === '-' ? 0 : path, 'utf8');
-  } catch (error) {
-    throw Object.assign(new Error((error as Error).message), { exitCode: EXIT_USAGE });
-  }
 }
 
 export const EXIT_FAILED = 1;

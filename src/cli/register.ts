@@ -1,7 +1,12 @@
 import { type Command, Option } from 'commander';
+import { readDocument, readEntries } from '../agent/input/document.ts';
+import { InputError, mistake, readTextOrInput } from '../agent/input/text.ts';
+import { readService } from '../agent/services/definition.ts';
 import { PAIRS, time } from '../agent/settings/kinds.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
-import { EXIT_USAGE, integer, parsedAs, readInput } from './options.ts';
+import { HearsayError } from '../util/errors.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
+import { integer, parsedAs, repeated } from './options.ts';
+import { printJson, printLines, warn } from './output.ts';
 
 interface RegisterFlags extends ClientFlags {
   readonly port?: number;
@@ -32,11 +37,9 @@ hearsay register --file service.json`,
     .option('--port <port>', 'where it listens', integer(1, 65_535))
     .option('--id <id>', 'tells instances of one service at the same agent apart (default: the name)')
     .option('--address <host>', 'where it listens, when it is not the address of the agent')
-    .option('--tag <tag>', 'callers can ask for it; may be given several times', collect)
-    .option('--meta <name=value>', 'more about it; may be given several times', (text, before) =>
-      parsedAs({ ...PAIRS, fromText: (word) => PAIRS.collect?.(word, before) })(text),
-    )
-    .addOption(new Option('--file <file>', 'the whole definition as JSON (docs/consul.md), or "-"'))
+    .option('--tag <tag>', 'callers can ask for it; may be given several times', repeated)
+    .option('--meta <name=value>', 'more about it; may be given several times', parsedAs(PAIRS))
+    .addOption(new Option('--file <file>', 'definitions in JSON or HCL (docs/consul.md), or "-"'))
     .addOption(check('--http <url>', 'it answers with 2xx'))
     .addOption(check('--tcp <host:port>', 'it accepts connections'))
     .addOption(check('--grpc <host:port/service>', 'it says that it serves'))
@@ -51,24 +54,25 @@ hearsay register --file service.json`,
         .default(10_000, '10s'),
     )
     .action(async (name: string | undefined, flags: RegisterFlags) => {
-      const { service, id, name: called } = definitionOf(name, flags);
+      const all = flags.file === undefined ? [definitionOf(name, flags)] : await definitionsIn(flags.file);
       const agent = await connect(flags);
-      await agent.text('PUT', '/v1/agent/service/register', { body: JSON.stringify(service) });
-      if (flags.format === 'json') printJson({ registered: id });
-      else process.stdout.write(`${id} is registered. \`hearsay services ${called}\` shows its health\n`);
+      for (const { service, id, name: called } of all) {
+        await agent.text('PUT', '/v1/agent/service/register', { body: JSON.stringify(service) });
+        if (flags.format === 'json') printJson({ registered: id });
+        else printLines([`${id} is registered. \`hearsay services ${called}\` shows its health`]);
+      }
     });
 }
 
 /** What is sent to the agent, and what people call it. */
 interface Definition {
-  readonly service: object;
-  readonly name: unknown;
-  readonly id: unknown;
+  readonly service: unknown;
+  readonly name: string;
+  readonly id: string;
 }
 
 function definitionOf(name: string | undefined, flags: RegisterFlags): Definition {
-  if (flags.file !== undefined) return definitionIn(flags.file);
-  if (name === undefined) throw wrong('register needs the name of a service, or --file');
+  if (name === undefined) throw new InputError('register needs the name of a service, or --file');
   const { http, tcp, grpc, ttl, every, id = name } = flags;
   const Interval = `${every}ms`;
   const Checks = [
@@ -81,17 +85,27 @@ function definitionOf(name: string | undefined, flags: RegisterFlags): Definitio
   return { service: { Name: name, ID: id, Port, Address, Tags, Meta, Checks }, name, id };
 }
 
-/** A service, or a file of Consul that has it below `service`. */
-function definitionIn(file: string): Definition {
-  let read: unknown;
-  try {
-    read = JSON.parse(readInput(file));
-  } catch (error) {
-    throw wrong(`${file}: ${(error as Error).message}`);
+/** One service, or a file of Consul that has them below `service` and `services`. All are checked first. */
+async function definitionsIn(file: string): Promise<Definition[]> {
+  const input = await readTextOrInput(file);
+  const entries = readEntries(input, warn);
+  const wrapped = entries.filter(({ key }) => /^services?$/i.test(key));
+  if (wrapped.length === 0) wrapped.push({ key: '', value: readDocument(input, () => undefined), line: 1 });
+  else {
+    for (const { key, line } of entries.filter((entry) => !wrapped.includes(entry)))
+      warn(`${input.name}:${line}: ${key} is no service, and has no effect here`);
   }
-  const { service = read } = Object(read) as { readonly service?: unknown };
-  const { Name, name = Name, ID = name, id = ID } = Object(service) as Readonly<Record<string, unknown>>;
-  return { service: Object(service) as object, name, id };
+  return wrapped.flatMap(({ value, line }) =>
+    [value].flat().map((service) => {
+      try {
+        const warnHere = (message: string): void => warn(`${input.name}:${line}: ${message}`);
+        const { name, id } = readService(service, { allowsScripts: false, isFile: true, warn: warnHere });
+        return { service, name, id };
+      } catch (error) {
+        throw error instanceof HearsayError ? mistake(input, line, error.message) : error;
+      }
+    }),
+  );
 }
 
 export function deregisterCommand(): Command {
@@ -101,14 +115,6 @@ export function deregisterCommand(): Command {
       const agent = await connect(flags);
       await agent.text('PUT', `/v1/agent/service/deregister/${encodeURIComponent(id)}`);
       if (flags.format === 'json') printJson({ deregistered: id });
-      else process.stdout.write(`${id} is not offered any more\n`);
+      else printLines([`${id} is not offered any more`]);
     });
-}
-
-function collect(text: string, before: readonly string[] = []): readonly string[] {
-  return [...before, text];
-}
-
-function wrong(message: string): Error {
-  return Object.assign(new Error(message), { exitCode: EXIT_USAGE });
 }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import type { ServiceSummary } from '../agent/view/messages.ts';
 import { formatHostPort } from '../util/address.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { EXIT_FAILED } from './options.ts';
+import { printJson } from './output.ts';
 import { alignedRows } from './table.ts';
 import { Terminal } from './terminal.ts';
 

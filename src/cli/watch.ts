@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
+import { printJsonText } from './output.ts';
 import { type ConsulInstance, instanceCells } from './services.ts';
 import { alignedRows } from './table.ts';
 
@@ -32,7 +33,8 @@ hearsay watch web --passing --format json | while read -r instance; do ./update.
           process.stderr.write(`hearsay: waiting for the first instance of ${JSON.stringify(service)}\n`);
         const changed = [...now].flatMap(([id, one]) => (shownOf(before?.get(id)) === shownOf(one) ? [] : [one]));
         const gone = [...(before ?? [])].flatMap(([id, one]) => (now.has(id) ? [] : [one]));
-        print([...changed.map((one) => instanceCells(one)), ...gone.map((one) => instanceCells(one, 'gone'))], flags);
+        print(changed, flags);
+        print(gone, flags, 'gone');
         before = now;
       }
     });
@@ -43,9 +45,12 @@ function shownOf(instance: ConsulInstance | undefined): string | undefined {
   return instance && JSON.stringify([instance.Node, instance.Service, instance.Checks.map(({ Status }) => Status)]);
 }
 
-function print(rows: readonly (readonly string[])[], { format }: WatchFlags): void {
-  if (format === 'text') process.stdout.write(alignedRows(rows));
-  else
-    for (const [member, address, status, tags = ''] of rows)
-      process.stdout.write(`${JSON.stringify({ member, address, status, tags: tags.split(',').filter(Boolean) })}\n`);
+function print(instances: readonly ConsulInstance[], { format }: WatchFlags, as?: string): void {
+  if (format === 'text') process.stdout.write(alignedRows(instances.map((one) => instanceCells(one, as))));
+  else {
+    for (const one of instances) {
+      const [member, address, status] = instanceCells(one, as);
+      printJsonText(JSON.stringify({ member, address, status, tags: one.Service.Tags }));
+    }
+  }
 }

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { placeOf } from '../agent/api/zones.ts';
 import type { ZoneInfo } from '../index.ts';
-import { type ClientFlags, clientCommand, connect, printJson } from './client-command.ts';
+import { type ClientFlags, clientCommand, connect } from './client-command.ts';
+import { printJson } from './output.ts';
 import { alignedRows } from './table.ts';
 import { Terminal } from './terminal.ts';
 

@@ -125,15 +125,18 @@ export function parseTags(tags: unknown): Uint8Array | string {
 export function parseKey(key: unknown): Uint8Array | string {
   if (isUint8Array(key)) return isKeyLength(key) ? key : `expected ${KEY_FORMS}, got ${key.length} bytes`;
   if (typeof key !== 'string') return `expected ${KEY_FORMS}, got ${describe(key)}`;
+  const text = key.trim();
   // The hex text of a key is also valid base64, but of other bytes.
-  if ([32, 48, 64].includes(key.length) && /^[0-9a-f]+$/i.test(key)) {
-    return `expected ${KEY_FORMS}, got ${key.length} hex characters; pass Buffer.from(hex, 'hex')`;
+  if ([32, 48, 64].includes(text.length) && /^[0-9a-f]+$/i.test(text)) {
+    return `expected ${KEY_FORMS}, got ${text.length} hex characters; pass Buffer.from(hex, 'hex')`;
   }
-  const decoded = Buffer.from(key, 'base64');
-  // Node.js ignores invalid characters in base64.
-  if (decoded.toString('base64') !== key) {
-    return `expected ${KEY_FORMS}, got a text that is not base64 (with its padding, without spaces or line ends)`;
-  }
+  const decoded = Buffer.from(text, 'base64');
+  // Node.js ignores invalid characters. Both alphabets are accepted, with or without padding.
+  const urlSafe = text
+    .replace(/={1,2}$/, '')
+    .replaceAll('+', '-')
+    .replaceAll('/', '_');
+  if (decoded.toString('base64url') !== urlSafe) return `expected ${KEY_FORMS}, got a text that is not base64`;
   return isKeyLength(decoded)
     ? new Uint8Array(decoded)
     : `expected ${KEY_FORMS}, got base64 of ${decoded.length} bytes`;

@@ -1,4 +1,5 @@
 import { HearsayError } from './errors.ts';
+import { parseText } from './parse.ts';
 
 /**
  * The address of a node. `ip` holds 4 or 16 bytes and is compared byte by byte, as memberlist does. So an
@@ -81,6 +82,26 @@ export function parseAddress(text: string): Address {
     );
   }
   return { ip, port };
+}
+
+/** The parts that an address names. */
+export interface AddressParts {
+  /** Without brackets. '' for `:8600`, and undefined for `8600`. */
+  readonly host: string | undefined;
+  readonly port: number | undefined;
+}
+
+/** Splits `host`, `host:port`, `:port`, `port`, `ipv6`, `[ipv6]` or `[ipv6]:port`. */
+export function parseAddressParts(value: unknown): AddressParts | undefined {
+  const text = typeof value === 'boolean' ? '' : (parseText(value)?.trim() ?? '');
+  if (parseIp(text)) return { host: text, port: undefined };
+  const match = /^(?:(\d+)|(?:\[([^\]]+)\]|([^:/\s[\]]*))(?::(\d+))?)$/.exec(text);
+  if (!match || text === '') return undefined;
+  const [, alone, bracketed, plain, digits = alone] = match;
+  const port = digits === undefined ? undefined : Number(digits);
+  // Resolvers read a host of digits alone as an IPv4 address in the obsolete form of one number.
+  const isWrongHost = bracketed === undefined ? /^\d+$/.test(plain ?? '') : !parseIp(bracketed);
+  return isWrongHost || (port ?? 0) > 65_535 ? undefined : { host: bracketed ?? plain, port };
 }
 
 function isMappedV4(ip: Uint8Array): boolean {

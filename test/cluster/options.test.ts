@@ -122,12 +122,7 @@ describe('options that are refused', () => {
     ['a key in hex', { keys: [HEX] }, "got 64 hex characters; pass Buffer.from(hex, 'hex')"],
     ['a short key in hex', { keys: ['A1'.repeat(16)] }, "got 32 hex characters; pass Buffer.from(hex, 'hex')"],
     ['base64 of another length', { keys: ['AAAA'] }, `keys[0]: expected ${KEY_FORMS}, got base64 of 3 bytes`],
-    ['base64 with a line end', { keys: [`${Buffer.from(KEY).toString('base64')}\n`] }, 'a text that is not base64'],
-    [
-      'base64 without padding',
-      { keys: [Buffer.from(KEY).toString('base64').slice(0, -1)] },
-      'a text that is not base64',
-    ],
+    ['a key with a space within', { keys: [`A ${Buffer.from(KEY).toString('base64')}`] }, 'a text that is not base64'],
     [
       'one seed without a list',
       { seeds: '10.0.0.1:7946' },
@@ -244,7 +239,7 @@ describe('options that are refused', () => {
 
   it('no error message shows a key', async () => {
     const secret = 'c2VjcmV0IGtleSB0aGF0IG5vYm9keSBzaGFsbCBzZWU';
-    for (const keys of [secret, [secret], [HEX], [Buffer.from(secret)]]) {
+    for (const keys of [`${secret}!`, [`${secret}!`], [HEX], [Buffer.from(secret)]]) {
       const message = await refusal({ keys });
       expect(message).toContain('keys');
       expect(message).not.toContain(secret.slice(0, 8));

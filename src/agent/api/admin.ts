@@ -1,7 +1,10 @@
 import { EventBuffer } from '../../util/event-buffer.ts';
+import { parseInteger } from '../../util/parse.ts';
+import { printable } from '../../util/printable.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json, jsonLines } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
+import { parameter } from '../http/query.ts';
 import { refusing } from './actions.ts';
 
 /** A line of the answer to `POST /v1/hearsay/prune`. The last one has `pruned`. */
@@ -61,7 +64,10 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       access: 'write',
       summary: 'Gives up all failed members: everybody sees them as left. Tells its progress, a JSON on each line.',
       query: { olderThanMs: 'Only members that have failed so long ago.' },
-      handle: ({ query, caller: { signal } }) => jsonLines(prune(Number(query.get('olderThanMs') ?? 0), signal)),
+      handle: ({ query, caller: { signal } }) => {
+        const toMs = (text: string) => parseInteger(text, 0, Number.MAX_SAFE_INTEGER);
+        return jsonLines(prune(parameter(query, 'olderThanMs', 'a whole number from 0 up', toMs) ?? 0, signal));
+      },
     },
     {
       method: 'PUT',
@@ -72,7 +78,8 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
         refusing(async () => {
           const name = memberNamed(params['node'] as string);
           const { status } = cluster.member(name) ?? {};
-          if (status === 'alive' || status === 'suspect') throw new HttpError(409, `${name} has not failed.`);
+          if (status === 'alive' || status === 'suspect')
+            throw new HttpError(409, `${printable(name)} has not failed.`);
           return json({ pruned: status === 'dead' ? await admin.prune({ names: [name] }) : 0 });
         }),
     },

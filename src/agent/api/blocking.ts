@@ -2,6 +2,7 @@ import type { Clock } from '../../util/clock.ts';
 import { HttpError } from '../http/answers.ts';
 import type { Caller } from '../http/caller.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
+import { durationOf, isOn } from '../http/query.ts';
 import { withOneTimer } from '../one-timer.ts';
 
 const WAIT_DEFAULT_MS = 300_000;
@@ -165,16 +166,10 @@ function* take<T>(items: Iterable<T>, count: number): Generator<T> {
   }
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000 };
-
 /** Also refuses what only a cluster with a leader could promise. */
 function waitOf(query: URLSearchParams): number {
-  if (query.has('consistent')) {
+  if (isOn(query, 'consistent')) {
     throw new HttpError(501, 'consistent: this needs a leader, which hearsay does not have. Leave it out.');
   }
-  const given = query.get('wait');
-  if (!given) return WAIT_DEFAULT_MS;
-  const [, count, unit] = /^(\d+)(ms|s|m)$/.exec(given) ?? [];
-  if (unit === undefined) throw new HttpError(400, `wait: expected a time such as 30s, got ${given}`);
-  return Math.min(WAIT_MAX_MS, Number(count) * (UNIT_MS[unit] as number));
+  return Math.min(WAIT_MAX_MS, durationOf(query, 'wait') || WAIT_DEFAULT_MS);
 }

@@ -1,7 +1,8 @@
 import type { Clock } from '../../util/clock.ts';
 import type { AgentContext } from '../context.ts';
-import { HttpError, json } from '../http/answers.ts';
+import { json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
+import { choiceOf } from '../http/query.ts';
 import { NetworkView } from '../view/network.ts';
 import { type NewsKind, SpreadWatch } from '../view/spread.ts';
 import type { View } from '../view/view.ts';
@@ -37,8 +38,7 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
       query: { news: `${NEWS.join(', ')}. Default failed.` },
       handle: ({ query }) =>
         refusing(async () => {
-          const kind = NEWS.find((one) => one === (query.get('news') ?? 'failed'));
-          if (!kind) throw new HttpError(400, `news: expected one of ${NEWS.join(', ')}`);
+          const kind = choiceOf(query, 'news', NEWS) ?? 'failed';
           return json((await spread.latest(kind)) ?? null);
         }),
     },

@@ -1,7 +1,9 @@
 import type { HearsayError, KeyRotation } from '../../index.ts';
+import { printable } from '../../util/printable.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
+import { bodyOf } from '../http/query.ts';
 import { refusing } from './actions.ts';
 
 /** The answer to `GET /v1/operator/keyring`: a list with this one, as Consul has it. */
@@ -79,13 +81,9 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
   ];
 }
 
-function keyOf({ body }: HttpRequest): string {
-  try {
-    const { Key } = JSON.parse(Buffer.from(body).toString()) as { readonly Key?: unknown };
-    if (typeof Key === 'string') return Key.trim();
-  } catch {
-    // The same advice helps.
-  }
+function keyOf(request: HttpRequest): string {
+  const { Key, key = Key } = Object(bodyOf(request)) as Readonly<Record<string, unknown>>;
+  if (typeof key === 'string') return key.trim();
   throw new HttpError(400, 'expected a body such as {"Key": "..."}, with a key in base64 or its fingerprint');
 }
 
@@ -94,7 +92,7 @@ function complaintOf({ missing }: KeyRotation): string {
   const many = `${missing.length} ${missing.length === 1 ? 'member has' : 'members have'} not followed:`;
   return [
     many,
-    ...missing.map(({ name, why }) => `  ${name}  ${why}`),
+    ...missing.map(({ name, why }) => printable(`  ${name}  ${why}`)),
     'Until they have, all members accept the old key too, so nobody is cut off. Do this again when they answer.',
     'If members that failed will not come back, give them up first: hearsay prune',
   ].join('\n');

@@ -1,8 +1,9 @@
 import type { Cluster, ClusterEvent } from '../../index.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import type { AgentContext, LogLevel, LogLine } from '../context.ts';
-import { HttpError, jsonLines } from '../http/answers.ts';
+import { jsonLines } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
+import { choiceOf, isOn } from '../http/query.ts';
 import { LOG_LEVELS, readableLine } from '../log.ts';
 import type { LiveEventKind } from '../view/messages.ts';
 import { type StateName, stateOf } from './state.ts';
@@ -61,10 +62,8 @@ export function streamRoutes({ cluster, log }: AgentContext): readonly Route[] {
         logjson: 'Each line is JSON.',
       },
       handle: ({ caller: { signal }, query }) => {
-        const level = LOG_LEVELS.find((one) => one === (query.get('loglevel') ?? 'info').toLowerCase());
-        if (!level) throw new HttpError(400, `loglevel: expected one of ${LOG_LEVELS.join(', ')}`);
-        const lines = logLines(log, level, signal);
-        return query.has('logjson') ? jsonLines(lines) : { status: 200, headers: TEXT, body: readableLines(lines) };
+        const lines = logLines(log, choiceOf(query, 'loglevel', LOG_LEVELS) ?? 'info', signal);
+        return isOn(query, 'logjson') ? jsonLines(lines) : { status: 200, headers: TEXT, body: readableLines(lines) };
       },
     },
   ];

@@ -1,21 +1,23 @@
+import { parseBoolean } from '../../util/parse.ts';
 import { refusing } from '../api/actions.ts';
 import { HttpError, json, text } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
+import { bodyOf, isOn, parameter } from '../http/query.ts';
 import { type CheckStatus, readCheck, readService } from '../services/definition.ts';
 import { worstOf } from '../services/local-services.ts';
-import { answerList, bodyOf, type ConsulContext, FILTER } from './asked.ts';
+import { answerList, type ConsulContext, FILTER } from './asked.ts';
 import { filtered } from './filter.ts';
 import { toAgentCheck, toAgentService } from './shapes.ts';
 
 const CHOSEN = { filter: FILTER.filter };
-const FROM_HTTP = { allowsScripts: false };
 /** Load balancers read the status of the answer, and nothing else. */
 const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = { passing: 200, warning: 429, critical: 503 };
 const DONE: HttpResponse = { status: 200 };
 
 /** Services that run beside this agent, and their checks: `/v1/agent`. */
 export function localRoutes(context: ConsulContext): readonly Route[] {
-  const { services, catalog, cluster } = context;
+  const { services, catalog, cluster, log } = context;
+  const author = { allowsScripts: false, warn: (message: string) => log.warn({}, message) };
   const unknownService = (id: string) =>
     new HttpError(
       404,
@@ -50,8 +52,8 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       query: { 'replace-existing-checks': 'Checks that the service had and has no more are removed.' },
       handle: (request) =>
         refusing(async () => {
-          const service = readService(bodyOf(request), FROM_HTTP);
-          await services.register(service, 'program', !request.query.has('replace-existing-checks'));
+          const service = readService(bodyOf(request), author);
+          await services.register(service, 'program', !isOn(request.query, 'replace-existing-checks'));
           return DONE;
         }),
     },
@@ -136,7 +138,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       summary: 'Adds a check to a service, or to the whole member.',
       handle: (request) =>
         refusing(async () => {
-          const check = readCheck(bodyOf(request), FROM_HTTP);
+          const check = readCheck(bodyOf(request), author);
           if (services.registerCheck(check, 'program')) return DONE;
           throw unknownService(check.serviceId);
         }),
@@ -203,7 +205,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
 }
 
 function isEnabled(query: URLSearchParams): boolean {
-  const enable = query.get('enable');
-  if (enable === 'true' || enable === 'false') return enable === 'true';
+  const enable = parameter(query, 'enable', 'true or false', parseBoolean);
+  if (enable !== undefined) return enable;
   throw new HttpError(400, 'enable: expected true or false');
 }

@@ -5,7 +5,7 @@ import type { HttpRequest, HttpResponse } from '../http/port.ts';
 import { filterOf } from './filter.ts';
 
 /** What the routes of Consul share. */
-export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' | 'services' | 'kv'> {
+export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' | 'services' | 'kv' | 'log'> {
   readonly blocking: BlockingQueries;
 }
 
@@ -73,13 +73,4 @@ export function isNearFirst(query: URLSearchParams, self: string): boolean {
   if (near === null || near === '') return false;
   if (near === '_agent' || near === self) return true;
   throw new HttpError(501, `near: only _agent is possible here. Ask the agent of ${near} instead.`);
-}
-
-/** The body of a request as JSON. */
-export function bodyOf({ body }: HttpRequest): unknown {
-  try {
-    return JSON.parse(Buffer.from(body).toString());
-  } catch (error) {
-    throw new HttpError(400, `The body is no JSON: ${(error as Error).message}`);
-  }
 }

@@ -1,6 +1,7 @@
 import type { Instance, Member } from '../../index.ts';
 import { json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
+import { isOn } from '../http/query.ts';
 import { answerFiltered, answerList, type ConsulContext, FILTER, hasNodeMeta, isNearFirst, LISTED } from './asked.ts';
 import { filterOf } from './filter.ts';
 import {
@@ -34,7 +35,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
     const registry = await catalog.open();
     const name = params['service'] as string;
     const [tags, near] = [query.getAll('tag'), isNearFirst(query, cluster.name)];
-    const isPassing = query.has('passing') && !['false', '0'].includes(query.get('passing') as string);
+    const isPassing = isOn(query, 'passing');
     return (): Found[] =>
       sorted(registry.all(name, { near }), near).flatMap((instance) => {
         const node = cluster.member(instance.member);

@@ -3,6 +3,7 @@ import type { Clock } from '../../util/clock.ts';
 import { refusing } from '../api/actions.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
+import { isOn } from '../http/query.ts';
 import { entriesBelow, type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
 
@@ -32,7 +33,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
         const { query, params } = request;
         const key = params['key'] as string;
         const map = await store.open();
-        const isList = query.has('recurse') || query.has('keys');
+        const isList = isOn(query, 'recurse') || isOn(query, 'keys');
         const answer = await answerList(context, request, {
           about: `kv/${key}`,
           isPrefix: isList,
@@ -41,7 +42,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
           indexOf: ([only]) => (isList || typeof only !== 'object' ? undefined : only.ModifyIndex),
         });
         if (answer.body.length === '[]'.length) return { ...answer, status: 404, body: '' };
-        if (isList || !query.has('raw')) return answer;
+        if (isList || !isOn(query, 'raw')) return answer;
         const headers = { ...answer.headers, 'content-type': 'application/octet-stream' };
         return { ...answer, headers, body: readEntry(map, key)?.value ?? '' };
       },
@@ -75,7 +76,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
         refusing(async () => {
           const { key, query } = writable(request);
           const map = await store.open();
-          if (!query.has('recurse')) map.delete(key);
+          if (!isOn(query, 'recurse')) map.delete(key);
           else for (const one of [...map.keys({ prefix: key })]) map.delete(one);
           return json(true);
         }),
@@ -92,7 +93,7 @@ function writable({ params, query }: HttpRequest): { readonly key: string; reado
 }
 
 function listed(map: ClusterMap, prefix: string, query: URLSearchParams) {
-  if (query.has('keys')) return [...new Set(keysOf(map, prefix, query.get('separator') ?? ''))].sort();
+  if (isOn(query, 'keys')) return [...new Set(keysOf(map, prefix, query.get('separator') ?? ''))].sort();
   const entries = entriesBelow(map, prefix);
   const bytes = entries.reduce((sum, { value }) => sum + value.length, 0);
   if (bytes <= ANSWER_BYTES_MAX) return entries.map(toPair);

@@ -28,9 +28,9 @@ const REFUSED: Readonly<Record<string, string>> = {
 
 /** What programs that were written for Consul ask. Paths and answers are Consul's. */
 export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[] {
-  const { cluster, catalog, services, kv } = agent;
+  const { cluster, catalog, services, kv, log } = agent;
   const blocking = new BlockingQueries(clock);
-  const context: ConsulContext = { cluster, catalog, services, kv, blocking };
+  const context: ConsulContext = { cluster, catalog, services, kv, log, blocking };
   follow(context);
   return [
     ...localRoutes(context),

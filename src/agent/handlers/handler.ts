@@ -14,13 +14,18 @@ export interface Handler {
 const KNOWN: readonly string[] = [...MEMBER_EVENTS, 'user', '*'];
 export const HANDLER_MEANING = `"script" or "event,event=script" with the events ${MEMBER_EVENTS.join(', ')}, user, user:NAME and *`;
 
+/** The name of a user event keeps its letter case. */
+function toEvent(word: string): string {
+  return word.trim().replace(/^[^:]*/, (event) => event.toLowerCase());
+}
+
 /**
  * Reads a handler in Serf's syntax: `script`, `member-join,member-leave=script`, `user:deploy=script`. Throws
  * an Error that says what is wrong.
  */
 export function parseHandler(text: string): Handler {
   const at = text.indexOf('=');
-  const events = at < 0 ? ['*'] : text.slice(0, at).split(',');
+  const events = at < 0 ? ['*'] : text.slice(0, at).split(',').map(toEvent);
   const script = text.slice(at + 1).trim();
   if (script === '') throw new Error(`handler "${text}": it names no script; expected ${HANDLER_MEANING}`);
   for (const event of events) {

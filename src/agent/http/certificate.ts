@@ -8,15 +8,15 @@ const LOOK_MS = 30_000;
 
 /** Lets a server use another certificate when its files have changed. Open connections stay. */
 export class CertificateRenewal {
-  readonly #files: readonly string[];
+  readonly #certificate: Certificate;
   readonly #server: ServerFace;
   #used: string;
 
   /** Throws ERR_CONFIG_INVALID when the files cannot be used. `onFault` hears when later ones cannot. */
-  constructor({ certFile, keyFile }: Certificate, server: ServerFace, onFault: (error: unknown, what: string) => void) {
-    this.#files = [certFile, keyFile];
+  constructor(certificate: Certificate, server: ServerFace, onFault: (error: unknown, what: string) => void) {
+    this.#certificate = certificate;
     this.#server = server;
-    this.#used = this.#read();
+    this.#used = readCertificate(this.#certificate);
     const look = (): void => {
       try {
         this.renew();
@@ -24,12 +24,13 @@ export class CertificateRenewal {
         onFault(error, 'reading the new certificate; the old one stays');
       }
     };
-    for (const file of this.#files) watchFile(file, { interval: LOOK_MS, persistent: false }, look);
+    for (const file of Object.values(this.#certificate))
+      watchFile(file, { interval: LOOK_MS, persistent: false }, look);
   }
 
   /** True when there is another one. Throws when it cannot be used, as when only one file was written yet. */
   renew(): boolean {
-    const next = this.#read();
+    const next = readCertificate(this.#certificate);
     if (next === this.#used) return false;
     this.#server.renewCertificate();
     this.#used = next;
@@ -37,18 +38,19 @@ export class CertificateRenewal {
   }
 
   end(): void {
-    for (const file of this.#files) unwatchFile(file);
+    for (const file of Object.values(this.#certificate)) unwatchFile(file);
   }
+}
 
-  #read(): string {
-    try {
-      const [cert, key] = this.#files.map((file) => readFileSync(file, 'utf8')) as [string, string];
-      createSecureContext({ cert, key });
-      return `${cert}\0${key}`;
-    } catch (error) {
-      throw new HearsayError('ERR_CONFIG_INVALID', `http: the certificate is no use: ${(error as Error).message}`, {
-        cause: error,
-      });
-    }
+/** The contents of both files. Throws ERR_CONFIG_INVALID when they cannot be used. */
+export function readCertificate({ certFile, keyFile }: Certificate): string {
+  try {
+    const [cert, key] = [readFileSync(certFile, 'utf8'), readFileSync(keyFile, 'utf8')];
+    createSecureContext({ cert, key });
+    return `${cert}\0${key}`;
+  } catch (error) {
+    throw new HearsayError('ERR_CONFIG_INVALID', `http: the certificate is no use: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
 }

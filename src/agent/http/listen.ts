@@ -77,7 +77,11 @@ export async function listen(options: ListenOptions): Promise<HttpServer> {
   };
 }
 
-function chooseServer({ server = 'auto', uwsFrom }: ListenOptions): { uws?: Uws; reason: string } {
+/** Throws ERR_CONFIG_INVALID when the wanted server does not load. */
+export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, 'server' | 'uwsFrom'>): {
+  uws?: Uws;
+  reason: string;
+} {
   if (server === 'node') return { reason: 'the settings ask for it' };
   const uws = loadUws(uwsFrom);
   if (typeof uws !== 'string') return { uws, reason: 'uWebSockets.js is installed' };

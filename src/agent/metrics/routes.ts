@@ -54,7 +54,7 @@ export function metricsRoutes(context: AgentContext): Route[] {
 
 /** Prometheus asks for OpenMetrics first and for text next. */
 function wantsText({ query, headers }: HttpRequest): boolean {
-  return query.get('format') === 'prometheus' || /openmetrics|text\/plain/.test(headers['accept'] ?? '');
+  return query.get('format')?.toLowerCase() === 'prometheus' || /openmetrics|text\/plain/.test(headers['accept'] ?? '');
 }
 
 /** The process under the names that all of Prometheus' client libraries use. */

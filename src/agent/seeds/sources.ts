@@ -1,6 +1,7 @@
 import dns from 'node:dns/promises';
 import { DEFAULT_PORT, parseHostPort, resolveHost } from '../../cluster/resolve.ts';
 import { formatAddress } from '../../util/address.ts';
+import { parseList } from '../../util/parse.ts';
 import { runScript } from '../handlers/run-script.ts';
 import { kubernetesMembers } from './kubernetes.ts';
 
@@ -48,7 +49,7 @@ const FINDERS: Readonly<Record<string, Finder>> = {
       outputBytes: COMMAND_OUTPUT_BYTES,
     });
     if (problem !== undefined) throw new Error(`${problem}${stderr === '' ? '' : `: ${stderr.trim()}`}`);
-    return addressesOf(stdout.split(/[\s,]+/).filter((place) => place !== ''));
+    return addressesOf(parseList(stdout.replace(/\s/g, ',')));
   },
   'k8s=': kubernetesMembers,
 };

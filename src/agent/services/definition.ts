@@ -1,4 +1,8 @@
-import { Fields } from './fields.ts';
+import { encodeRecord } from '../../registry/record.ts';
+import { toAnnounced } from '../../registry/registration.ts';
+import { parseAddressParts } from '../../util/address.ts';
+import { parseChoice } from '../../util/parse.ts';
+import { type Author, Fields } from './fields.ts';
 
 /** How a check finds out whether something works. */
 export type CheckWay =
@@ -55,30 +59,25 @@ export interface ServiceDefinition {
   readonly checks: readonly CheckDefinition[];
 }
 
-/** Who defines it. A script that comes over HTTP would let everybody who reaches the port run programs. */
-export interface Trust {
-  readonly allowsScripts: boolean;
-}
-
 const TIMEOUT_MS = 10_000;
 const EVERY_MIN_MS = 1000;
 const DEREGISTER_MIN_MS = 60_000;
 const NO_MESH = 'hearsay has no service mesh';
-const STATUSES: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
+export const STATUSES: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
 
 /** Reads the service that Consul's clients and configuration files describe. Throws ERR_ARGUMENT_INVALID. */
-export function readService(value: unknown, trust: Trust): ServiceDefinition {
-  const fields = new Fields(value);
+export function readService(value: unknown, author: Author): ServiceDefinition {
+  const fields = new Fields(value, author);
   const name = fields.text('Name');
   const id = fields.text('ID') || name;
   const [check, checks] = [fields.value('Check'), fields.value('Checks')];
-  const weights = new Fields(fields.value('Weights') ?? {});
+  const weights = new Fields(fields.value('Weights') ?? {}, author);
   const service = {
     id,
     name,
-    tags: fields.texts('Tags'),
+    tags: fields.words('Tags'),
     meta: fields.pairs('Meta'),
-    address: fields.text('Address'),
+    address: fields.text('Address').replace(/^\[(.*)\]$/, '$1'),
     port: fields.number('Port', 0),
     weight: weights.number('Passing', 1),
   };
@@ -89,31 +88,38 @@ export function readService(value: unknown, trust: Trust): ServiceDefinition {
   weights.ignore('Warning');
   weights.finish('Weights object');
   fields.finish('service');
-  const all = [...(check ? [check] : []), ...(Array.isArray(checks) ? checks : checks ? [checks] : [])];
+  // What the registry would refuse is refused here, so that `hearsay config check` finds it too.
+  encodeRecord(toAnnounced({ ...service, host: service.address }, Date.now()));
+  const all = [check, checks].flat().filter((one) => !isBlank(one));
   return {
     ...service,
     checks: all.map((one, i) => ({
-      ...readCheck(one, trust, { id: `service:${id}${all.length > 1 ? `:${i + 1}` : ''}`, name }),
+      ...readCheck(one, author, { id: `service:${id}${all.length > 1 ? `:${i + 1}` : ''}`, name }),
       serviceId: id,
     })),
   };
 }
 
+/** Go clients send an empty struct where a service has no check. */
+function isBlank(check: unknown): boolean {
+  return !check || (typeof check === 'object' && Object.values(check).every((value) => !value));
+}
+
 /** Reads one check. `of`: its service, whose name and id it has when it says nothing. */
 export function readCheck(
   value: unknown,
-  { allowsScripts }: Trust,
+  author: Author,
   of?: { readonly id: string; readonly name: string },
 ): CheckDefinition {
-  const fields = new Fields(value);
+  const fields = new Fields(value, author);
   const name = fields.text('Name') || (of ? `Service '${of.name}' check` : '');
   const id = fields.text('CheckID') || fields.text('ID') || (of?.id ?? name);
   const status = fields.text('Status') || 'critical';
-  const known = STATUSES.find((one) => one === status);
+  const known = parseChoice(status, STATUSES);
   const deregisterMs = fields.time('DeregisterCriticalServiceAfter');
   const failuresBeforeCritical = fields.number('FailuresBeforeCritical', 0);
   const everyMs = fields.time('Interval');
-  const way = wayOf(fields);
+  const way = wayOf(fields, author);
   const check = {
     id,
     serviceId: fields.text('ServiceID'),
@@ -131,25 +137,27 @@ export function readCheck(
   if (!known) fields.complain(`Status: expected passing, warning or critical, got ${status}`);
   if (way && way.type !== 'ttl' && way.type !== 'alias' && everyMs === 0)
     fields.complain('Interval: says how often to check, such as "10s"');
-  if (way?.type === 'script' && !allowsScripts)
+  if (way?.type === 'script' && !author.allowsScripts)
     fields.complain(
       'Args: scripts are taken from the configuration files of the agent only, because over HTTP anybody could run programs',
     );
   if (!way)
     fields.complain('expected one of HTTP, TCP, GRPC, TTL, AliasService, AliasNode and Args, which says how to check');
-  fields.ignore('Namespace', 'Partition', 'OutputMaxSize');
+  fields.ignore('Namespace', 'Partition', 'OutputMaxSize', 'Token');
+  // Consul uses the shell only for checks in containers.
+  if (way?.type === 'script') fields.ignore('Shell');
   fields.refuse(['DockerContainerID', 'Shell', 'H2PING', 'UDP', 'OSService', 'Script'], 'hearsay has no such check');
   fields.finish('check');
   return { ...check, way: way as CheckWay };
 }
 
-function wayOf(fields: Fields): CheckWay | undefined {
+function wayOf(fields: Fields, { isFile, warn }: Author): CheckWay | undefined {
   const ttlMs = fields.time('TTL');
   const [url, tcp, grpc] = [fields.text('HTTP'), fields.text('TCP'), fields.text('GRPC')];
   const [service, node] = [fields.text('AliasService'), fields.text('AliasNode')];
   const args = [...fields.texts('Args'), ...fields.texts('ScriptArgs')];
   const http = {
-    method: fields.text('Method') || 'GET',
+    method: fields.text('Method').toUpperCase() || 'GET',
     headers: fields.lists('Header'),
     body: fields.text('Body'),
     followsRedirects: !fields.isTrue('DisableRedirects'),
@@ -158,13 +166,20 @@ function wayOf(fields: Fields): CheckWay | undefined {
   const verifiesTls = !fields.isTrue('TLSSkipVerify');
   const [tcpTls, grpcTls] = [fields.isTrue('TCPUseTLS'), fields.isTrue('GRPCUseTLS')];
   fields.ignore('H2PingUseTLS');
+  const given = { HTTP: url, TCP: tcp, GRPC: grpc, TTL: ttlMs, Args: args.length, Alias: service || node };
+  const ways = Object.entries(given).flatMap(([name, value]) => (value ? [name] : []));
+  if (ways.length > 1) {
+    const problem = `${ways.join(' and ')}: a check has one way; write a check for each`;
+    if (isFile) fields.complain(problem);
+    else warn?.(`${problem}. Only ${ways[0]} is checked`);
+  }
   if (url) {
     if (/^https?:$/.test(URL.canParse(url) ? new URL(url).protocol : ''))
       return { type: 'http', url, verifiesTls, ...http };
     fields.complain(`HTTP: expected a URL such as http://127.0.0.1:8080/health, got ${url}`);
   }
   for (const [name, address] of Object.entries({ TCP: tcp, GRPC: grpc.split('/')[0] })) {
-    if (address && !/:\d+$/.test(address))
+    if (address && !hasPort(address))
       fields.complain(`${name}: expected a host and a port such as 127.0.0.1:5432, got ${address}`);
   }
   if (tcp) return { type: 'tcp', address: tcp, usesTls: tcpTls, verifiesTls };
@@ -173,4 +188,10 @@ function wayOf(fields: Fields): CheckWay | undefined {
   if (args.length > 0) return { type: 'script', args };
   if (service || node) return { type: 'alias', service, node };
   return undefined;
+}
+
+/** `db:5432`, or `:5432` for this machine. */
+function hasPort(address: string): boolean {
+  const { host, port } = parseAddressParts(address) ?? {};
+  return host !== undefined && port !== undefined;
 }

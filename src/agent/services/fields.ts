@@ -1,70 +1,94 @@
 import { closest, isRecord } from '../../cluster/checks.ts';
 import { describe } from '../../cluster/describe.ts';
 import { HearsayError } from '../../util/errors.ts';
+import {
+  parseBoolean,
+  parseDuration,
+  parseInteger,
+  parseList,
+  parseNumber,
+  parseText,
+  plainName,
+} from '../../util/parse.ts';
+import type { Warn } from '../input/text.ts';
+import { withoutUnit } from '../settings/kinds.ts';
 
-const UNIT_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+/** Who wrote a definition. */
+export interface Author {
+  /** A script that comes over HTTP would let everybody who reaches the port run programs. */
+  readonly allowsScripts: boolean;
+  /** A person wrote it into a file. Otherwise it is from a client of Consul, and is read as Consul does. */
+  readonly isFile?: boolean;
+  readonly warn?: Warn;
+}
 
 /**
  * Reads an object of Consul field by field. `ServiceID`, `service_id` and `serviceId` are the same field, as
  * in Consul. finish() throws ERR_ARGUMENT_INVALID, which names every problem.
  */
 export class Fields {
+  readonly #author: Author;
   readonly #values = new Map<string, { readonly name: string; readonly value: unknown }>();
   readonly #known: string[] = [];
   readonly #problems: string[] = [];
 
-  constructor(value: unknown) {
+  constructor(value: unknown, author: Author) {
+    this.#author = author;
     if (!isRecord(value)) {
       this.#problems.push(`expected an object such as {"Name": "web"}, got ${describe(value)}`);
       return;
     }
-    for (const [name, one] of Object.entries(value)) this.#values.set(plain(name), { name, value: one });
+    for (const [name, one] of Object.entries(value)) {
+      const other = this.#values.get(plainName(name));
+      if (other) author.warn?.(`${other.name} and ${name} are the same field; the last one counts`);
+      this.#values.set(plainName(name), { name, value: one });
+    }
   }
 
   text(name: string, fallback = ''): string {
-    return this.#take(name, fallback, 'a text', (value) => (typeof value === 'string' ? value : undefined));
+    return this.#take(name, fallback, 'a text', parseText);
   }
 
   number(name: string, fallback: number): number {
     return this.#take(name, fallback, 'a whole number from 0 up', (value) =>
-      Number.isSafeInteger(value) && Number(value) >= 0 ? Number(value) : undefined,
+      parseInteger(value, 0, Number.MAX_SAFE_INTEGER),
     );
   }
 
   isTrue(name: string): boolean {
-    return this.#take(name, false, 'true or false', (value) => (typeof value === 'boolean' ? value : undefined));
+    return this.#take(name, false, 'true or false', parseBoolean);
   }
 
+  /** A list of texts, in order. */
   texts(name: string): readonly string[] {
+    return this.#take(name, [], 'a list of texts', (value) => (Array.isArray(value) ? textsOf(value) : undefined));
+  }
+
+  /** The same, or one text with commas between the entries. */
+  words(name: string): readonly string[] {
     return this.#take(name, [], 'a list of texts', (value) =>
-      Array.isArray(value) && value.every((one) => typeof one === 'string') ? value : undefined,
+      typeof value === 'string' ? parseList(value) : textsOf(value),
     );
   }
 
   /** Names with a text each. */
   pairs(name: string): Readonly<Record<string, string>> {
-    return this.#take(name, {}, 'names with a text each', (value) =>
-      isRecord(value) && Object.values(value).every((one) => typeof one === 'string')
-        ? (value as Record<string, string>)
-        : undefined,
-    );
+    return this.#take(name, {}, 'names with a text each', (value) => recordOf(value, parseText));
   }
 
-  /** Names with several texts each. */
+  /** Names with one or several texts each. */
   lists(name: string): Readonly<Record<string, readonly string[]>> {
-    const areTexts = (value: unknown): boolean => Array.isArray(value) && value.every((one) => typeof one === 'string');
-    return this.#take(name, {}, 'names with a list of texts each', (value) =>
-      isRecord(value) && Object.values(value).every(areTexts) ? (value as Record<string, string[]>) : undefined,
-    );
+    return this.#take(name, {}, 'names with a list of texts each', (value) => recordOf(value, textsOf));
   }
 
-  /** A time as Go writes it, such as 1m30s, or a number of nanoseconds. In ms; 0 when there is none. */
+  /** A duration such as 1m30s, or a number of nanoseconds as Go writes it. In ms; 0 when there is none. */
   time(name: string): number {
-    return this.#take(name, 0, 'a time such as "10s"', (value) => {
-      if (typeof value === 'number') return value >= 0 ? value / 1e6 : undefined;
-      if (typeof value !== 'string' || !/^(\d+(\.\d+)?(ns|us|ms|s|m|h))+$|^0?$/.test(value)) return undefined;
-      const parts = value.matchAll(/([\d.]+)([a-z]+)/g);
-      return [...parts].reduce((sum, [, count, unit]) => sum + Number(count) * (UNIT_MS[unit as string] as number), 0);
+    return this.#take(name, 0, 'a time with a unit, such as "10s"', (value) => {
+      const { isFile, warn } = this.#author;
+      const bare = isFile || typeof value === 'number' ? parseNumber(value) : undefined;
+      if (bare === undefined) return value === '' ? 0 : parseDuration(value);
+      if (bare > 0 && isFile) warn?.(`${name}: ${withoutUnit(bare, 'ns')}`);
+      return bare >= 0 ? bare / 1e6 : undefined;
     });
   }
 
@@ -102,8 +126,8 @@ export class Fields {
 
   #take<T>(name: string, fallback: T, expected: string, read: (value: unknown) => T | undefined): T {
     this.#known.push(name);
-    const given = this.#values.get(plain(name));
-    this.#values.delete(plain(name));
+    const given = this.#values.get(plainName(name));
+    this.#values.delete(plainName(name));
     // Go writes null for what is not there.
     if (given === undefined || given.value === null) return fallback;
     const value = read(given.value);
@@ -113,6 +137,13 @@ export class Fields {
   }
 }
 
-function plain(name: string): string {
-  return name.replaceAll('_', '').toLowerCase();
+function textsOf(value: unknown): string[] | undefined {
+  const texts = [value].flat().map(parseText);
+  return texts.includes(undefined) ? undefined : (texts as string[]);
+}
+
+function recordOf<T>(value: unknown, read: (one: unknown) => T | undefined): Record<string, T> | undefined {
+  if (!isRecord(value)) return undefined;
+  const pairs = Object.entries(value).map(([name, one]) => [name, read(one)] as const);
+  return pairs.some(([, one]) => one === undefined) ? undefined : (Object.fromEntries(pairs) as Record<string, T>);
 }

@@ -1,33 +1,22 @@
-import type { Kind } from '../settings/kinds.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { type Kind, Refusal } from '../settings/kinds.ts';
 import { readCheck, readService } from './definition.ts';
+import type { Author } from './fields.ts';
 
 /** A list of what configuration files of Consul define, too. */
-function defined<T>(what: string, read: (value: unknown) => T): Kind<readonly T[]> {
-  const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [value]);
+function defined<T>(what: string, read: (value: unknown, author: Author) => T): Kind<readonly T[]> {
   return {
     expected: `a list, each a ${what} as in docs/consul.md`,
-    fromText: (text) => text,
-    check: (value) => {
+    read: (given, { warn }) => {
       try {
-        return listOf(value).map(read);
-      } catch {
-        return undefined;
+        return [given].flat().map((one) => read(one, { allowsScripts: true, isFile: true, warn }));
+      } catch (error) {
+        throw error instanceof HearsayError ? new Refusal(`expected a ${what}, but ${error.message}`) : error;
       }
-    },
-    fault: (value) => {
-      for (const one of listOf(value)) {
-        try {
-          read(one);
-        } catch (error) {
-          return { expected: `a ${what}, but ${(error as Error).message}`, value: one };
-        }
-      }
-      return undefined;
     },
     merge: (first, second) => [...first, ...second],
   };
 }
 
-const FROM_FILE = { allowsScripts: true };
-export const SERVICES = defined('service', (value) => readService(value, FROM_FILE));
-export const CHECKS = defined('check', (value) => readCheck(value, FROM_FILE));
+export const SERVICES = defined('service', readService);
+export const CHECKS = defined('check', readCheck);

@@ -1,106 +1,142 @@
-import { parseKey } from '../../cluster/checks.ts';
+import { isRecord, parseKey } from '../../cluster/checks.ts';
+import { describe } from '../../cluster/describe.ts';
+import { parseAddressParts } from '../../util/address.ts';
+import {
+  formatDuration,
+  parseBoolean,
+  parseChoice,
+  parseDuration,
+  parseList,
+  parseNumber,
+  parsePairs,
+  parseText,
+} from '../../util/parse.ts';
+import type { Warn } from '../input/text.ts';
 
-/**
- * What a setting can hold. Flags and variables of the environment are texts and become what a file would have
- * first, so each kind has one check.
- */
+/** Where a value was written. */
+export interface Place {
+  readonly source: 'flag' | 'variable' | 'file';
+  readonly warn: Warn;
+}
+
+/** What a setting can hold. The same `read` takes the text of a flag or variable and the value of a file. */
 export interface Kind<T> {
   /** For errors and documents: `a time such as "30s"`. */
   readonly expected: string;
   /** All values that there are. */
   readonly choices?: readonly T[];
-  /** What a file would have in place of this text. */
-  fromText(text: string): unknown;
-  /** For flags that may be given several times: the values so far with one more. */
-  collect?(text: string, before: unknown): unknown;
-  /** The value, or undefined when it is none of this kind. */
-  check(value: unknown): T | undefined;
-  /** The part of a refused value that is at fault, and what was expected there. */
-  fault?(value: unknown): { readonly expected: string; readonly value: unknown } | undefined;
+  /** Throws a Refusal. */
+  read(value: unknown, place: Place): T;
   /** The value as people write it, where JSON says it worse. */
   toText?(value: T): string;
-  /** Puts together what several files say. Without it the last one counts. */
+  /** Combines the values of several files, or of a repeated flag. Without it the last one counts. */
   merge?(first: T, second: T): T;
 }
 
-const asIs = (text: string): unknown => text;
+/** Why a value is none of its kind. `message` never contains the value, which may be a secret. */
+export class Refusal extends Error {
+  /** The message with the value that is at fault. */
+  readonly detailed: string;
 
-export function text(expected = 'a text', pattern = /./s): Kind<string> {
+  constructor(message: string, ...value: [] | [unknown]) {
+    super(message);
+    this.detailed = value.length === 0 ? message : `${message}, got ${describe(value[0])}`;
+  }
+}
+
+/** A kind whose parser returns undefined for what it cannot read. */
+function simple<T>(expected: string, parse: (value: unknown, place: Place) => T | undefined): Kind<T> {
   return {
     expected,
-    fromText: asIs,
-    check: (value) => (typeof value === 'string' && pattern.test(value) ? value : undefined),
+    read: (given, place) => {
+      const value = parse(given, place);
+      if (value === undefined) throw new Refusal(`expected ${expected}`, given);
+      return value;
+    },
   };
+}
+
+export function text(expected = 'a text', pattern = /./s): Kind<string> {
+  return simple(expected, (given) => {
+    const value = typeof given === 'boolean' ? undefined : parseText(given);
+    return value !== undefined && pattern.test(value) ? value : undefined;
+  });
 }
 
 /** Text that another function finds fault with: it throws when it does. */
 export function parsed(expected: string, parse: (text: string) => unknown): Kind<string> {
-  return {
-    expected,
-    fromText: asIs,
-    check: (value) => {
-      if (typeof value !== 'string') return undefined;
-      try {
-        parse(value);
-        return value;
-      } catch {
-        return undefined;
-      }
-    },
-  };
+  return simple(expected, (given) => {
+    if (typeof given !== 'string') return undefined;
+    try {
+      parse(given.trim());
+      return given.trim();
+    } catch {
+      return undefined;
+    }
+  });
 }
 
-export function choice<const T extends string>(...choices: readonly T[]): Kind<T> {
-  return {
-    choices,
-    expected: choices.map((name) => JSON.stringify(name)).join(' or '),
-    fromText: asIs,
-    check: (value) => choices.find((name) => name === value),
-  };
+/** `synonyms`: what other programs call the choices, in lower case. */
+export function choice<const T extends string>(
+  choices: readonly T[],
+  synonyms: Readonly<Record<string, NoInfer<T>>> = {},
+): Kind<T> {
+  const expected = choices.map((name) => JSON.stringify(name)).join(' or ');
+  const parse = (given: unknown) =>
+    parseChoice(given, choices) ?? synonyms[parseChoice(given, Object.keys(synonyms)) ?? ''];
+  return { ...simple(expected, parse), choices };
 }
 
 /** true or false. As a flag it has no value. */
-export const SWITCH: Kind<boolean> = {
-  expected: 'true or false',
-  fromText: (word) => ({ true: true, '1': true, yes: true, false: false, '0': false, no: false })[word] ?? word,
-  check: (value) => (typeof value === 'boolean' ? value : undefined),
-};
+export const SWITCH: Kind<boolean> = simple('true or false', parseBoolean);
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 /** setTimeout() takes no more. */
 const TIME_MS_MAX = 2 ** 31 - 1;
 
-/** A time in ms. Written as in Go, so the times of Serf's files are understood. */
+/** A duration in ms. In a file, a number without a unit counts as ms, with a warning. */
 export function time(minMs = 0): Kind<number> {
-  return {
-    expected: `a time such as "30s" or "500ms"${minMs > 0 ? `, at least ${minMs} ms` : ''}`,
-    fromText: asIs,
-    check: (value) => {
-      const match = typeof value === 'string' ? /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(value) : null;
-      const ms = match ? Math.round(Number(match[1]) * (UNIT_MS[match[2] as string] as number)) : value;
-      return typeof ms === 'number' && ms >= minMs && ms <= TIME_MS_MAX ? ms : undefined;
-    },
-    toText: (ms) => {
-      const [unit, size] = Object.entries(UNIT_MS).findLast(([, one]) => ms >= one && ms % one === 0) ?? ['ms', 1];
-      return `${ms / size}${unit}`;
-    },
+  const expected = `a time with a unit, such as "30s" or "1m30s"${minMs > 0 ? `, at least ${minMs} ms` : ''}`;
+  const parse = (given: unknown, { source, warn }: Place): number | undefined => {
+    const bare = source === 'file' ? parseNumber(given) : undefined;
+    const ms = bare ?? parseDuration(given);
+    if (ms === undefined || ms < minMs || ms > TIME_MS_MAX) return undefined;
+    if (bare) warn(withoutUnit(bare, 'ms'));
+    return Math.round(ms);
   };
+  return { ...simple(expected, parse), toText: formatDuration };
 }
 
-/** Several texts. Each has to be of the kind `item`. */
-export function list(item: Kind<string> = text()): Kind<readonly string[]> {
+/** The warning about a duration in a file that has no unit. */
+export function withoutUnit(count: number, unit: string): string {
+  return `${count} has no unit and counts as ${count} ${unit}; write one, as in "${count}s"`;
+}
+
+/** An address to listen on. `needsPort`: there is no default port, and it cannot be turned off. */
+export function listenAddress(needsPort = false): Kind<string> {
+  const expected = `"host:port", ":port"${needsPort ? ' or "port"' : ', "port" or "off"'} with a port up to 65535`;
+  return simple(expected, (given) => {
+    if (!needsPort && (given === false || parseChoice(given, ['off', 'false']))) return 'off';
+    const parts = parseAddressParts(given);
+    return parts && (parts.port !== undefined || !needsPort) ? String(given).trim() : undefined;
+  });
+}
+
+/** Several texts of the kind `item`. `split` takes apart a text that holds several. */
+export function list(
+  item: Kind<string> = text(),
+  split: (text: string, place: Place) => readonly string[] = parseList,
+): Kind<readonly string[]> {
   return {
     expected: `a list, each ${item.expected}`,
-    fromText: (words) => words.split(',').map((word) => word.trim()),
-    collect: (word, before) => [...((before as readonly string[] | undefined) ?? []), word],
-    check: (value) => {
-      const all = typeof value === 'string' ? [value] : value;
-      return Array.isArray(all) && all.every((one) => item.check(one) !== undefined) ? all : undefined;
-    },
-    fault: (value) => {
-      const wrong = Array.isArray(value) ? value.filter((one) => item.check(one) === undefined) : [];
-      return wrong.length === 0 ? undefined : { expected: item.expected, value: wrong[0] };
-    },
+    read: (given, place) =>
+      [given]
+        .flat()
+        .flatMap((one): readonly unknown[] => {
+          const parts = typeof one === 'string' ? split(one, place) : [];
+          // An empty text is refused by its kind: it must not turn off encryption or a filter.
+          return parts.length > 0 ? parts : [one];
+        })
+        .map((one) => item.read(one, place)),
     merge: (first, second) => [...first, ...second],
   };
 }
@@ -109,37 +145,33 @@ type Pairs = Readonly<Record<string, string>>;
 
 /** Names with a text each. */
 export const PAIRS: Kind<Pairs> = {
-  expected: 'names with a text each, such as role=web',
-  fromText: (words) => words.split(',').reduce<unknown>((pairs, word) => withPair(word.trim(), pairs), {}),
-  collect: withPair,
-  check: (value) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-    return Object.values(value).every((one) => typeof one === 'string') ? (value as Pairs) : undefined;
-  },
+  ...simple('names with a text each, such as role=web', (given) => {
+    const pairs = typeof given === 'string' ? parsePairs(given) : isRecord(given) ? Object.entries(given) : undefined;
+    const texts = pairs?.map(([name, value]) => [name, parseText(value)] as const);
+    const isWrong = texts?.some(([name, value]) => value === undefined || (name === '' && typeof given === 'string'));
+    return texts && !isWrong ? (Object.fromEntries(texts) as Pairs) : undefined;
+  }),
   merge: (first, second) => ({ ...first, ...second }),
 };
 
-/** A word that is no pair takes the place of all, so that the check refuses it. */
-function withPair(word: string, before: unknown): unknown {
-  const at = word.indexOf('=');
-  if (at < 1 || typeof before === 'string') return typeof before === 'string' ? before : word;
-  return { ...(before as Pairs | undefined), [word.slice(0, at)]: word.slice(at + 1) };
-}
-
-/** A key of the cluster in base64. */
+/** A key of the cluster, in plain base64 however it was written. */
 export const KEY: Kind<string> = {
   expected: '16, 24 or 32 bytes in base64 (hearsay keygen makes one)',
-  fromText: asIs,
-  check: (value) => (typeof value === 'string' && typeof parseKey(value) !== 'string' ? value : undefined),
+  read: (given) => {
+    const bytes = parseKey(given);
+    if (typeof bytes === 'string') throw new Refusal(`${bytes}; hearsay keygen makes one`);
+    return Buffer.from(bytes).toString('base64');
+  },
 };
 
-/** Values that only a file can give. */
-export const VALUES: Kind<Readonly<Record<string, number | boolean>>> = {
-  expected: 'an object of numbers',
-  fromText: asIs,
-  check: (value) =>
-    typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? (value as Record<string, number | boolean>)
-      : undefined,
+type Values = Readonly<Record<string, number | boolean>>;
+
+/** Values that only a file can give. The library checks them. */
+export const VALUES: Kind<Values> = {
+  ...simple('an object of numbers', (given) => {
+    const read = (value: unknown): unknown => parseNumber(value) ?? parseBoolean(value) ?? value;
+    const pairs = isRecord(given) ? Object.entries(given).map(([name, value]) => [name, read(value)]) : undefined;
+    return pairs && (Object.fromEntries(pairs) as Values);
+  }),
   merge: (first, second) => ({ ...first, ...second }),
 };

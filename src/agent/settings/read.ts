@@ -1,21 +1,24 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { getNodeValue, type Node, type ParseError, parseTree, printParseErrorCode } from 'jsonc-parser';
+import { readdirSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { closest } from '../../cluster/checks.ts';
-import { describe } from '../../cluster/describe.ts';
+import { type Entry, readEntries } from '../input/document.ts';
+import { InputError, readText, variable, withoutLineEnds } from '../input/text.ts';
+import { TRANSLATED, whyUnused } from './foreign.ts';
+import { type Place, Refusal } from './kinds.ts';
 import {
   allSettings,
   flagOf,
-  SERF_ONLY,
   SETTINGS,
   type Setting,
   type SettingName,
   type Settings,
+  settingNamed,
   variableOf,
 } from './table.ts';
+import { unknownVariables } from './variables.ts';
 
 export interface SettingsSources {
-  /** Values of flags, by the name of the setting. */
+  /** Values of flags, by the name of the setting. A repeated flag has a list. */
   readonly flags: Readonly<Record<string, unknown>>;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Files and directories, the most important last. */
@@ -30,32 +33,9 @@ export interface ReadSettings {
   readonly origins: Readonly<Record<SettingName, string>>;
   /** What is wrong, a line each. The agent does not start then. */
   readonly problems: string[];
-  /** What has no effect, a line each. */
+  /** What has no effect, or probably not the intended one, a line each. */
   readonly warnings: readonly string[];
 }
-
-/** Variables that begin as settings do and are none: those of the commands, and those of the library. */
-const OTHER_VARIABLES = [
-  'HEARSAY_AGENT',
-  'HEARSAY_HTTP_ADDR',
-  'HEARSAY_HTTP_TOKEN',
-  'HEARSAY_CONFIG',
-  'HEARSAY_BACKEND',
-];
-/** What jsonc-parser finds wrong, in words. */
-const JSON_ERRORS: Readonly<Record<string, string>> = {
-  CommaExpected: 'a comma is missing before this',
-  CloseBraceExpected: 'a } is missing',
-  CloseBracketExpected: 'a ] is missing',
-  ColonExpected: 'a colon is missing before this',
-  PropertyNameExpected: 'expected a name in double quotes',
-  ValueExpected: 'expected a value',
-  InvalidSymbol: 'expected a value; texts need double quotes',
-  UnexpectedEndOfString: 'the double quotes do not end',
-  UnexpectedEndOfComment: 'the comment does not end',
-};
-/** What an orchestrator sets for a service that is called hearsay. */
-const OF_KUBERNETES = /_(SERVICE_HOST|SERVICE_PORT|PORT)(_|$)/;
 
 /** Reads the settings from flags, the environment and files, in this order of precedence. */
 export function readSettings(sources: SettingsSources): ReadSettings {
@@ -68,126 +48,122 @@ interface Given {
 }
 
 class SettingsReader {
-  readonly #values: Partial<Record<SettingName, unknown>> = {};
-  readonly #origins: Partial<Record<SettingName, string>> = {};
+  readonly #inFiles = new Map<SettingName, Given>();
+  /** Entries of settings folders that were not read. */
+  readonly #skipped: string[] = [];
   readonly #problems: string[] = [];
   readonly #warnings: string[] = [];
 
   read({ flags, env, files }: SettingsSources): ReadSettings {
-    const inFiles = new Map<SettingName, Given>();
-    for (const file of files.flatMap((path) => this.#filesOf(path))) this.#readFile(file, inFiles);
-    this.#lookForMistakes(env);
-    for (const [name, setting] of allSettings()) {
-      const given = this.#fromFlag(name, flags) ?? this.#fromVariable(name, setting, env) ?? inFiles.get(name);
-      this.#values[name] = given ? given.value : setting.default;
-      this.#origins[name] = given ? given.from : 'default';
+    for (const file of files.flatMap((path) => this.#filesOf(path))) {
+      for (const entry of this.#entriesOf(file)) this.#take(entry, `${file}:${entry.line}`);
     }
-    return {
-      values: this.#values as Settings,
-      origins: this.#origins as ReadSettings['origins'],
-      problems: this.#problems,
-      warnings: this.#warnings,
-    };
+    this.#warnings.push(...unknownVariables(env));
+    const all = allSettings().map(([name, setting]) => {
+      const given = this.#fromFlag(name, flags) ?? this.#fromVariable(name, env) ?? this.#inFiles.get(name);
+      return { name, ...(given ?? { value: setting.default, from: 'default' }) };
+    });
+    const values = Object.fromEntries(all.map(({ name, value }) => [name, value])) as Settings;
+    const origins = Object.fromEntries(all.map(({ name, from }) => [name, from])) as ReadSettings['origins'];
+    this.#nameSkipped(values);
+    return { values, origins, problems: this.#problems, warnings: this.#warnings };
   }
 
   #fromFlag(name: SettingName, flags: SettingsSources['flags']): Given | undefined {
-    return flags[name] === undefined ? undefined : this.#checked(name, flags[name], flagOf(name) as string);
+    const from = flagOf(name) as string;
+    let given: Given | undefined;
+    for (const one of flags[name] === undefined ? [] : [flags[name]].flat()) {
+      const value = this.#checked(name, typeof one === 'string' ? withoutLineEnds(one) : one, 'flag', from);
+      if (value !== undefined) given = { value: merged(name, given?.value, value), from };
+    }
+    return given;
   }
 
-  #fromVariable(name: SettingName, { kind }: Setting, env: SettingsSources['env']): Given | undefined {
-    const variable = variableOf(name);
-    const words = variable === undefined ? undefined : env[variable];
-    // An empty variable is how a container says that it has none.
-    return words ? this.#checked(name, kind.fromText(words), variable as string) : undefined;
+  #fromVariable(name: SettingName, env: SettingsSources['env']): Given | undefined {
+    const from = variableOf(name);
+    const text = from && variable(from, env);
+    const value = text ? this.#checked(name, text, 'variable', from) : undefined;
+    return value === undefined ? undefined : { value, from: from as string };
   }
 
-  #checked(name: SettingName, given: unknown, from: string): Given | undefined {
+  #checked(name: SettingName, given: unknown, source: Place['source'], from: string): unknown {
     const { kind, isSecret } = SETTINGS[name] as Setting;
-    const value = kind.check(given);
-    if (value !== undefined) return { value, from };
-    const fault = kind.fault?.(given) ?? { expected: kind.expected, value: given };
-    this.#problems.push(`${from}: expected ${fault.expected}${isSecret ? '' : `, got ${describe(fault.value)}`}`);
-    return undefined;
+    try {
+      return kind.read(given, { source, warn: (message) => this.#warnings.push(`${from}: ${message}`) });
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      this.#problems.push(`${from}: ${isSecret ? error.message : error.detailed}`);
+      return undefined;
+    }
   }
 
   #filesOf(path: string): string[] {
     try {
       if (!statSync(path).isDirectory()) return [path];
-      const names = readdirSync(path).filter((name) => /\.jsonc?$/.test(name));
-      return names.sort().map((name) => join(path, name));
+      // Kubernetes keeps the files of a mounted ConfigMap in folders named `..*`, and links to them.
+      const names = readdirSync(path).filter((name) => !name.startsWith('..'));
+      const paths = names.sort().map((name) => join(path, name));
+      const isRead = (file: string): boolean => /\.(jsonc?|hcl)$/i.test(file);
+      this.#skipped.push(...paths.filter((file) => !isRead(file)));
+      return paths.filter(isRead);
     } catch (error) {
       this.#problems.push(`--config: ${(error as Error).message}`);
       return [];
     }
   }
 
-  #readFile(file: string, found: Map<SettingName, Given>): void {
-    for (const { key, given, line } of this.#parse(file)) {
-      const from = `${file}:${line}`;
-      const name = settingOf(key);
-      if (name === undefined) this.#complainAbout(key, from);
-      else this.#add(name, this.#checked(name, given, `${from}: ${key}`), from, found);
+  /** A file that a setting names is in use, although it holds no settings. */
+  #nameSkipped({ keysFile, httpTokens, httpCertificate, httpKey, dataDir }: Settings): void {
+    const used = [keysFile, httpTokens, httpCertificate, httpKey, dataDir].map((path) => path && resolve(path));
+    for (const file of this.#skipped) {
+      if (used.includes(resolve(file))) continue;
+      this.#warnings.push(`${file} is not read: of a folder, only the files *.json, *.jsonc and *.hcl are`);
     }
   }
 
-  /** What several files say of lists and pairs is put together; of the rest the last one counts. */
-  #add(name: SettingName, given: Given | undefined, from: string, found: Map<SettingName, Given>): void {
-    const before = found.get(name);
-    const { merge } = (SETTINGS[name] as Setting).kind;
-    if (!given) return;
-    if (before && merge) found.set(name, { value: merge(before.value, given.value), from: `${before.from}, ${from}` });
-    else found.set(name, { value: given.value, from });
-  }
-
-  #parse(file: string): { readonly key: string; readonly given: unknown; readonly line: number }[] {
+  #entriesOf(file: string): Entry[] {
     try {
-      const text = readFileSync(file, 'utf8');
-      const lineOf = ({ offset }: { readonly offset: number }): number => text.slice(0, offset).split('\n').length;
-      const errors: ParseError[] = [];
-      const root = parseTree(text, errors, { allowTrailingComma: true });
-      const [error] = errors;
-      if (!error && root?.type === 'object') {
-        return (root.children ?? []).map((property) => {
-          const [key, value] = property.children as [Node, Node];
-          return { key: key.value as string, given: getNodeValue(value) as unknown, line: lineOf(key) };
-        });
-      }
-      // The text may hold secrets, so the message repeats none of it.
-      const why = error ? (JSON_ERRORS[printParseErrorCode(error.error)] ?? 'this is no JSON') : 'expected an object';
-      this.#problems.push(`${file}:${error ? lineOf(error) : 1}: ${why}`);
+      return readEntries(readText(file), (message) => this.#warnings.push(message));
     } catch (error) {
-      this.#problems.push(`--config: ${(error as Error).message}`);
+      if (!(error instanceof InputError)) throw error;
+      this.#problems.push(error.cause ? `--config: ${error.message}` : error.message);
+      return [];
     }
-    return [];
   }
 
-  #complainAbout(key: string, from: string): void {
-    const why = Object.hasOwn(SERF_ONLY, key) ? SERF_ONLY[key] : undefined;
-    if (why !== undefined) {
-      this.#warnings.push(`${from}: ${key} is a setting of Serf and has no effect here: ${why}`);
-      return;
-    }
-    const meant = closest(
-      key,
-      allSettings().flatMap(([name, { serf = [] }]) => [name, ...serf]),
-    );
-    this.#problems.push(`${from}: ${key} is no setting${meant === undefined ? '' : `, did you mean "${meant}"?`}`);
+  /** Keys of other programs come first: Consul's `verify_incoming` is about TLS, unlike `verifyIncoming`. */
+  #take({ key, value }: Entry, from: string): void {
+    const why = whyUnused(key);
+    const translated = Object.hasOwn(TRANSLATED, key.toLowerCase()) ? TRANSLATED[key.toLowerCase()] : undefined;
+    const name = translated?.[0] ?? settingNamed(key);
+    if (why !== undefined) this.#warnings.push(`${from}: ${why}`);
+    else if (name === undefined) this.#problems.push(`${from}: ${key} is no setting${suggestion(key)}`);
+    // Generated files have null for what is not set.
+    else if (value !== null) this.#add(name, translated ? translated[1](value) : value, from, key);
   }
 
-  /**
-   * A mistyped variable would have no effect and nobody would know. One that is like none of ours may be
-   * anybody's.
-   */
-  #lookForMistakes(env: SettingsSources['env']): void {
-    const known = [...allSettings().flatMap(([name]) => variableOf(name) ?? []), ...OTHER_VARIABLES];
-    for (const name of Object.keys(env)) {
-      if (!name.startsWith('HEARSAY_') || known.includes(name) || OF_KUBERNETES.test(name)) continue;
-      const meant = closest(name, known);
-      if (meant) this.#warnings.push(`${name} is no setting and has no effect, did you mean ${meant}?`);
-    }
+  #add(name: SettingName, given: unknown, from: string, key: string): void {
+    const value = this.#checked(name, given, 'file', `${from}: ${key}`);
+    if (value === undefined) return;
+    const before = this.#inFiles.get(name);
+    const isMerged = before && (SETTINGS[name] as Setting).kind.merge;
+    this.#inFiles.set(name, {
+      value: merged(name, before?.value, value),
+      from: isMerged ? `${before.from}, ${from}` : from,
+    });
   }
 }
 
-function settingOf(key: string): SettingName | undefined {
-  return allSettings().find(([name, { serf }]) => name === key || serf?.includes(key))?.[0];
+/** Lists and pairs are put together; of the rest the last one counts. */
+function merged(name: SettingName, before: unknown, value: unknown): unknown {
+  const { merge } = (SETTINGS[name] as Setting).kind;
+  return merge && before !== undefined ? merge(before, value) : value;
+}
+
+function suggestion(key: string): string {
+  const meant = closest(
+    key,
+    allSettings().flatMap(([name, { aliases = [] }]) => [name, ...aliases]),
+  );
+  return meant === undefined ? '' : `, did you mean "${meant}"?`;
 }

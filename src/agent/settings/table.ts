@@ -1,9 +1,10 @@
 import { DEFAULT_PORT, parseHostPort } from '../../cluster/resolve.ts';
+import { parseList, plainName } from '../../util/parse.ts';
 import { HANDLER_MEANING, parseHandler } from '../handlers/handler.ts';
 import { COMPAT_NAMES } from '../metrics/compat.ts';
 import { parseSource } from '../seeds/sources.ts';
 import { CHECKS, SERVICES } from '../services/kinds.ts';
-import { choice, KEY, type Kind, list, PAIRS, parsed, SWITCH, text, time, VALUES } from './kinds.ts';
+import { choice, KEY, type Kind, list, listenAddress, PAIRS, parsed, SWITCH, text, time, VALUES } from './kinds.ts';
 
 /** Headings of --help and of the documents, in this order. */
 export const GROUPS = {
@@ -32,15 +33,15 @@ export interface Setting<T = unknown> {
   readonly default?: T;
   /** What happens without it, where that is no fixed value. */
   readonly otherwise?: string;
-  /** Names in the files of Serf. */
-  readonly serf?: readonly string[];
+  /** What Serf, Consul and the library call it. Files may use these names. */
+  readonly aliases?: readonly string[];
 }
 
 /** The longest a stop may take, below the 10 s after which containers are killed. */
 const LEAVE_MS = 8000;
 const ADDRESS = parsed('"host:port" or "host"', (value) => parseHostPort(value.replace(/^:/, '0.0.0.0:'), 0, ''));
 
-const LISTEN = text('"host:port", "port" or "off"', /^(off|\d+|[^\s/]*:\d+|[^\s/:]+)$/);
+const LISTEN = listenAddress();
 
 /**
  * All settings of the agent. Its flags, its variables of the environment, the keys of its files, their
@@ -53,7 +54,7 @@ export const SETTINGS = {
     help: 'name of this member, unique in the cluster',
     flag: '<name>',
     otherwise: 'the host name, with the port when that is not 7946',
-    serf: ['node_name'],
+    aliases: ['node_name'],
   },
   join: {
     kind: list(
@@ -61,12 +62,14 @@ export const SETTINGS = {
         'an address such as 10.0.0.7 or web-1:7946, dns+host, dnssrv+name, exec=command or k8s=service',
         (way) => parseSource(way) ?? parseHostPort(way, DEFAULT_PORT, ''),
       ),
+      // A command may contain commas. A variable cannot be repeated, so there they always separate.
+      (ways, { source }) => (source !== 'variable' && /^\s*exec=/.test(ways) ? [ways] : parseList(ways)),
     ),
     group: 'cluster',
     help: 'where another member is: an address, dns+host, dnssrv+name, exec=command or k8s=service',
     flag: '<address>',
     otherwise: 'the first agent of this machine',
-    serf: ['start_join', 'retry_join'],
+    aliases: ['start_join', 'retry_join', 'seeds'],
   },
   alone: {
     kind: SWITCH,
@@ -81,7 +84,7 @@ export const SETTINGS = {
     help: 'address to listen on for other members, UDP and TCP',
     flag: '<address>',
     otherwise: '0.0.0.0 and the first free port from 7946 on',
-    serf: ['bind'],
+    aliases: ['bind_addr'],
   },
   advertise: {
     kind: ADDRESS,
@@ -89,7 +92,7 @@ export const SETTINGS = {
     help: 'address that other members shall use, when it is another one than "bind"',
     flag: '<address>',
     otherwise: 'the address of this machine',
-    serf: ['advertise'],
+    aliases: ['advertise_addr'],
   },
   tags: {
     kind: PAIRS,
@@ -97,22 +100,21 @@ export const SETTINGS = {
     help: 'what this member says about itself, such as role=web',
     flag: '<name=value>',
     isLive: true,
-    serf: ['tags'],
+    aliases: ['node_meta'],
   },
   zone: {
     kind: text('one word', /^\S{1,256}$/),
     group: 'cluster',
     help: 'the datacenter of this member, one word (docs/datacenters.md)',
     flag: '<name>',
-    serf: ['datacenter'],
+    aliases: ['datacenter'],
   },
   profile: {
-    kind: choice('fast', 'lan', 'wan', 'local'),
+    kind: choice(['fast', 'lan', 'wan', 'local']),
     group: 'cluster',
     help: 'how fast failures are found, and for which network',
     flag: '<profile>',
     default: 'fast',
-    serf: ['profile'],
   },
   label: {
     kind: text(),
@@ -140,7 +142,7 @@ export const SETTINGS = {
     help: 'how often failed members are looked for again',
     flag: '<time>',
     default: 30_000,
-    serf: ['retry_interval', 'reconnect_interval'],
+    aliases: ['retry_interval', 'reconnect_interval'],
   },
   tuning: {
     kind: VALUES,
@@ -154,14 +156,14 @@ export const SETTINGS = {
     help: 'keys of the cluster in base64: the first encrypts, all decrypt',
     isSecret: true,
     otherwise: 'nothing is encrypted',
-    serf: ['encrypt_key'],
+    aliases: ['encrypt_key'],
   },
   keysFile: {
     kind: text('the path of a file'),
     group: 'keys',
-    help: 'file with these keys, a JSON list; the agent writes it when they change',
+    help: 'file with these keys, a JSON list or one on each line; the agent writes it when they change',
     flag: '<file>',
-    serf: ['keyring_file'],
+    aliases: ['keyring_file'],
   },
   verifyIncoming: {
     kind: SWITCH,
@@ -169,6 +171,7 @@ export const SETTINGS = {
     help: 'refuse what is not encrypted; false while encryption is being turned on',
     flag: '<true|false>',
     default: true,
+    aliases: ['encrypt_verify_incoming'],
   },
   verifyOutgoing: {
     kind: SWITCH,
@@ -176,6 +179,7 @@ export const SETTINGS = {
     help: 'encrypt what is sent; false while encryption is being turned on',
     flag: '<true|false>',
     default: true,
+    aliases: ['encrypt_verify_outgoing'],
   },
   http: {
     kind: LISTEN,
@@ -185,7 +189,7 @@ export const SETTINGS = {
     otherwise: '127.0.0.1 and the first free port from 7380 on',
   },
   httpServer: {
-    kind: choice('auto', 'uws', 'node'),
+    kind: choice(['auto', 'uws', 'node']),
     group: 'http',
     help: 'which server: uWebSockets.js or the one of Node.js',
     flag: '<server>',
@@ -194,7 +198,7 @@ export const SETTINGS = {
   httpTokens: {
     kind: text('the path of a file'),
     group: 'http',
-    help: 'file with the tokens that clients may send, one on each line',
+    help: 'file with the tokens that clients may send, one on each line; # begins a comment',
     flag: '<file>',
     isLive: true,
   },
@@ -231,14 +235,14 @@ export const SETTINGS = {
     default: false,
   },
   metrics: {
-    kind: parsed('":port", "host:port" or "port"', (value) => parseHostPort(value.replace(/^(.*:)?/, 'host:'), 0, '')),
+    kind: listenAddress(true),
     group: 'http',
     help: 'one more address, at which everybody may read metrics and the state of health, such as :9101',
     flag: '<address>',
     otherwise: 'they are where the API is',
   },
   metricsCompat: {
-    kind: choice(...COMPAT_NAMES),
+    kind: choice(COMPAT_NAMES),
     group: 'http',
     help: 'metrics also under the names of another program, for dashboards that know those',
     flag: '<program>',
@@ -258,7 +262,7 @@ export const SETTINGS = {
     // Headers of checks may be.
     isSecret: true,
     isLive: true,
-    serf: ['service'],
+    aliases: ['service'],
   },
   checks: {
     kind: CHECKS,
@@ -267,7 +271,7 @@ export const SETTINGS = {
     isFileOnly: true,
     isSecret: true,
     isLive: true,
-    serf: ['check'],
+    aliases: ['check'],
   },
   dataDir: {
     kind: text('the path of a folder'),
@@ -275,7 +279,6 @@ export const SETTINGS = {
     help: 'folder in which the agent keeps what programs have registered, and keys with their values, for its next start',
     flag: '<folder>',
     otherwise: 'they register again, and the keys are with the other agents',
-    serf: ['data_dir'],
   },
   dns: {
     kind: LISTEN,
@@ -299,16 +302,15 @@ export const SETTINGS = {
     default: false,
   },
   logLevel: {
-    kind: choice('debug', 'info', 'warn', 'error'),
+    kind: choice(['debug', 'info', 'warn', 'error'], { trace: 'debug', warning: 'warn', err: 'error' }),
     group: 'run',
     help: 'what is logged',
     flag: '<level>',
     default: 'info',
     isLive: true,
-    serf: ['log_level'],
   },
   logFormat: {
-    kind: choice('auto', 'text', 'json'),
+    kind: choice(['auto', 'text', 'json']),
     group: 'run',
     help: 'how it is logged; auto: text on a terminal, JSON elsewhere',
     flag: '<format>',
@@ -316,12 +318,14 @@ export const SETTINGS = {
   },
   handlers: {
     // Commas are a part of a handler, so a variable has one on each line.
-    kind: { ...list(parsed(HANDLER_MEANING, parseHandler)), fromText: (lines) => lines.trim().split('\n') },
+    kind: list(parsed(HANDLER_MEANING, parseHandler), (lines, { source }) =>
+      source === 'variable' ? lines.trim().split(/[\r\n]+/) : [lines],
+    ),
     group: 'run',
     help: 'script to run when something happens to members, such as member-join,member-leave=./update.sh',
     flag: '<events=script>',
     isLive: true,
-    serf: ['event_handlers'],
+    aliases: ['event_handlers'],
   },
   leaveTimeout: {
     kind: time(1000),
@@ -329,7 +333,7 @@ export const SETTINGS = {
     help: 'longest time for leaving the cluster, after which the process ends in any case',
     flag: '<time>',
     default: LEAVE_MS,
-    serf: ['broadcast_timeout'],
+    aliases: ['broadcast_timeout'],
   },
 } as const satisfies Readonly<Record<string, Setting<never> | Setting>>;
 
@@ -342,28 +346,6 @@ export type Settings = {
   readonly [K in SettingName]:
     | ValueOf<(typeof SETTINGS)[K]>
     | ((typeof SETTINGS)[K] extends { readonly default: unknown } ? never : undefined);
-};
-
-/** Keys of Serf's files that the agent has no setting for, and why it does well without. */
-export const SERF_ONLY: Readonly<Record<string, string>> = {
-  leave_on_terminate: 'hearsay always leaves on SIGTERM',
-  skip_leave_on_interrupt: 'hearsay always leaves on SIGINT',
-  rejoin_after_leave: 'hearsay joins again whenever it starts',
-  snapshot_path: 'members find each other again without a snapshot',
-  replay_on_join: 'old events are not delivered again',
-  enable_compression: 'it is always on',
-  disable_coordinates: 'network coordinates are always on',
-  retry_max_attempts: 'hearsay never gives up',
-  reconnect_timeout: 'failed members are forgotten by `hearsay prune`',
-  tombstone_timeout: 'members that left are forgotten by themselves',
-  protocol: 'use "serfPool": true',
-  rpc_addr: 'commands use the unix socket and HTTP',
-  rpc_auth: 'commands use the unix socket and HTTP',
-  statsd_addr: 'metrics are at /metrics, for Prometheus',
-  statsite_addr: 'metrics are at /metrics, for Prometheus',
-  enable_syslog: 'the log goes to standard error, from where systemd takes it',
-  syslog_facility: 'the log goes to standard error, from where systemd takes it',
-  tags_file: 'tags are kept in the settings',
 };
 
 const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
@@ -386,4 +368,11 @@ export function flagOf(name: SettingName): string | undefined {
 export function variableOf(name: SettingName): string | undefined {
   const { isFileOnly } = SETTINGS[name] as Setting;
   return isFileOnly ? undefined : `HEARSAY_${words(name).replaceAll('-', '_').toUpperCase()}`;
+}
+
+/** The setting with this name, flag or alias, in any letter case and with or without `_` and `-`. */
+export function settingNamed(key: string): SettingName | undefined {
+  const wanted = plainName(key);
+  const fits = (one: string | undefined): boolean => one !== undefined && plainName(one) === wanted;
+  return allSettings().find(([name, { aliases = [] }]) => [name, flagOf(name), ...aliases].some(fits))?.[0];
 }

@@ -67,7 +67,7 @@ test('a wrong registration names every fault, and a script is never taken over H
     return text;
   };
   expect(await refused('{')).toContain('The body is no JSON');
-  expect(await refused({ nmae: 'web', port: '80' })).toMatch(/Port.*Name: a service needs one.*did you mean Name/is);
+  expect(await refused({ nmae: 'web', port: 'http' })).toMatch(/Port.*Name: a service needs one.*did you mean Name/is);
   expect(await refused({ name: 'web', port: 70_000 })).toContain('port: expected');
   expect(await refused({ name: 'a b' })).toContain('name: expected');
   expect(await refused({ name: 'web', check: { args: ['id'], interval: '5s' } })).toContain('configuration files');

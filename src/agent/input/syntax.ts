@@ -1,0 +1,34 @@
+/** A value of a JSON or HCL document. `offset` is where it begins in the text. */
+export type Syntax =
+  | { readonly type: 'scalar'; readonly offset: number; readonly value: string | number | boolean | null }
+  | { readonly type: 'list'; readonly offset: number; readonly items: readonly Syntax[] }
+  | { readonly type: 'object'; readonly offset: number; readonly members: readonly SyntaxMember[] };
+
+export interface SyntaxMember {
+  readonly key: string;
+  readonly offset: number;
+  readonly value: Syntax;
+  /** An HCL block. Unlike attributes, several blocks of one name form a list. */
+  readonly isBlock: boolean;
+}
+
+/** Levels of lists and objects. Definitions need five; the bound keeps recursion off the end of the stack. */
+export const DEPTH_MAX = 32;
+
+export class SyntaxFault extends Error {
+  readonly offset: number;
+
+  constructor(offset: number, message: string) {
+    super(message);
+    this.offset = offset;
+  }
+}
+
+/**
+ * A number keeps its spelling, as text, where converting it would change it: the version `1.10`, the mode
+ * `0660`. Whatever expects a number reads its text too.
+ */
+export function numeral(offset: number, spelling: string): Syntax {
+  const number = Number(spelling);
+  return { type: 'scalar', offset, value: String(number) === spelling ? number : spelling };
+}

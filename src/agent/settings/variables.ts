@@ -1,0 +1,28 @@
+import { closest } from '../../cluster/checks.ts';
+import { variable } from '../input/text.ts';
+import { allSettings, settingNamed, variableOf } from './table.ts';
+
+/** Variables that are no settings: those of the commands, and that of the library. */
+const OTHERS = ['HEARSAY_AGENT', 'HEARSAY_HTTP_ADDR', 'HEARSAY_HTTP_TOKEN', 'HEARSAY_CONFIG', 'HEARSAY_BACKEND'];
+
+/** A warning for each `HEARSAY_*` variable that nothing reads. */
+export function unknownVariables(env: NodeJS.ProcessEnv): string[] {
+  const known = [...allSettings().flatMap(([name]) => variableOf(name) ?? []), ...OTHERS];
+  return Object.keys(env).flatMap((name) => {
+    const value = /^hearsay_/i.test(name) && !known.includes(name) ? variable(name, env) : undefined;
+    if (value === undefined || isOfKubernetes(name, value)) return [];
+    const rest = name.slice('HEARSAY_'.length).toUpperCase();
+    const setting = settingNamed(rest);
+    if (setting && !variableOf(setting)) return [`${name} has no effect: only a file can give ${setting}`];
+    const meant = setting
+      ? variableOf(setting)
+      : (known.find((one) => one.endsWith(`_${rest}`)) ?? closest(name, known));
+    return [`${name} is no setting and has no effect${meant ? `, did you mean ${meant}?` : ''}`];
+  });
+}
+
+/** Kubernetes describes each service to all pods of its namespace, also services named hearsay. */
+function isOfKubernetes(name: string, value: string): boolean {
+  if (/_SERVICE_(HOST$|PORT(_|$))|_PORT_\d+_(TCP|UDP|SCTP)(_|$)/.test(name)) return true;
+  return name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value);
+}

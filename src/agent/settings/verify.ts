@@ -1,0 +1,85 @@
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { resolveOptions } from '../../cluster/resolve-options.ts';
+import { INSTANCES_MAX } from '../../registry/record.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { readCertificate } from '../http/certificate.ts';
+import { chooseServer } from '../http/listen.ts';
+import { httpOptions } from '../http-settings.ts';
+import type { Warn } from '../input/text.ts';
+import { clusterOptions, readKeys } from '../options.ts';
+import { CHECKS_MAX } from '../services/local-services.ts';
+import { type ReadSettings, readSettings, type SettingsSources } from './read.ts';
+import type { Settings } from './table.ts';
+
+/**
+ * Reads the settings and checks all that can be known without opening a port: the files that they name, and
+ * whether they go together. The start, a reload and `hearsay config check` all take their verdict from here.
+ */
+export function verifiedSettings(sources: SettingsSources): ReadSettings {
+  const read = readSettings(sources);
+  if (read.problems.length > 0) return read;
+  const { values } = read;
+  const warnings = [...read.warnings];
+  const warn: Warn = (message) => void warnings.push(message);
+  const problems = [
+    () => readKeys(values, warn),
+    () => resolveOptions(clusterOptions({ ...values, keysFile: undefined }, [], console)),
+    () => verifyHttp(values, warn),
+    () => verifyServices(values, warn),
+    () => verifyDataDir(values),
+  ].flatMap((verify) => {
+    try {
+      verify();
+      return [];
+    } catch (error) {
+      if (!(error instanceof HearsayError)) throw error;
+      return [error.message.replace(/^Cluster options: /, '')];
+    }
+  });
+  return { ...read, problems, warnings };
+}
+
+function verifyHttp(settings: Settings, warn: Warn): void {
+  const options = httpOptions(settings, warn);
+  if (options.certificate) readCertificate(options.certificate);
+  if (options.server === 'uws') chooseServer(options);
+}
+
+function verifyServices({ services = [], checks = [], dataDir }: Settings, warn: Warn): void {
+  const ids = distinctIds('services', services, INSTANCES_MAX, warn);
+  distinctIds('checks', [...services.flatMap((service) => service.checks), ...checks], CHECKS_MAX, warn);
+  for (const { id, serviceId } of checks) {
+    if (serviceId === '' || ids.has(serviceId)) continue;
+    const problem = `checks: ${id}: there is no service ${serviceId} in the settings`;
+    if (dataDir === undefined && !process.env['STATE_DIRECTORY']) throw invalid(problem);
+    warn(`${problem}; the agent starts only if a program has registered it before`);
+  }
+}
+
+function distinctIds(what: string, all: readonly { readonly id: string }[], max: number, warn: Warn): Set<string> {
+  const ids = new Set<string>();
+  for (const { id } of all) {
+    if (ids.has(id)) warn(`${what}: two have the id ${JSON.stringify(id)}, and only the last one counts`);
+    ids.add(id);
+  }
+  if (ids.size > max) throw invalid(`${what}: an agent may have ${max}, got ${ids.size}`);
+  return ids;
+}
+
+/** The folder has to exist, or be one that the agent can make. */
+function verifyDataDir({ dataDir }: Settings): void {
+  if (dataDir === undefined) return;
+  let path = resolve(dataDir);
+  while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
+  try {
+    if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);
+    if (path !== resolve(dataDir)) accessSync(path, constants.W_OK);
+  } catch (error) {
+    throw invalid(`dataDir: ${(error as Error).message}`);
+  }
+}
+
+function invalid(message: string): HearsayError {
+  return new HearsayError('ERR_CONFIG_INVALID', message);
+}
