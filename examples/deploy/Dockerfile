@@ -1,9 +1,12 @@
-# An agent in a container: docker build -t hearsay . && docker run -e HEARSAY_JOIN=other-host hearsay
+# An agent in a container. In a clone of hearsay:
 #
-# Debian 13, because the faster HTTP server (uWebSockets.js) needs its C library.
-FROM node:24-trixie-slim
-ARG VERSION=latest
-RUN npm install --global hearsay@${VERSION} && npm cache clean --force
+#   npm ci && npm pack --pack-destination examples/deploy
+#   docker build -t hearsay examples/deploy && docker run -e HEARSAY_JOIN=other-host hearsay
+#
+# The agent serves HTTP with node:http. docs/api.md says how to add uWebSockets.js.
+FROM node:24-slim
+COPY hearsay-*.tgz /tmp/hearsay.tgz
+RUN npm install --global /tmp/hearsay.tgz && npm cache clean --force
 # The agent writes only to /tmp: there is the socket through which commands reach it.
 USER node
 EXPOSE 7946/tcp 7946/udp

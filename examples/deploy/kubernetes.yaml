@@ -1,6 +1,6 @@
 # Three agents that find each other through the API of Kubernetes: kubectl apply -f kubernetes.yaml
 #
-# Build the image from the Dockerfile beside this file first.
+# First build the image from the Dockerfile beside this file, and load it into the nodes or push it to a registry.
 apiVersion: v1
 kind: Service
 metadata: { name: hearsay }
@@ -51,6 +51,8 @@ spec:
       containers:
         - name: agent
           image: hearsay:latest
+          # For the tag latest the default is Always, which ignores an image that was loaded into the nodes.
+          imagePullPolicy: IfNotPresent
           env:
             - { name: HEARSAY_JOIN, value: k8s=hearsay }
             # Health and metrics, readable for everybody in the cluster.

@@ -1,7 +1,8 @@
 // Fuzzes the DNS server without its sockets. Each answer is read by the decoder of another project.
 import { decode, encode } from 'dns-packet';
-import { DATAGRAM_BYTES, HEADER_BYTES, RCODE, RESULT_NAMES, STREAM_BYTES } from '../../modules/agent/dns/format.js';
+import { HEADER_BYTES, RCODE, RESULT_NAMES, STREAM_BYTES } from '../../modules/agent/dns/format.js';
 import { Names } from '../../modules/agent/dns/names.js';
+import { readQuery } from '../../modules/agent/dns/query.js';
 import { Responder } from '../../modules/agent/dns/responder.js';
 import { Counts, Finding, REASONS } from './targets.mjs';
 
@@ -48,7 +49,8 @@ export class DnsTarget {
     new Names(
       { members: () => members },
       {
-        registry: { instances: (name) => (name === 'web' ? instances : []), allNames: ['web'] },
+        registry: { instances: (name) => (name === 'web' ? instances : []), all: () => instances, allNames: ['web'] },
+        spellingsOf: () => [],
       },
       { now: () => 0 },
     ),
@@ -61,7 +63,8 @@ export class DnsTarget {
       const isStream = inputs.below(4) === 0;
       const room = inputs.below(8) === 0 ? 0 : STREAM_BYTES;
       const answer = this.#responder.answer(input, isStream, room);
-      if (answer) this.counts.add(this.#check(input, answer, isStream ? STREAM_BYTES : DATAGRAM_BYTES), input);
+      if (answer)
+        this.counts.add(this.#check(input, answer, isStream ? STREAM_BYTES : readQuery(input).answerBytes), input);
       else this.counts.add(REASONS.indexOf('not answered'), input);
     }
     return 16;

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type ConsulMember, toConsul } from '../agent/api/members.ts';
+import { type ConsulMember, toConsul } from '../agent/api/member-shape.ts';
 import { STATE_NAMES } from '../agent/api/state.ts';
 import type { EventLine } from '../agent/api/streams.ts';
 import type { AgentClient } from '../agent/client.ts';
@@ -108,7 +108,8 @@ async function showMembers(flags: MembersFlags): Promise<void> {
   // Start to listen before reading the list, so that no change is missed in between.
   const changes = flags.watch ? agent.lines('GET', '/v1/hearsay/events', { signal: untilInterrupted() }) : undefined;
   await changes?.next();
-  const members = (await agent.json<readonly ConsulMember[]>('GET', '/v1/agent/members')).map(toShown);
+  const query = { 'own-tags': '' };
+  const members = (await agent.json<readonly ConsulMember[]>('GET', '/v1/agent/members', { query })).map(toShown);
   show(members, flags);
   const hasZones = members.some((member) => zoneNameOf(member) !== undefined);
   if (hasZones && flags.format === 'text') process.stdout.write(await lostText(agent));

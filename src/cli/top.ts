@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ConsulMember } from '../agent/api/members.ts';
+import type { ConsulMember } from '../agent/api/member-shape.ts';
 import type { EventLine } from '../agent/api/streams.ts';
 import type { AgentClient } from '../agent/client.ts';
 import { formatHostPort } from '../util/address.ts';

@@ -7,15 +7,16 @@ import type { Meta, ServiceStatus } from './types.ts';
 export const RECORD_BYTES_MAX = 1024;
 /** Most instances that one member may register. Others ignore further ones. */
 export const INSTANCES_MAX = 1000;
-export const WEIGHT_MAX = 1000;
+/** The most that an SRV record can carry. */
+export const WEIGHT_MAX = 65_535;
 
 /** From best to worst. A record contains the position in this list. */
 export const STATUSES: readonly ServiceStatus[] = ['passing', 'warning', 'critical', 'draining'];
 
 /** Allowed in a host name (`web.service.hearsay`), and so in DNS. */
 const HOST_NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
-/** Services that an agent announces for other programs may have names that were chosen for Consul. */
-const NAME = /^[A-Za-z0-9](?:[\w.-]{0,61}[A-Za-z0-9])?$/;
+/** Services that an agent announces for other programs may have any name that Consul allows. */
+const NAME = /^\P{Cc}{1,255}$/u;
 /** An IP address or a host name. */
 const HOST = /^[\w.:-]{0,255}$/;
 
@@ -53,7 +54,7 @@ export function checkName(name: unknown): string {
   if (typeof name === 'string' && NAME.test(name)) return name;
   throw new HearsayError(
     'ERR_ARGUMENT_INVALID',
-    `name: expected 1 to 63 letters, digits, hyphens, underscores and dots, got ${JSON.stringify(name)}`,
+    `name: expected 1 to 255 characters on one line, got ${JSON.stringify(name)}`,
   );
 }
 
@@ -61,9 +62,10 @@ export function isHost(value: unknown): value is string {
   return typeof value === 'string' && HOST.test(value);
 }
 
-/** Key of a record in the namespace of its member. */
+/** Key of a record in the namespace of its member. A colon in the name is escaped, because one ends it. */
 export function keyOf({ name, port, id }: Pick<ServiceRecord, 'name' | 'port' | 'id'>): string {
-  return id === '' ? `${name}:${port}` : `${name}:${port}/${id}`;
+  const escaped = name.replace(/[%:]/g, encodeURIComponent);
+  return id === '' ? `${escaped}:${port}` : `${escaped}:${port}/${id}`;
 }
 
 /**
@@ -89,7 +91,8 @@ export function encodeRecord({ host, status, tags, meta, weight, since }: Servic
 
 /** Reads a record of another member; undefined when it is invalid. */
 export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | undefined {
-  const [, name = '', digits, id = ''] = /^([^:]*):(\d{1,5})(?:\/(.+))?$/s.exec(key) ?? [];
+  const [, escaped = '', digits, id = ''] = /^([^:]*):(\d{1,5})(?:\/(.+))?$/s.exec(key) ?? [];
+  const name = escaped.replace(/%25|%3A/g, decodeURIComponent);
   const port = Number(digits);
   if (!NAME.test(name) || !isIntegerWithin(port, 0, 65_535) || value.length > RECORD_BYTES_MAX) return undefined;
   let fields: unknown;

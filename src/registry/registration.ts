@@ -1,4 +1,5 @@
 import { socketHost } from '../util/address.ts';
+import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Check, Checker, planCheck } from './check.ts';
@@ -24,7 +25,9 @@ import type { Meta, ServiceStatus } from './types.ts';
 const SPREAD_MS = 2000;
 /** An explanation must fit into one packet. */
 const PROBLEM_CHARACTERS = 300;
-const ID = /^\P{Cc}{1,128}$/u;
+/** The longest key of a map. */
+const KEY_BYTES_MAX = 1024;
+const ID = /^\P{Cc}{1,255}$/u;
 
 /** The description of an instance for register(). */
 export type ServiceOptions<N extends string = string, M = Meta> = {
@@ -34,7 +37,7 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
   readonly port: number;
   /** For callers that want only certain instances: `['v2']`. */
   readonly tags?: readonly string[];
-  /** Share of the calls for this instance, compared with others, 1 to 1000. Default 1. */
+  /** Share of the calls for this instance, compared with others, 1 to 65535. Default 1. */
   readonly weight?: number;
   /**
    * Checks regularly whether the instance works. While the check fails, the instance is not offered. Default
@@ -119,9 +122,9 @@ export class Registration implements AsyncDisposable {
   replace(announcement: Announcement): void {
     const { since, status } = this.#record;
     const record = { ...toAnnounced(announcement, since), status };
-    encodeRecord(record);
+    const isSame = encodeRecord(record) === encodeRecord(this.#record);
     this.#record = record;
-    if (this.#isTold && !this.#isClosed) this.#write();
+    if (this.#isTold && !this.#isClosed && !isSame) this.#write();
   }
 
   /**
@@ -187,7 +190,9 @@ export function toAnnounced(announcement: Announcement, since: number): ServiceR
     problems.push(`port: expected a whole number up to 65535, got ${String(port)}`);
   if (!isHost(host)) problems.push(`host: expected an IP address or a host name, got ${JSON.stringify(host)}`);
   if (typeof id !== 'string' || !ID.test(id))
-    problems.push(`id: expected up to 128 characters on one line, got ${JSON.stringify(id)}`);
+    problems.push(`id: expected up to 255 characters on one line, got ${JSON.stringify(id)}`);
+  if (bytesOf(keyOf({ name, port, id })).length > KEY_BYTES_MAX)
+    problems.push(`name and id: expected at most ${KEY_BYTES_MAX} bytes together`);
   return checked({ name, id, host, port, tags, meta, weight }, since, problems);
 }
 

@@ -104,11 +104,12 @@ describe('Kubernetes', () => {
           ],
         },
         { ports: null, endpoints: [endpoint('fd00::1', {})] },
+        { ports: [{ name: 'serf', port: 8301 }], endpoints: [endpoint('10.2.0.1', {})] },
         { endpoints: null },
       ],
     };
     const { found, request } = await ask('web', 200, JSON.stringify(slices));
-    expect(found).toEqual(['10.1.0.1:7000', '10.1.0.2:7000', '[fd00::1]:7946']);
+    expect(found).toEqual(['10.1.0.1:7000', '10.1.0.2:7000', '[fd00::1]:7946', '10.2.0.1:8301']);
     expect(request?.headers.authorization).toBe('Bearer secret');
     expect(request?.url).toBe(
       '/apis/discovery.k8s.io/v1/namespaces/prod/endpointslices?labelSelector=kubernetes.io%2Fservice-name%3Dweb',

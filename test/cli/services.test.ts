@@ -40,7 +40,7 @@ it('a service that nobody offers is named as such, and a failing check has its r
 
 it('a wrong registration ends with the fault and a code that tells whose it is', async () => {
   expect(await run('register')).toMatchObject({ code: 2, output: expect.stringContaining('needs the name') });
-  expect(await run('register', 'a b')).toMatchObject({ code: 1, output: expect.stringContaining('name: expected') });
+  expect(await run('register', 'a\nb')).toMatchObject({ code: 1, output: expect.stringContaining('name: expected') });
   expect(await run('deregister', 'none')).toMatchObject({ code: 1, output: expect.stringContaining('No service') });
   const file = machine.write('service.json', '{ "service": { "name": "db", "port": 5432 } }');
   expect(await run('register', '--file', file, '--format', 'json')).toMatchObject({

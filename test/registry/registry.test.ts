@@ -174,7 +174,7 @@ describe('a registry', () => {
     one.set('passing');
     one.replace({ name: 'My_Web', id: 'web/1', port: 80, tags: ['v2'] });
     expect(await b.ready('My_Web', { tag: 'v2' })).toMatchObject([{ host: a.all('cron')[0]?.host, status: 'passing' }]);
-    await expect(a.announce({ name: 'a b', id: '' }, 'passing')).rejects.toThrow('name: expected');
+    await expect(a.announce({ name: 'a\nb', id: '' }, 'passing')).rejects.toThrow('name: expected');
     await expect(a.announce({ name: 'a', id: '', host: 'a b', port: -1 }, 'passing')).rejects.toThrow(/port.*host.*id/);
   });
 

@@ -1,8 +1,7 @@
 import type { Clock } from '../../util/clock.ts';
-import { HttpError } from '../http/answers.ts';
 import type { Caller } from '../http/caller.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
-import { durationOf, isOn } from '../http/query.ts';
+import { durationOf } from '../http/query.ts';
 import { withOneTimer } from '../one-timer.ts';
 
 const WAIT_DEFAULT_MS = 300_000;
@@ -21,8 +20,12 @@ export interface Question<T = unknown> {
   /** Tells questions apart that are about the same: the options of the request. */
   readonly variant?: string;
   readonly read: () => T;
-  /** Another index that clients may send back for this answer. */
+  /** The index that follows from the answer, where there is one. It may grow while the answer stays. */
   readonly indexOf?: (answer: T) => number | undefined;
+  /** It also depends on everything that begins so, but only while the answer is an empty list. */
+  readonly aboutWhenEmpty?: string;
+  /** Writes the answer. Default JSON.stringify(). */
+  readonly toJson?: (answer: T) => string;
 }
 
 /** The answer to a question, shared by all who ask it. */
@@ -30,7 +33,10 @@ interface Topic {
   readonly question: Question;
   body: Buffer;
   index: number;
+  /** What indexOf() said. */
   otherIndex: number | undefined;
+  /** The indexes with which a client waits. */
+  accepted: readonly number[];
   /** What #changes was when this was read. */
   readAt: number;
   readonly waiting: Set<() => void>;
@@ -63,11 +69,11 @@ export class BlockingQueries {
   }
 
   async answer<T>({ query, caller }: Pick<HttpRequest, 'query' | 'caller'>, question: Question<T>): Promise<Answer> {
-    const waitMs = waitOf(query);
+    const waitMs = Math.min(WAIT_MAX_MS, durationOf(query, 'wait') || WAIT_DEFAULT_MS);
     const topic = this.#topic(question);
     this.#refresh(topic);
     const known = query.get('index') ?? query.get('hash');
-    if (!known || ![topic.index, topic.otherIndex].includes(Number(known))) return answerOf(topic);
+    if (!known || !topic.accepted.includes(Number(known))) return answerOf(topic);
     return this.#change(topic, waitMs, caller);
   }
 
@@ -83,8 +89,9 @@ export class BlockingQueries {
     this.#changed.clear();
     const isChanged = new Set(changed);
     for (const topic of this.#topics.values()) {
-      const { about, isPrefix } = topic.question;
       if (topic.waiting.size === 0) continue;
+      const { aboutWhenEmpty, isPrefix } = topic.question;
+      const about = aboutWhenEmpty !== undefined && isEmptyList(topic) ? aboutWhenEmpty : topic.question.about;
       if (isPrefix ? changed.some((what) => what.startsWith(about)) : isChanged.has(about)) this.#refresh(topic);
     }
   }
@@ -96,6 +103,7 @@ export class BlockingQueries {
       body: Buffer.alloc(0),
       index: 0,
       otherIndex: undefined,
+      accepted: [],
       readAt: -1,
       waiting: new Set(),
     };
@@ -119,12 +127,17 @@ export class BlockingQueries {
   #refresh(topic: Topic): void {
     if (topic.readAt === this.#changes) return;
     topic.readAt = this.#changes;
-    const answer = topic.question.read();
-    const body = Buffer.from(JSON.stringify(answer));
-    if (topic.index > 0 && topic.body.equals(body)) return;
+    const { read, indexOf, toJson = JSON.stringify } = topic.question;
+    const answer = read();
+    const body = Buffer.from(toJson(answer));
+    const own = indexOf?.(answer);
+    if (topic.index > 0 && topic.body.equals(body) && own === topic.otherIndex) return;
+    const before = topic.otherIndex ?? 0;
     topic.body = body;
-    topic.index = Math.max(topic.index + 1, this.#clock.wallMs());
-    topic.otherIndex = topic.question.indexOf?.(answer);
+    topic.index = Math.max(topic.index + 1, own ?? this.#clock.wallMs());
+    topic.otherIndex = own;
+    // An index that has not grown with the answer would hide the change.
+    topic.accepted = own !== undefined && own > before ? [topic.index, own] : [topic.index];
     for (const wake of [...topic.waiting]) wake();
   }
 
@@ -140,6 +153,10 @@ export class BlockingQueries {
       caller.onGone = finish;
     });
   }
+}
+
+export function isEmptyList({ body }: { readonly body: Uint8Array }): boolean {
+  return body.length === '[]'.length;
 }
 
 function answerOf({ index, body }: Topic): Answer {
@@ -164,12 +181,4 @@ function* take<T>(items: Iterable<T>, count: number): Generator<T> {
     if (left-- === 0) return;
     yield item;
   }
-}
-
-/** Also refuses what only a cluster with a leader could promise. */
-function waitOf(query: URLSearchParams): number {
-  if (isOn(query, 'consistent')) {
-    throw new HttpError(501, 'consistent: this needs a leader, which hearsay does not have. Leave it out.');
-  }
-  return Math.min(WAIT_MAX_MS, durationOf(query, 'wait') || WAIT_DEFAULT_MS);
 }

@@ -1,65 +1,37 @@
-import type { Member, MemberStatus } from '../../index.ts';
+import { zoneNameOf } from '../../cluster/zone-name.ts';
+import type { Member } from '../../index.ts';
+import { consulTags } from '../consul/shapes.ts';
 import type { AgentContext } from '../context.ts';
 import type { Route } from '../http/port.ts';
+import { isOn } from '../http/query.ts';
+import { DATACENTER } from '../services/catalog.ts';
 import { JsonList } from './json-list.ts';
-import { type StateName, stateOf } from './state.ts';
-
-/** Consul's numbers. A suspected member is alive there, too. */
-const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
+import { type ConsulMember, saidTags, toConsul } from './member-shape.ts';
 
 /** `GET /v1/agent/members`: all members in the shape of Consul. */
-export function membersRoute({ cluster }: AgentContext): Route {
-  const list = new JsonList(toConsul);
+export function membersRoute(agent: AgentContext): Route {
+  const plain = new JsonList(toConsul);
+  const toTagged = (member: Member) => withConsulTags(member, zoneNameOf(member) ?? DATACENTER);
+  const usual = isConsulCompat(agent) ? new JsonList(toTagged) : plain;
   return {
     method: 'GET',
     path: '/v1/agent/members',
     access: 'read',
     summary: 'Lists the members of the cluster.',
-    handle: () => ({
+    query: { 'own-tags': "Without the tags that --consul-compat adds for Consul's tools." },
+    handle: ({ query }) => ({
       status: 200,
       headers: { 'content-type': 'application/json' },
-      body: list.read(cluster.members({ all: true })),
+      body: (isOn(query, 'own-tags') ? plain : usual).read(agent.cluster.members({ all: true })),
     }),
   };
 }
 
-/** A member in the shape of Consul. */
-export interface ConsulMember {
-  readonly Name: string;
-  readonly Addr: string;
-  readonly Port: number;
-  readonly Tags: Readonly<Record<string, string>>;
-  readonly Status: number;
-  readonly ProtocolMin: number;
-  readonly ProtocolMax: number;
-  readonly ProtocolCur: number;
-  readonly DelegateMin: number;
-  readonly DelegateMax: number;
-  readonly DelegateCur: number;
-  /** What Consul's Status cannot say. */
-  readonly State: StateName;
+export function isConsulCompat({ settings }: Pick<AgentContext, 'settings'>): boolean {
+  return settings['consulCompat']?.value === true;
 }
 
-export function toConsul(member: Member): ConsulMember {
-  const { name, host, port, status, versions } = member;
-  const [min = 0, max = 0, cur = 0, delegateMin = 0, delegateMax = 0, delegateCur = 0] = versions;
-  return {
-    Name: name,
-    Addr: host,
-    Port: port,
-    Tags: saidTags(member),
-    Status: STATUS[status],
-    ProtocolMin: min,
-    ProtocolMax: max,
-    ProtocolCur: cur,
-    DelegateMin: delegateMin,
-    DelegateMax: delegateMax,
-    DelegateCur: delegateCur,
-    State: stateOf(member),
-  };
-}
-
-/** As in Serf, an empty text is the tag role. A member that has said nothing has none. */
-export function saidTags({ meta, tags }: Member): Member['tags'] {
-  return meta.length === 0 ? {} : tags;
+/** A member's own tags win over those that Consul's tools expect. */
+export function withConsulTags(member: Member, datacenter: string): ConsulMember {
+  return { ...toConsul(member), Tags: { ...consulTags(member.name, datacenter), ...saidTags(member) } };
 }

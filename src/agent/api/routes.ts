@@ -1,5 +1,6 @@
 import type { Clock } from '../../util/clock.ts';
 import { consulRoutes } from '../consul/routes.ts';
+import { refusingForeignWrites } from '../consul/scope.ts';
 import type { AgentContext } from '../context.ts';
 import type { Route } from '../http/port.ts';
 import { countRequests } from '../metrics/requests.ts';
@@ -41,5 +42,5 @@ export function routesOf(agent: AgentContext, view: View, clock: Clock): readonl
     trafficRoute(agent, clock),
     ...pageRoutes(),
   ]);
-  return countRequests(agent, routes);
+  return countRequests(agent, refusingForeignWrites(agent, routes));
 }

@@ -1,13 +1,16 @@
 import { coordinatesOf } from '../consul/coordinates.ts';
+import { consulVersion, nodeIdOf } from '../consul/shapes.ts';
 import type { AgentContext } from '../context.ts';
 import { json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
-import { toConsul } from './members.ts';
+import { toConsul } from './member-shape.ts';
+import { isConsulCompat, withConsulTags } from './members.ts';
 import { statsOf } from './stats.ts';
 
 /** `GET /v1/agent/self`: the agent itself, in the shape of Consul, and the settings in use. */
 export function selfRoute(agent: AgentContext): Route {
   const { cluster, catalog, services, version } = agent;
+  const Version = isConsulCompat(agent) ? consulVersion(version) : version;
   return {
     method: 'GET',
     path: '/v1/agent/self',
@@ -17,9 +20,16 @@ export function selfRoute(agent: AgentContext): Route {
       const Datacenter = catalog.datacenterOf(cluster.name);
       const [stats, coordinates] = await Promise.all([statsOf(agent), coordinatesOf(agent)]);
       return json({
-        Config: { Datacenter, NodeName: cluster.name, NodeID: '', Server: false, Revision: '', Version: version },
+        Config: {
+          Datacenter,
+          NodeName: cluster.name,
+          NodeID: nodeIdOf(cluster.name),
+          Server: false,
+          Revision: '',
+          Version,
+        },
         Coord: coordinates.find(({ Node }) => Node === cluster.name)?.Coord,
-        Member: toConsul(cluster.self),
+        Member: isConsulCompat(agent) ? withConsulTags(cluster.self, Datacenter) : toConsul(cluster.self),
         Meta: cluster.self.tags,
         DebugConfig: agent.settings,
         Stats: { ...stats, agent: { ...stats['agent'], services: String(services.services.length) } },

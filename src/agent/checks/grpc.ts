@@ -1,6 +1,8 @@
 import { connect, constants } from 'node:http2';
+import { formatHostPort } from '../../util/address.ts';
 import type { CheckWay } from '../services/definition.ts';
 import type { CheckResult } from './run.ts';
+import { targetOf, tlsOptions } from './target.ts';
 
 /** Answers of the health protocol of gRPC (grpc/health/v1/health.proto). */
 const STATUSES = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
@@ -9,12 +11,14 @@ const ANSWER_BYTES = 1024;
 
 /** Asks `host:port/service` whether it serves. Without a service the whole server is meant. */
 export async function checkGrpc(
-  { address, usesTls, verifiesTls }: Extract<CheckWay, { readonly type: 'grpc' }>,
+  way: Extract<CheckWay, { readonly type: 'grpc' }>,
   signal: AbortSignal,
 ): Promise<CheckResult> {
+  const { address, usesTls } = way;
   const slash = address.indexOf('/');
   const [authority, service] = slash < 0 ? [address, ''] : [address.slice(0, slash), address.slice(slash + 1)];
-  const session = connect(`${usesTls ? 'https' : 'http'}://${authority}`, { rejectUnauthorized: verifiesTls });
+  const { host, port } = targetOf(authority);
+  const session = connect(`${usesTls ? 'https' : 'http'}://${formatHostPort(host, port)}`, tlsOptions(host, way));
   const abort = (): void => session.destroy(new Error('no answer'));
   signal.addEventListener('abort', abort, { once: true });
   try {

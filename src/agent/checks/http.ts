@@ -2,6 +2,7 @@ import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { CheckWay } from '../services/definition.ts';
 import { type CheckResult, OUTPUT_BYTES } from './run.ts';
+import { tlsOptions } from './target.ts';
 
 type HttpWay = Extract<CheckWay, { readonly type: 'http' }>;
 
@@ -9,15 +10,16 @@ const REDIRECTS_MAX = 10;
 
 /** 2xx is passing, 429 is a warning, and everything else critical, as in Consul. */
 export async function checkHttp(way: HttpWay, signal: AbortSignal): Promise<CheckResult> {
-  let url = new URL(way.url);
-  let response = await ask(way, url, signal);
+  let [step, url] = [way, new URL(way.url)];
+  let response = await ask(step, url, signal);
   for (let i = 0; i < REDIRECTS_MAX && way.followsRedirects; i++) {
     const { location } = response.headers;
     const status = response.statusCode as number;
     if (location === undefined || status < 301 || status > 308 || !URL.canParse(location, url.href)) break;
     response.destroy();
-    url = new URL(location, url);
-    response = await ask(way, url, signal);
+    const next = new URL(location, url);
+    [step, url] = [redirected(step, status, url, next), next];
+    response = await ask(step, url, signal);
   }
   const { statusCode = 0, statusMessage = '' } = response;
   const status = statusCode >= 200 && statusCode < 300 ? 'passing' : statusCode === 429 ? 'warning' : 'critical';
@@ -26,23 +28,38 @@ export async function checkHttp(way: HttpWay, signal: AbortSignal): Promise<Chec
   return { status, output: output.slice(0, OUTPUT_BYTES) };
 }
 
+/**
+ * As Go's client: only 307 and 308 repeat the method and the body, and another host gets neither the Host
+ * header nor credentials.
+ */
+function redirected(way: HttpWay, status: number, from: URL, to: URL): HttpWay {
+  const isKept = (name: string): boolean =>
+    /^host$/i.test(name)
+      ? from.host === to.host
+      : !/^(authorization|cookie)$/i.test(name) || from.hostname === to.hostname;
+  const headers = Object.fromEntries(Object.entries(way.headers).filter(([name]) => isKept(name)));
+  return status >= 307
+    ? { ...way, headers }
+    : { ...way, headers, body: '', method: way.method === 'HEAD' ? 'HEAD' : 'GET' };
+}
+
 function ask(way: HttpWay, url: URL, signal: AbortSignal): Promise<IncomingMessage> {
-  const { method, headers, body, verifiesTls, tlsName } = way;
-  const options = {
-    method,
-    signal,
-    // Each check opens a connection of its own: that this works is a part of being healthy.
-    agent: false,
-    headers: { 'user-agent': 'hearsay health check', accept: 'text/plain, text/*, */*', ...plainHeaders(headers) },
+  const { method, body } = way;
+  // Node takes no list for Host, and gives the body of a GET no length by itself.
+  const { host: [host] = [], 'content-length': _, ...given } = plainHeaders(way.headers);
+  const headers = {
+    'user-agent': 'hearsay health check',
+    accept: 'text/plain, text/*, */*',
+    ...given,
+    ...(host === undefined ? {} : { host }),
+    ...(body === '' ? {} : { 'content-length': Buffer.byteLength(body) }),
   };
+  // Each check opens a connection of its own: that this works is a part of being healthy.
+  const options = { method, signal, headers, agent: false };
   return new Promise((resolve, reject) => {
     const sent =
       url.protocol === 'https:'
-        ? requestHttps(url.href, {
-            ...options,
-            rejectUnauthorized: verifiesTls,
-            ...(tlsName === '' ? {} : { servername: tlsName }),
-          })
+        ? requestHttps(url.href, { ...tlsOptions(url.hostname.replace(/^\[|\]$/g, ''), way), ...options })
         : requestHttp(url.href, options);
     sent.on('response', resolve).on('error', reject).end(body);
   });
@@ -52,14 +69,18 @@ function plainHeaders(headers: HttpWay['headers']): Record<string, string[]> {
   return Object.fromEntries(Object.entries(headers).map(([name, values]) => [name.toLowerCase(), [...values]]));
 }
 
-/** Some answers never end. Nobody needs more than the beginning. */
+/** Some answers never end. The status decides, so a body that is slow or breaks off is no failure. */
 async function beginningOf(response: IncomingMessage): Promise<string> {
   const pieces: Uint8Array[] = [];
   let length = 0;
-  for await (const piece of response) {
-    pieces.push(piece as Uint8Array);
-    length += (piece as Uint8Array).length;
-    if (length >= OUTPUT_BYTES) break;
+  try {
+    for await (const piece of response) {
+      pieces.push(piece as Uint8Array);
+      length += (piece as Uint8Array).length;
+      if (length >= OUTPUT_BYTES) break;
+    }
+  } catch {
+    pieces.push(Buffer.from(' (the body did not end)'));
   }
   return Buffer.concat(pieces).subarray(0, OUTPUT_BYTES).toString('utf8');
 }

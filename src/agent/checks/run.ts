@@ -4,6 +4,7 @@ import { runScript } from '../handlers/run-script.ts';
 import type { CheckStatus, CheckWay } from '../services/definition.ts';
 import { checkGrpc } from './grpc.ts';
 import { checkHttp } from './http.ts';
+import { targetOf, tlsOptions } from './target.ts';
 
 /** What is kept of the output of a check. */
 export const OUTPUT_BYTES = 4096;
@@ -38,15 +39,11 @@ async function checkScript(args: readonly string[], timeoutMs: number, signal: A
   return { status, output: (code === null ? `${problem}\n${output}` : output).slice(0, OUTPUT_BYTES) };
 }
 
-function checkTcp(
-  { address, usesTls, verifiesTls }: Extract<ActiveWay, { type: 'tcp' }>,
-  signal: AbortSignal,
-): Promise<void> {
-  const [host, port] = splitAddress(address);
+function checkTcp(way: Extract<ActiveWay, { type: 'tcp' }>, signal: AbortSignal): Promise<void> {
+  const { usesTls } = way;
+  const { host, port } = targetOf(way.address);
   return new Promise((resolve, reject) => {
-    const socket = usesTls
-      ? connectTls({ host, port, servername: host, rejectUnauthorized: verifiesTls })
-      : connect({ host, port });
+    const socket = usesTls ? connectTls({ host, port, ...tlsOptions(host, way) }) : connect({ host, port });
     const finish = (error?: Error): void => {
       signal.removeEventListener('abort', abort);
       socket.destroy();
@@ -58,11 +55,4 @@ function checkTcp(
     socket.on('error', finish);
     socket.once(usesTls ? 'secureConnect' : 'connect', () => finish());
   });
-}
-
-/** `[::1]:5432` is the host ::1 and the port 5432. */
-export function splitAddress(address: string): [host: string, port: number] {
-  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? [];
-  if (port === '') throw new Error(`${address} has no port`);
-  return [host.replace(/^\[(.*)\]$/, '$1') || '127.0.0.1', Number(port)];
 }

@@ -1,13 +1,14 @@
-import { parseBoolean } from '../../util/parse.ts';
+import { parseBoolean, parseChoice, parseText } from '../../util/parse.ts';
 import { refusing } from '../api/actions.ts';
+import type { RunningCheck } from '../checks/running-check.ts';
 import { HttpError, json, text } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { bodyOf, isOn, parameter } from '../http/query.ts';
-import { type CheckStatus, readCheck, readService } from '../services/definition.ts';
-import { worstOf } from '../services/local-services.ts';
+import { type CheckStatus, readCheck, readService, type ServiceDefinition, STATUSES } from '../services/definition.ts';
+import { type LocalService, worstOf } from '../services/local-services.ts';
 import { answerList, type ConsulContext, FILTER } from './asked.ts';
 import { filtered } from './filter.ts';
-import { toAgentCheck, toAgentService } from './shapes.ts';
+import { toAgentService, toCheck } from './shapes.ts';
 
 const CHOSEN = { filter: FILTER.filter };
 /** Load balancers read the status of the answer, and nothing else. */
@@ -31,18 +32,23 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
     if (outcome === 'unknown') throw unknownCheck(id);
     throw new HttpError(400, `${id} has no TTL: the agent finds out by itself how it is.`);
   };
-  const health = (ids: readonly string[], { query }: HttpRequest): HttpResponse => {
-    const found = ids.flatMap((id) => services.service(id) ?? []);
-    if (found.length === 0) return text('', 404);
-    const status = worstOf(ids.flatMap((id) => services.checksOf(id)));
-    if (query.get('format') === 'text') return text(status, HTTP_STATUS[status]);
-    const entries = found.map(({ definition }) => ({
-      AggregatedStatus: worstOf(services.checksOf(definition.id)),
-      Service: toAgentService(definition, catalog, cluster.name),
-      Checks: services.checksOf(definition.id).map((running) => toAgentCheck({ running }, cluster.name, definition)),
+  const toService = (definition: ServiceDefinition) => toAgentService(definition, catalog.datacenterOf(cluster.name));
+  /** `toBody` makes the JSON from an entry for each service. */
+  const health = (found: readonly LocalService[], request: HttpRequest, toBody: (all: object[]) => unknown) => {
+    const checksOf = ({ definition }: LocalService) => services.checksOf(definition.id);
+    const checks = found.flatMap(checksOf);
+    const status = found.length === 0 ? 404 : HTTP_STATUS[worstOf(checks)];
+    if (request.query.get('format')?.toLowerCase() === 'text' || request.headers['accept']?.startsWith('text/plain'))
+      return { ...text('', status), body: found.length === 0 ? '' : aggregated(checks) };
+    const entries = found.map((one) => ({
+      AggregatedStatus: aggregated(checksOf(one)),
+      Service: toService(one.definition),
+      Checks: checksOf(one).map((running) => toLocalCheck(running)),
     }));
-    return { ...json(entries), status: HTTP_STATUS[status] };
+    return { ...json(toBody(entries)), status };
   };
+  const toLocalCheck = (running: RunningCheck) =>
+    toCheck(running, cluster.name, services.service(running.definition.serviceId)?.definition);
   return [
     {
       method: 'PUT',
@@ -97,7 +103,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       summary: 'Shows the services that are registered at this agent, by their ids.',
       query: CHOSEN,
       handle: ({ query }) => {
-        const all = services.services.map(({ definition }) => toAgentService(definition, catalog, cluster.name));
+        const all = services.services.map(({ definition }) => toService(definition));
         return json(Object.fromEntries(filtered(all, query).map((one) => [one.ID, one])));
       },
     },
@@ -111,11 +117,15 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
         const id = request.params['id'] as string;
         const read = () => {
           const found = services.service(id);
-          return found ? toAgentService(found.definition, catalog, cluster.name) : null;
+          return found ? toService(found.definition) : null;
         };
         const answer = await answerList(context, request, { about: 'local', variant: id, read });
-        if (!services.service(id)) throw unknownService(id);
-        return answer;
+        const service = read();
+        if (!service) throw unknownService(id);
+        return {
+          ...answer,
+          body: JSON.stringify({ ...service, ContentHash: answer.headers?.['x-consul-contenthash'] }),
+        };
       },
     },
     {
@@ -125,9 +135,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       summary: 'Shows the checks that this agent runs, by their ids, with their output.',
       query: CHOSEN,
       handle: ({ query }) => {
-        const all = services.checks.map((check) =>
-          toAgentCheck(check, cluster.name, services.service(check.running.definition.serviceId)?.definition),
-        );
+        const all = services.checks.map(({ running }) => toLocalCheck(running));
         return json(Object.fromEntries(filtered(all, query).map((one) => [one.CheckID, one])));
       },
     },
@@ -172,10 +180,10 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       access: 'local',
       summary: 'The same with a body: {"Status": "passing", "Output": "..."}.',
       handle: (request) => {
-        const { Status, Output } = Object(bodyOf(request)) as { Status?: unknown; Output?: unknown };
-        if (Status !== 'passing' && Status !== 'warning' && Status !== 'critical')
-          throw new HttpError(400, 'Status: expected passing, warning or critical');
-        return report(request.params['id'] as string, Status, typeof Output === 'string' ? Output : '');
+        const fields = new Map(Object.entries(Object(bodyOf(request))).map(([name, one]) => [name.toLowerCase(), one]));
+        const status = parseChoice(fields.get('status'), STATUSES);
+        if (!status) throw new HttpError(400, 'Status: expected passing, warning or critical');
+        return report(request.params['id'] as string, status, parseText(fields.get('output')) ?? '');
       },
     },
     {
@@ -185,7 +193,11 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       summary:
         'Tells by its status how a service of this agent is: 200 passing, 429 warning, 503 critical, 404 unknown.',
       query: { format: 'text: only the status.' },
-      handle: (request) => health([request.params['id'] as string], request),
+      handle: (request) => {
+        const found = services.service(request.params['id'] as string);
+        const unknown = { AggregatedStatus: 'critical', Service: null, Checks: null };
+        return health(found ? [found] : [], request, ([only = unknown]) => only);
+      },
     },
     {
       method: 'GET',
@@ -195,13 +207,14 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       query: { format: 'text: only the status.' },
       handle: (request) => {
         const named = services.services.filter(({ definition }) => definition.name === request.params['name']);
-        return health(
-          named.map(({ definition }) => definition.id),
-          request,
-        );
+        return health(named, request, (all) => all);
       },
     },
   ];
+}
+
+function aggregated(checks: readonly RunningCheck[]): string {
+  return checks.some(({ definition }) => definition.way.type === 'fixed') ? 'maintenance' : worstOf(checks);
 }
 
 function isEnabled(query: URLSearchParams): boolean {

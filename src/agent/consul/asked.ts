@@ -1,12 +1,17 @@
+import type { Member } from '../../index.ts';
 import { BLOCKING, type BlockingQueries, type Question } from '../api/blocking.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
+import { isOn } from '../http/query.ts';
 import { filterOf } from './filter.ts';
+import { assertDatacenter, datacenterIn } from './scope.ts';
 
 /** What the routes of Consul share. */
 export interface ConsulContext extends Pick<AgentContext, 'cluster' | 'catalog' | 'services' | 'kv' | 'log'> {
   readonly blocking: BlockingQueries;
+  /** `?consistent` is answered as any other read. */
+  readonly consistentAsStale: boolean;
 }
 
 /** Options of all lists. */
@@ -19,19 +24,23 @@ export const LISTED = {
 export const FILTER = { ...LISTED, filter: 'Only entries that match this expression, written as for Consul.' };
 
 /** Options that choose other entries, so that their answers have an index of their own. */
-const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'keys', 'separator', 'recurse', 'filter'];
+const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'keys', 'separator', 'recurse', 'filter'];
 
 /** Answers a list at once, or when it has changed. `isFiltered`: the question looks at `?filter=` itself. */
 export function answerList<T>(
-  { blocking, catalog }: ConsulContext,
+  { blocking, catalog, consistentAsStale }: ConsulContext,
   request: HttpRequest,
   question: Question<T>,
   isFiltered = false,
 ): Promise<HttpResponse & { readonly body: Uint8Array }> {
   const { query } = request;
-  if (query.has('filter') && !isFiltered)
+  if (query.get('filter') && !isFiltered)
     throw new HttpError(501, 'filter: only lists of services, members and checks have it. Leave it out.');
-  checkDatacenter(catalog, query);
+  if (isOn(query, 'consistent') && !consistentAsStale) {
+    const advice = 'Leave it out, or start the agent with --consistent-as-stale to answer it as an ordinary read';
+    throw new HttpError(501, `consistent: this needs a leader, which hearsay does not have. ${advice}.`);
+  }
+  assertDatacenter({ catalog }, query);
   const chosen = CHOOSING.flatMap((name) => query.getAll(name).map((value) => [name, value]));
   const variant = `${question.variant ?? ''} ${JSON.stringify(chosen)}`;
   return blocking.answer(request, { ...question, variant });
@@ -50,20 +59,13 @@ export function answerFiltered<T extends object>(
   return answerList(context, request, { ...question, read: () => question.read().filter(filter.test) }, true);
 }
 
-function checkDatacenter(catalog: AgentContext['catalog'], query: URLSearchParams): void {
-  const wanted = query.get('dc');
-  if (!wanted) return;
-  // It goes through all members.
-  const { datacenters } = catalog;
-  if (datacenters.includes(wanted)) return;
-  throw new HttpError(404, `There is no datacenter ${wanted}. There is ${datacenters.join(', ')}.`);
-}
-
-/** `?node-meta=role:web`, also several times. Here these are the tags of members. */
-export function hasNodeMeta(query: URLSearchParams, tags: Readonly<Record<string, string>>): boolean {
+/** Whether `?dc=` and `?node-meta=role:web` choose a member. Its tags are what Consul calls its metadata. */
+export function isChosenNode({ catalog }: ConsulContext, query: URLSearchParams, { name, tags }: Member): boolean {
+  const datacenter = datacenterIn(query);
+  if (datacenter !== '' && catalog.datacenterOf(name) !== datacenter) return false;
   return query.getAll('node-meta').every((pair) => {
-    const [name = '', ...value] = pair.split(':');
-    return tags[name] === value.join(':');
+    const [tag = '', ...value] = pair.split(':');
+    return tags[tag] === value.join(':');
   });
 }
 

@@ -1,7 +1,8 @@
 import { refusing } from '../api/actions.ts';
-import { json } from '../http/answers.ts';
+import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
-import type { ConsulContext } from './asked.ts';
+import { answerList, type ConsulContext } from './asked.ts';
+import { datacenterIn } from './scope.ts';
 
 interface ConsulCoordinate {
   readonly Node: string;
@@ -24,23 +25,35 @@ export async function coordinatesOf({ cluster }: Pick<ConsulContext, 'cluster'>)
 }
 
 export function coordinateRoutes(context: ConsulContext): readonly Route[] {
+  const { catalog } = context;
+  /** Coordinates drift all the time. A client that waits gets the newest when its time is over. */
   const route = (path: string, summary: string, choose: (all: ConsulCoordinate[], name: string) => unknown): Route => ({
     method: 'GET',
     path: `/v1/coordinate/${path}`,
     access: 'read',
     summary,
-    handle: ({ params }) => refusing(async () => json(choose(await coordinatesOf(context), params['node'] ?? ''))),
+    handle: (request) =>
+      refusing(async () => {
+        const { headers } = await answerList(context, request, { about: 'coordinates', read: () => null });
+        const datacenter = datacenterIn(request.query);
+        const all = (await coordinatesOf(context)).filter(
+          ({ Node }) => !datacenter || catalog.datacenterOf(Node) === datacenter,
+        );
+        return json(choose(all, request.params['node'] ?? ''), headers);
+      }),
   });
   return [
     route('nodes', 'Lists the network coordinates of the members.', (all) => all),
-    route('node/:node', 'Shows the network coordinates of one member, in a list.', (all, name) =>
-      all.filter(({ Node }) => Node === name),
-    ),
+    route('node/:node', 'Shows the network coordinates of one member, in a list.', (all, name) => {
+      const node = catalog.node(name);
+      if (!node) throw new HttpError(404, `There is no member ${JSON.stringify(name)}.`);
+      return all.filter(({ Node }) => Node === node.name);
+    }),
     route('datacenters', 'Lists the network coordinates by datacenter.', (all) =>
-      context.catalog.datacenters.map((name) => ({
+      catalog.datacenters.map((name) => ({
         Datacenter: name,
         AreaID: 'wan',
-        Coordinates: all.filter(({ Node }) => context.catalog.datacenterOf(Node) === name),
+        Coordinates: all.filter(({ Node }) => catalog.datacenterOf(Node) === name),
       })),
     ),
   ];

@@ -6,7 +6,7 @@ const CHARACTERS_MAX = 1000;
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|==|!=|[()]|(?:[^\s()=!"`[\]]|\["[^"]*"\])+)/y;
 const EXAMPLE = 'Write for example Service.Tags contains "v2" and Service.Meta.role == "db".';
 /** Their fields have any name. */
-const FREE = /Meta$|Addresses$/;
+const FREE = /Meta$|Addresses$|Proxy$|^Definition$/;
 
 type Test = (entry: unknown) => boolean;
 type Path = readonly string[];

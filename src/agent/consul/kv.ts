@@ -1,20 +1,41 @@
 import type { ClusterMap } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { refusing } from '../api/actions.ts';
+import { isEmptyList, type Question } from '../api/blocking.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
-import { isOn } from '../http/query.ts';
+import { isOn, parameter } from '../http/query.ts';
 import { entriesBelow, type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
+import { KvIndex } from './kv-index.ts';
 
 /** What one answer may have of values. */
 const ANSWER_BYTES_MAX = 16 << 20;
 /** Writing only if nobody else has is what a map without consensus cannot promise. */
 const NEED_CONSENSUS = ['cas', 'acquire', 'release'] as const;
 
+/** The entries of an answer. With `keys`, it shows only these. */
+interface Listing {
+  readonly entries: readonly KvEntry[];
+  readonly keys?: readonly string[];
+  readonly isTooLarge?: boolean;
+}
+
 /** `/v1/kv`: keys and values that all agents share. */
 export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[] {
-  const store = context.kv;
+  const index = new KvIndex(clock);
+  let opening: Promise<ClusterMap> | undefined;
+  const open = (): Promise<ClusterMap> => {
+    opening ??= context.kv.open().then((map) => {
+      index.begin(map);
+      context.kv.follow((key) => {
+        index.changed(map, key);
+        context.blocking.notice(`kv/${key}`);
+      });
+      return map;
+    });
+    return opening;
+  };
   const path = '/v1/kv/*key';
   return [
     {
@@ -30,18 +51,16 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
         ...LISTED,
       },
       handle: async (request) => {
-        const { query, params } = request;
-        const key = params['key'] as string;
-        const map = await store.open();
+        const { query } = request;
         const isList = isOn(query, 'recurse') || isOn(query, 'keys');
-        const answer = await answerList(context, request, {
-          about: `kv/${key}`,
-          isPrefix: isList,
-          read: () =>
-            isList ? listed(map, key, query) : [readEntry(map, key)].flatMap((one) => (one ? toPair(one) : [])),
-          indexOf: ([only]) => (isList || typeof only !== 'object' ? undefined : only.ModifyIndex),
-        });
-        if (answer.body.length === '[]'.length) return { ...answer, status: 404, body: '' };
+        const key = keyOf(request, isList);
+        const map = await open();
+        const answer = await answerList(context, request, isList ? listed(map, index, key, query) : single(map, key));
+        if (answer.body.length === 0) {
+          const advice = 'Ask for a longer beginning, or for the names alone with ?keys';
+          throw new HttpError(413, `The keys that begin so have more than ${ANSWER_BYTES_MAX} bytes. ${advice}.`);
+        }
+        if (isEmptyList(answer)) return { ...answer, status: 404, body: '' };
         if (isList || !isOn(query, 'raw')) return answer;
         const headers = { ...answer.headers, 'content-type': 'application/octet-stream' };
         return { ...answer, headers, body: readEntry(map, key)?.value ?? '' };
@@ -55,14 +74,12 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
       query: { flags: 'A number that is kept with the value.' },
       handle: (request) =>
         refusing(async () => {
-          const { key, query } = writable(request);
-          const flags = Number(query.get('flags') ?? 0);
-          if (key === '') throw new HttpError(400, 'The path has no key, as in /v1/kv/app/limit.');
-          if (!Number.isSafeInteger(flags) || flags < 0)
-            throw new HttpError(400, `flags: expected a whole number up to ${Number.MAX_SAFE_INTEGER}`);
+          refuseConsensus(request);
+          const key = keyOf(request, false);
+          const flags = parameter(request.query, 'flags', 'a whole number of up to 64 bits', parseFlags) ?? 0;
           if (request.body.length > VALUE_BYTES_MAX)
             throw new HttpError(413, `A value may have ${VALUE_BYTES_MAX} bytes, because every agent holds it.`);
-          writeEntry(await store.open(), key, request.body, flags, clock.wallMs());
+          writeEntry(await open(), key, request.body, flags, index.next);
           return json(true);
         }),
     },
@@ -74,9 +91,11 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
       query: { recurse: 'Deletes all keys that begin so.' },
       handle: (request) =>
         refusing(async () => {
-          const { key, query } = writable(request);
-          const map = await store.open();
-          if (!isOn(query, 'recurse')) map.delete(key);
+          refuseConsensus(request);
+          const isRecursive = isOn(request.query, 'recurse');
+          const key = keyOf(request, isRecursive);
+          const map = await open();
+          if (!isRecursive) map.delete(key);
           else for (const one of [...map.keys({ prefix: key })]) map.delete(one);
           return json(true);
         }),
@@ -84,39 +103,70 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
   ];
 }
 
-function writable({ params, query }: HttpRequest): { readonly key: string; readonly query: URLSearchParams } {
+function refuseConsensus({ query }: HttpRequest): void {
   for (const name of NEED_CONSENSUS) {
     if (query.has(name))
       throw new HttpError(501, `${name}: this needs consensus, which hearsay does not have. Nothing was written.`);
   }
-  return { key: params['key'] as string, query };
 }
 
-function listed(map: ClusterMap, prefix: string, query: URLSearchParams) {
-  if (isOn(query, 'keys')) return [...new Set(keysOf(map, prefix, query.get('separator') ?? ''))].sort();
-  const entries = entriesBelow(map, prefix);
-  const bytes = entries.reduce((sum, { value }) => sum + value.length, 0);
-  if (bytes <= ANSWER_BYTES_MAX) return entries.map(toPair);
-  throw new HttpError(
-    413,
-    `${entries.length} keys begin so, with ${bytes} bytes. Ask for a longer beginning, or for the names alone with ?keys.`,
-  );
+/** Only a prefix may be empty. */
+function keyOf({ params: { key = '' } }: HttpRequest, isPrefix: boolean): string {
+  if (key === '' && !isPrefix) throw new HttpError(400, 'The path has no key, as in /v1/kv/app/limit.');
+  return key;
 }
 
-function* keysOf(map: ClusterMap, prefix: string, separator: string): Generator<string> {
-  for (const key of map.keys({ prefix })) {
+function parseFlags(text: string): bigint | undefined {
+  return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n ? BigInt(text) : undefined;
+}
+
+function single(map: ClusterMap, key: string): Question<Listing> {
+  return {
+    about: `kv/${key}`,
+    read: () => ({ entries: [readEntry(map, key) ?? []].flat() }),
+    indexOf: ({ entries }) => entries[0]?.modifiedAt,
+    toJson,
+  };
+}
+
+function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearchParams): Question<Listing> {
+  const read = (): Listing => {
+    const entries = entriesBelow(map, prefix);
+    if (isOn(query, 'keys'))
+      return { entries, keys: [...new Set(keysOf(entries, prefix, query.get('separator') ?? ''))] };
+    const bytes = entries.reduce((sum, { value }) => sum + value.length, 0);
+    return { entries, isTooLarge: bytes > ANSWER_BYTES_MAX };
+  };
+  return {
+    about: `kv/${prefix}`,
+    // Spring Cloud watches several prefixes in turn, and counts on this to get past the empty ones.
+    aboutWhenEmpty: 'kv/',
+    isPrefix: true,
+    read,
+    indexOf: ({ entries }) =>
+      index.of(
+        prefix,
+        entries.map(({ modifiedAt }) => modifiedAt),
+      ),
+    toJson,
+  };
+}
+
+function* keysOf(entries: readonly KvEntry[], prefix: string, separator: string): Generator<string> {
+  for (const { key } of entries) {
     const end = separator === '' ? -1 : key.indexOf(separator, prefix.length);
     yield end < 0 ? key : key.slice(0, end + separator.length);
   }
 }
 
-function toPair({ key, value, flags, createdAt, modifiedAt }: KvEntry) {
-  return {
-    LockIndex: 0,
-    Key: key,
-    Flags: flags,
-    Value: value.length === 0 ? null : Buffer.from(value).toString('base64'),
-    CreateIndex: createdAt,
-    ModifyIndex: modifiedAt,
-  };
+/** '' for a listing that is too large. JSON.stringify() cannot write flags of 64 bits. */
+function toJson({ entries, keys, isTooLarge }: Listing): string {
+  if (isTooLarge) return '';
+  if (keys) return JSON.stringify(keys);
+  const pairs = entries.map(({ key, value, flags, createdAt, modifiedAt }) => {
+    const Value = value.length === 0 ? null : Buffer.from(value).toString('base64');
+    const fields = JSON.stringify({ LockIndex: 0, Key: key, Value, CreateIndex: createdAt, ModifyIndex: modifiedAt });
+    return `${fields.slice(0, -1)},"Flags":${flags}}`;
+  });
+  return `[${pairs.join(',')}]`;
 }

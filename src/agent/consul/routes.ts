@@ -5,8 +5,9 @@ import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';
-import { catalogRoutes } from './catalog.ts';
+import { aboutService, catalogRoutes } from './catalog.ts';
 import { coordinateRoutes } from './coordinates.ts';
+import { clusterHealthRoutes } from './health.ts';
 import { kvRoutes } from './kv.ts';
 
 /** Paths of Consul that hearsay will not have, and why. */
@@ -30,11 +31,13 @@ const REFUSED: Readonly<Record<string, string>> = {
 export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[] {
   const { cluster, catalog, services, kv, log } = agent;
   const blocking = new BlockingQueries(clock);
-  const context: ConsulContext = { cluster, catalog, services, kv, log, blocking };
+  const consistentAsStale = agent.settings['consistentAsStale']?.value === true;
+  const context: ConsulContext = { cluster, catalog, services, kv, log, blocking, consistentAsStale };
   follow(context);
   return [
     ...localRoutes(context),
     ...catalogRoutes(context),
+    ...clusterHealthRoutes(context),
     ...kvRoutes(context, clock),
     ...coordinateRoutes(context),
     ...['leader', 'peers'].map(
@@ -67,10 +70,9 @@ function refusals(path: string, why: string): readonly Route[] {
 }
 
 /** Wakes the requests that wait for something that has changed. */
-function follow({ catalog, cluster, services, kv, blocking }: ConsulContext): void {
-  kv.follow((key) => blocking.notice(`kv/${key}`));
+function follow({ catalog, cluster, services, blocking }: ConsulContext): void {
   services.follow(() => blocking.notice('local'));
-  void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(`service/${name}`)));
+  void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(aboutService(name))));
   void (async () => {
     for await (const event of cluster.events({ capacity: 1024 }))
       if ('member' in event) blocking.notice(`node/${event.member.name}`);

@@ -1,14 +1,38 @@
+import { createHash } from 'node:crypto';
 import type { Instance, Member } from '../../index.ts';
-import type { Catalog } from '../services/catalog.ts';
-import type { ServiceDefinition } from '../services/definition.ts';
-import type { LocalCheck } from '../services/local-services.ts';
+import { keyOf } from '../../registry/record.ts';
+import { annexOf } from '../services/annex.ts';
+import type { CheckDefinition, CheckStatus, ServiceDefinition } from '../services/definition.ts';
+import { maintenanceCheck } from '../services/local-services.ts';
 
 // Members, services and checks as Consul writes them.
+
+/** The level of Consul's API that is served. Nomad, for one, demands 1.8 before it places a job. */
+const API_LEVEL = '1.9.0';
+/** hearsay has no service mesh, but filters name these fields to leave its proxies out. */
+const NO_MESH = { Kind: '', Proxy: { DestinationServiceName: '' }, Connect: { Native: false } } as const;
+
+/** Our version as the build metadata of Consul's. */
+export function consulVersion(version: string): string {
+  return `${API_LEVEL}+hearsay.${version.replaceAll('+', '.')}`;
+}
+
+/** A UUID that follows from the member's name, so that all agents give the same. */
+export function nodeIdOf(name: string): string {
+  const hex = createHash('sha256').update(name).digest('hex');
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
+}
+
+/** The tags from which Consul's tools read the type, datacenter and version of a member. */
+export function consulTags(name: string, datacenter: string): Readonly<Record<string, string>> {
+  const versions = { build: `${API_LEVEL}:hearsay`, vsn: '2', vsn_min: '2', vsn_max: '3' };
+  return { role: 'node', dc: datacenter, id: nodeIdOf(name), segment: '', ...versions };
+}
 
 /** A member, as in the catalog. */
 export function toNode({ name, host, tags }: Member, datacenter: string): object {
   return {
-    ID: '',
+    ID: nodeIdOf(name),
     Node: name,
     Address: host,
     Datacenter: datacenter,
@@ -21,101 +45,39 @@ export function toNode({ name, host, tags }: Member, datacenter: string): object
 
 /** Programs that register themselves have no id, so theirs is the one that no other in the cluster has. */
 export function serviceIdOf({ id, member, name, port }: Instance): string {
-  return id.slice(`${member}/${name}:${port}/`.length) || id;
+  return id.slice(`${member}/${keyOf({ name, port, id: '' })}/`.length) || id;
 }
 
-function toService(instance: Instance): object {
-  const { name, host, port, tags, meta, weight, since } = instance;
+export function toService(instance: Instance) {
+  const { name, host, port, tags, weight, since } = instance;
+  const { meta, taggedAddresses = {}, enableTagOverride = false } = annexOf(instance);
   return {
     ID: serviceIdOf(instance),
     Service: name,
     Tags: tags,
     Address: host,
-    TaggedAddresses: {},
+    TaggedAddresses: taggedAddresses,
     Meta: textsOf(meta),
     Port: port,
     Weights: { Passing: weight, Warning: weight },
-    EnableTagOverride: false,
+    EnableTagOverride: enableTagOverride,
+    ...NO_MESH,
     CreateIndex: since,
     ModifyIndex: since,
   };
-}
-
-/** The services of one member by their ids. */
-export function toServiceMap(instances: readonly Instance[]): object {
-  return Object.fromEntries(instances.map((instance) => [serviceIdOf(instance), toService(instance)]));
-}
-
-export function toServiceList(instances: readonly Instance[]): readonly object[] {
-  return instances.map(toService);
 }
 
 /** An instance with its member, flat, as in `/v1/catalog/service/web`. */
 export function toCatalogEntry(instance: Instance, node: Member, datacenter: string): object {
-  const { name, host, port, tags, meta, weight, since } = instance;
+  const { Service: Name, CreateIndex, ModifyIndex, ...fields } = toService(instance);
+  const prefixed = Object.entries({ Name, ...fields }).map(([name, value]) => [`Service${name}`, value]);
   return {
     ...toNode(node, datacenter),
     Meta: undefined,
     NodeMeta: node.tags,
-    ServiceID: serviceIdOf(instance),
-    ServiceName: name,
-    ServiceAddress: host,
-    ServiceTaggedAddresses: {},
-    ServicePort: port,
-    ServiceTags: tags,
-    ServiceMeta: textsOf(meta),
-    ServiceWeights: { Passing: weight, Warning: weight },
-    ServiceEnableTagOverride: false,
-    CreateIndex: since,
-    ModifyIndex: since,
-  };
-}
-
-/** An instance with its member and the checks of both, as in `/v1/health/service/web`. */
-export function toHealthEntry(instance: Instance, node: Member, datacenter: string, output: string): object {
-  return {
-    Node: toNode(node, datacenter),
-    Service: toService(instance),
-    Checks: [toNodeCheck(node, instance.isStale), toServiceCheck(instance, output)],
-  };
-}
-
-/**
- * Whether the member lives. A suspected one may well do, so it passes. `isStale`: this agent suspects its own
- * network, and goes on with what it knew last.
- */
-export function toNodeCheck({ name, status }: Member, isStale = false): ConsulCheck {
-  const isAlive = status === 'alive' || status === 'suspect' || isStale;
-  return {
-    Node: name,
-    CheckID: 'serfHealth',
-    Name: 'Serf Health Status',
-    Status: isAlive ? 'passing' : 'critical',
-    Notes: '',
-    Output: isAlive ? 'Agent alive and reachable' : 'Agent not live or unreachable',
-    ServiceID: '',
-    ServiceName: '',
-    ServiceTags: [],
-  };
-}
-
-/**
- * What all checks of an instance come to. Only its own agent knows them one by one, and `output`: why they do
- * not pass.
- */
-export function toServiceCheck(instance: Instance, output: string): ConsulCheck {
-  const id = serviceIdOf(instance);
-  const status = instance.ownStatus;
-  return {
-    Node: instance.member,
-    CheckID: `service:${id}`,
-    Name: `Service '${instance.name}' check`,
-    Status: status === 'draining' ? 'critical' : status,
-    Notes: '',
-    Output: output,
-    ServiceID: id,
-    ServiceName: instance.name,
-    ServiceTags: instance.tags,
+    ...Object.fromEntries(prefixed),
+    CreateIndex,
+    ModifyIndex,
   };
 }
 
@@ -123,20 +85,95 @@ export interface ConsulCheck {
   readonly Node: string;
   readonly CheckID: string;
   readonly Name: string;
-  readonly Status: string;
+  readonly Status: CheckStatus;
   readonly Notes: string;
   readonly Output: string;
   readonly ServiceID: string;
   readonly ServiceName: string;
   readonly ServiceTags: readonly string[];
+  readonly Type: string;
+  readonly Definition: object;
+  readonly CreateIndex: number;
+  readonly ModifyIndex: number;
+}
+
+/** A check with its latest result. */
+interface CheckState {
+  readonly definition: Pick<CheckDefinition, 'id' | 'name' | 'notes' | 'serviceId'> &
+    Partial<Pick<CheckDefinition, 'way'>>;
+  readonly status: CheckStatus;
+  readonly output: string;
+}
+
+export function toCheck(
+  { definition: { id, name, notes, serviceId, way }, status, output }: CheckState,
+  node: string,
+  service?: { readonly name: string; readonly tags: readonly string[]; readonly since?: number },
+): ConsulCheck {
+  return {
+    Node: node,
+    CheckID: id,
+    Name: name,
+    Status: status,
+    Notes: notes,
+    Output: output,
+    ServiceID: serviceId,
+    ServiceName: service?.name ?? '',
+    ServiceTags: service?.tags ?? [],
+    Type: way?.type === 'fixed' ? 'maintenance' : (way?.type ?? ''),
+    Definition: {},
+    CreateIndex: service?.since ?? 1,
+    ModifyIndex: service?.since ?? 1,
+  };
+}
+
+/**
+ * Whether the member lives. A suspected one may well do, so it passes. `isStale`: this agent suspects its own
+ * network, and goes on with what it knew last.
+ */
+export function toSerfCheck({ name, status }: Member, isStale = false): ConsulCheck {
+  const isAlive = status === 'alive' || status === 'suspect' || isStale;
+  const definition = { id: 'serfHealth', name: 'Serf Health Status', notes: '', serviceId: '' };
+  const output = isAlive ? 'Agent alive and reachable' : 'Agent not live or unreachable';
+  return toCheck({ definition, status: isAlive ? 'passing' : 'critical', output }, name);
+}
+
+/**
+ * The check by which Consul's clients recognise maintenance. Without an instance, that of the whole member.
+ */
+export function toMaintenanceCheck(node: string, reason: string, instance?: Instance): ConsulCheck {
+  const definition = maintenanceCheck(instance ? serviceIdOf(instance) : '', reason);
+  return toCheck({ definition, status: 'critical', output: '' }, node, instance);
+}
+
+/**
+ * What all checks of an instance come to, as the last in the list. Only its own agent knows them one by one,
+ * and so how it is checked and why it does not pass.
+ */
+export function toServiceChecks(instance: Instance, output: string, way?: CheckDefinition['way']): ConsulCheck[] {
+  const { member, name, ownStatus } = instance;
+  const serviceId = serviceIdOf(instance);
+  const definition = {
+    id: `service:${serviceId}`,
+    name: `Service '${name}' check`,
+    notes: '',
+    serviceId,
+    ...(way && { way }),
+  };
+  const summary = toCheck(
+    { definition, status: ownStatus === 'draining' ? 'critical' : ownStatus, output },
+    member,
+    instance,
+  );
+  const { maintenance } = annexOf(instance);
+  return maintenance === undefined ? [summary] : [toMaintenanceCheck(member, maintenance, instance), summary];
 }
 
 /** A service of this agent, as it was registered. */
 export function toAgentService(
-  { id, name, tags, meta, port, address, weight }: ServiceDefinition,
-  catalog: Catalog,
-  node: string,
-): Readonly<Record<string, unknown>> & { readonly ID: string } {
+  { id, name, tags, meta, port, address, weight, taggedAddresses = {}, enableTagOverride = false }: ServiceDefinition,
+  datacenter: string,
+) {
   return {
     ID: id,
     Service: name,
@@ -144,31 +181,11 @@ export function toAgentService(
     Meta: meta,
     Port: port,
     Address: address,
-    TaggedAddresses: {},
+    TaggedAddresses: taggedAddresses,
     Weights: { Passing: weight, Warning: weight },
-    EnableTagOverride: false,
-    Datacenter: catalog.datacenterOf(node),
-  };
-}
-
-/** A check of this agent, with its output. */
-export function toAgentCheck(
-  { running }: Pick<LocalCheck, 'running'>,
-  node: string,
-  service: ServiceDefinition | undefined,
-): ConsulCheck & { readonly Type: string } {
-  const { id, name, notes, serviceId, way } = running.definition;
-  return {
-    Node: node,
-    CheckID: id,
-    Name: name,
-    Status: running.status,
-    Notes: notes,
-    Output: running.output,
-    ServiceID: serviceId,
-    ServiceName: service?.name ?? '',
-    ServiceTags: service?.tags ?? [],
-    Type: way.type === 'fixed' ? 'maintenance' : way.type,
+    EnableTagOverride: enableTagOverride,
+    ...NO_MESH,
+    Datacenter: datacenter,
   };
 }
 

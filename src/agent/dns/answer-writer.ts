@@ -1,4 +1,4 @@
-import { CLASS, DATAGRAM_BYTES, HEADER_BYTES, RCODE, STREAM_BYTES, TYPE } from './format.ts';
+import { CLASS, HEADER_BYTES, OFFERED_BYTES, RCODE, STREAM_BYTES, TYPE } from './format.ts';
 import type { Query } from './query.ts';
 
 const IS_ANSWER = 0x80;
@@ -123,7 +123,7 @@ export class AnswerWriter {
   }
 
   /** The answer in a buffer of its own. */
-  end({ end, hasEdns }: Query, result: number): Buffer {
+  end({ end, hasEdns, ednsFlags }: Query, result: number): Buffer {
     const bytes = this.#bytes;
     const isAuthority = result === RCODE.ok || result === RCODE.noName;
     const flags = IS_ANSWER | (isAuthority ? IS_AUTHORITY : 0) | (this.#isCut ? IS_CUT : 0);
@@ -132,15 +132,15 @@ export class AnswerWriter {
     const { answer, authority, additional } = this.#counts;
     const counts = [end > HEADER_BYTES ? 1 : 0, answer, authority, additional + (hasEdns ? 1 : 0)];
     for (const [i, count] of counts.entries()) bytes.writeUInt16BE(count, 4 + 2 * i);
-    if (hasEdns) this.#writeEdns(result);
+    if (hasEdns) this.#writeEdns(result, ednsFlags);
     return Buffer.from(bytes.subarray(0, this.#at));
   }
 
-  #writeEdns(result: number): void {
+  #writeEdns(result: number, flags: number): void {
     this.name('');
     this.u16(TYPE.OPT);
-    this.u16(DATAGRAM_BYTES);
-    this.u32((result >> 4) << 24);
+    this.u16(OFFERED_BYTES);
+    this.u32(((result >> 4) << 24) | flags);
     this.u16(0);
   }
 }

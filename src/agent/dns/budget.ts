@@ -6,21 +6,35 @@ const SECOND_MS = 1000;
 /** How much each address may still get over UDP in this second. */
 export class Budget {
   readonly #spent = new Map<string, number>();
+  readonly #ownHost: string;
   #endsMs = 0;
+
+  /** `ownHost`: the IP at which the server listens. */
+  constructor(ownHost: string) {
+    this.#ownHost = ownHost;
+  }
 
   /** The longest answer that this address may get now. */
   room(host: string, nowMs: number): number {
-    if (host.startsWith('127.') || host === '::1') return DATAGRAM_BYTES;
+    if (this.#isLocal(host)) return DATAGRAM_BYTES;
     if (nowMs >= this.#endsMs) {
       this.#spent.clear();
       this.#endsMs = nowMs + SECOND_MS;
     }
     const spent = this.#spent.get(host);
     if (spent === undefined && this.#spent.size >= DNS_LIMITS.addresses) return 0;
-    return (spent ?? 0) < DNS_LIMITS.bytesPerSecond ? DATAGRAM_BYTES : 0;
+    // No answer is cut short by the end of the budget: a client that uses a part takes the rest for gone.
+    return (spent ?? 0) + DNS_LIMITS.remoteAnswerBytes <= DNS_LIMITS.bytesPerSecond ? DNS_LIMITS.remoteAnswerBytes : 0;
   }
 
   spend(host: string, bytes: number): void {
-    this.#spent.set(host, (this.#spent.get(host) ?? 0) + bytes);
+    const spent = this.#spent.get(host);
+    if (this.#isLocal(host) || (spent === undefined && this.#spent.size >= DNS_LIMITS.addresses)) return;
+    this.#spent.set(host, (spent ?? 0) + bytes);
+  }
+
+  /** An answer to these never leaves the machine, so a forged sender harms nobody else. */
+  #isLocal(host: string): boolean {
+    return host === this.#ownHost || /^(::ffff:)?127\.|^::1$/.test(host);
   }
 }

@@ -22,7 +22,7 @@ export async function startDns(
   const { host, port } = addressOf(dns ?? String(PORT), PORT);
   const { cluster, catalog, log } = agent;
   const responder = new Responder(new Names(cluster, catalog, systemClock(true)), {
-    domains: consulCompat ? ['hearsay', 'consul'] : ['hearsay'],
+    domains: consulCompat ? ['consul', 'hearsay'] : ['hearsay'],
     ttl: Math.floor(dnsTtl / 1000),
     // A resolver that asks for the server must not be sent to an address that means "all".
     server: /^(0\.0\.0\.0|::)$/.test(host) ? cluster.self.host : host,

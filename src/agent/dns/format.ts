@@ -40,8 +40,10 @@ export const CLASS = { internet: 1, any: 255 } as const;
 export const HEADER_BYTES = 12;
 /** Longest answer over UDP for a client that does not say how much it can take. */
 export const PLAIN_BYTES = 512;
-/** Longest answer over UDP for any client. It fits into one packet on every network. */
-export const DATAGRAM_BYTES = 1232;
+/** Longest answer over UDP: all that a datagram of IPv4 holds. */
+export const DATAGRAM_BYTES = 65_507;
+/** The size that our EDNS record offers. It fits into one packet on every network. */
+export const OFFERED_BYTES = 1232;
 /** Longest answer over TCP. */
 export const STREAM_BYTES = 65_535;
 /** Longest name, with the length of each label. */

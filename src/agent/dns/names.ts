@@ -3,7 +3,7 @@ import type { Cluster, Instance, Member, Registry } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { type Catalog, DATACENTER } from '../services/catalog.ts';
 
-type Services = Pick<Catalog, 'registry'>;
+type Services = Pick<Catalog, 'registry' | 'spellingsOf'>;
 
 /** Members and services change all the time. An index over all of them is made at most so often, ms. */
 const INDEX_MS = 100;
@@ -30,8 +30,8 @@ export class Names {
   readonly #clock: Pick<Clock, 'now'>;
   #nodes: NodeIndex | undefined;
   #nodesMs = 0;
-  #services: ReadonlyMap<string, string> = new Map();
-  #servicesMs = Number.NEGATIVE_INFINITY;
+  #byHost: Map<string, Instance[]> | undefined;
+  #byHostMs = 0;
 
   constructor(cluster: Pick<Cluster, 'members'>, catalog: Services, clock: Pick<Clock, 'now'>) {
     this.#cluster = cluster;
@@ -47,7 +47,7 @@ export class Names {
     const { registry } = this.#catalog;
     if (!registry) return undefined;
     let found = registry.instances(service);
-    if (found.length === 0) found = registry.instances(this.#withCapitals(registry, service));
+    for (const name of this.#catalog.spellingsOf(service)) found = [...found, ...registry.instances(name)];
     if (tag !== undefined) found = found.filter(({ tags }) => tags.some((one) => one.toLowerCase() === tag));
     const { own } = this.#index();
     const wanted = datacenter ?? own;
@@ -71,6 +71,17 @@ export class Names {
     return this.#index().byHost.get(host) ?? [];
   }
 
+  /** Instances that have this IP as an address of their own, whatever their health. */
+  instancesAt(host: string): readonly Instance[] {
+    const { registry } = this.#catalog;
+    return (registry && this.#instancesByHost(registry).get(host)) ?? [];
+  }
+
+  /** In lower case. */
+  datacenterOf(member: string): string | undefined {
+    return this.#index().datacenters.get(member);
+  }
+
   hasDatacenter(name: string): boolean {
     return [...this.#index().datacenters.values()].includes(name);
   }
@@ -79,15 +90,18 @@ export class Names {
     return datacenter === undefined || this.#index().datacenters.get(member) === datacenter;
   }
 
-  /** The name of a service that has capital letters, as it was registered. */
-  #withCapitals(registry: Registry, service: string): string {
+  #instancesByHost(registry: Registry): Map<string, Instance[]> {
     const nowMs = this.#clock.now();
-    if (nowMs - this.#servicesMs >= INDEX_MS) {
-      const names = registry.allNames.filter((name) => name !== name.toLowerCase());
-      this.#services = new Map(names.map((name) => [name.toLowerCase(), name]));
-      this.#servicesMs = nowMs;
+    if (this.#byHost && nowMs - this.#byHostMs < INDEX_MS) return this.#byHost;
+    this.#byHostMs = nowMs;
+    this.#byHost = new Map();
+    for (const instance of registry.allNames.flatMap((name) => registry.all(name))) {
+      if (this.node(instance.member.toLowerCase())?.host === instance.host) continue;
+      const others = this.#byHost.get(instance.host);
+      if (others) others.push(instance);
+      else this.#byHost.set(instance.host, [instance]);
     }
-    return this.#services.get(service) ?? service;
+    return this.#byHost;
   }
 
   #index(): NodeIndex {

@@ -20,12 +20,15 @@ export interface Query {
   /** Longest answer that the client takes over UDP. */
   readonly answerBytes: number;
   readonly hasEdns: boolean;
+  /** The flags of EDNS that the answer repeats: the DO bit (RFC 3225, section 3). */
+  readonly ednsFlags: number;
   /** Why the question cannot be answered; RCODE.ok when it can. */
   readonly problem: number;
 }
 
 const IS_ANSWER = 0x80;
 const OPCODE = 0x78;
+const DNSSEC_OK = 0x8000;
 const DOT = 0x2e;
 /** Type, class, TTL and length of the data, which follow the name of each record. */
 const RECORD_BYTES = 10;
@@ -53,12 +56,13 @@ export function readQuery(packet: Uint8Array): Query | undefined {
     end,
     answerBytes: Math.min(DATAGRAM_BYTES, Math.max(PLAIN_BYTES, edns?.answerBytes ?? 0)),
     hasEdns: edns !== undefined,
+    ednsFlags: (edns?.flags ?? 0) & DNSSEC_OK,
     problem: problemOf(type, u16(packet, nameEnd + 2), edns?.version ?? 0),
   };
 }
 
 function unreadable(problem: number): Query {
-  return { name: '', type: 0, end: HEADER_BYTES, answerBytes: PLAIN_BYTES, hasEdns: false, problem };
+  return { name: '', type: 0, end: HEADER_BYTES, answerBytes: PLAIN_BYTES, hasEdns: false, ednsFlags: 0, problem };
 }
 
 function problemOf(type: number, netClass: number, version: number): number {
@@ -94,6 +98,7 @@ function plain(byte: number): number {
 interface Edns {
   readonly answerBytes: number;
   readonly version: number;
+  readonly flags: number;
 }
 
 const BROKEN = 'broken';
@@ -107,7 +112,11 @@ function findEdns(packet: Uint8Array, from: number): Edns | typeof BROKEN | unde
     if (nameEnd < 0 || nameEnd + RECORD_BYTES > packet.length) return BROKEN;
     if (u16(packet, nameEnd) === TYPE.OPT) {
       if (found || nameEnd !== at + 1) return BROKEN;
-      found = { answerBytes: u16(packet, nameEnd + 2), version: packet[nameEnd + 5] as number };
+      found = {
+        answerBytes: u16(packet, nameEnd + 2),
+        version: packet[nameEnd + 5] as number,
+        flags: u16(packet, nameEnd + 6),
+      };
     }
     at = nameEnd + RECORD_BYTES + u16(packet, nameEnd + 8);
     if (at > packet.length) return BROKEN;

@@ -9,7 +9,7 @@ import type { Names } from './names.ts';
 import { type Query, readQuery } from './query.ts';
 
 export interface ResponderOptions {
-  /** Such as `['hearsay', 'consul']`. Names of members at an address are in the first one. */
+  /** Such as `['consul', 'hearsay']`. Names of members at an address are in the first one. */
   readonly domains: readonly string[];
   /** How long others may keep an answer, s; also one that says "there is none". */
   readonly ttl: number;
@@ -95,11 +95,8 @@ export class Responder {
         if (member) this.#writeNode(query, member);
         return member || this.#names.isParentOfNodes(asked.name) ? RCODE.ok : RCODE.noName;
       }
-      case 'reverse': {
-        const names = this.#names.nodesAt(asked.host).filter(({ name }) => HOST_NAME.test(name));
-        for (const { name } of names) this.#writeName(query.name, TYPE.PTR, `${name}.node.${this.#options.domains[0]}`);
-        return names.length > 0 ? RCODE.ok : RCODE.noName;
-      }
+      case 'reverse':
+        return this.#writeReverse(query, asked.host);
       case 'datacenter':
         return this.#names.hasDatacenter(asked.datacenter) ? RCODE.ok : RCODE.noName;
       case 'domain':
@@ -160,6 +157,23 @@ export class Responder {
     }
   }
 
+  /** The members at an IP, or else the services that have it as an address of their own. */
+  #writeReverse({ name }: Query, host: string): number {
+    const domain = this.#options.domains[0] as string;
+    const nodes = this.#names.nodesAt(host).map((node) => `${node.name}.node.${this.#placeOf(node.name, domain)}`);
+    const toName = (one: Instance): string => `${one.name}.service.${this.#placeOf(one.member, domain)}`;
+    const all = nodes.length > 0 ? nodes : this.#names.instancesAt(host).map(toName);
+    const found = [...new Set(all)].filter((one) => HOST_NAME.test(one));
+    for (const one of found) this.#writeName(name, TYPE.PTR, one);
+    return found.length > 0 ? RCODE.ok : RCODE.noName;
+  }
+
+  /** The end of a name that an answer makes up. In Consul's domain it has the datacenter, as in Consul. */
+  #placeOf(member: string, domain: string): string {
+    const datacenter = domain === 'consul' ? this.#names.datacenterOf(member) : undefined;
+    return datacenter !== undefined && /^[\w-]{1,63}$/.test(datacenter) ? `${datacenter}.${domain}` : domain;
+  }
+
   #writeDomain({ name, type }: Query): void {
     if (type === TYPE.SOA || type === TYPE.ANY) this.#writeStart(name, 'answer');
     if (type !== TYPE.NS && type !== TYPE.ANY) return;
@@ -203,7 +217,7 @@ export class Responder {
     const node = this.#names.node(member.toLowerCase());
     const isAtNode = node?.host === host && HOST_NAME.test(member);
     const short = isAtNode ? `${member}.node` : ip && `${Buffer.from(ip).toString('hex')}.addr`;
-    const name = short ? `${short}.${domain}` : host;
+    const name = short ? `${short}.${this.#placeOf(member, domain)}` : host;
     if (!HOST_NAME.test(name)) return undefined;
     const target = { name, encoded: encodeName(name), ip };
     // A new member may not be in the index yet. Then its name is looked for again.

@@ -34,13 +34,14 @@ export class DnsServer {
   readonly #udp: UdpSocket;
   readonly #tcp: Server;
   readonly #connections = new Set<Socket>();
-  readonly #budget = new Budget();
+  readonly #budget: Budget;
   readonly #options: DnsServerOptions;
 
   private constructor(options: DnsServerOptions, host: string, udp: UdpSocket, tcp: Server, port: number) {
     this.#options = options;
     this.host = host;
     this.port = port;
+    this.#budget = new Budget(host);
     this.#udp = udp;
     this.#tcp = tcp;
     udp.on('error', options.onFault);

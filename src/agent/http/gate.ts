@@ -76,7 +76,9 @@ export class Gate {
   /** Throws an HttpError when the request has no right to it. */
   check(head: RequestHead, from: HttpRequest['from'], access: Route['access']): void {
     if (access === 'open' || from === 'socket') return;
-    const token = tokenOf(head.headers);
+    // As in Consul without ACLs, a token that is left in a client's settings does no harm, and gives no
+    // right.
+    const token = this.#tokens.length > 0 ? tokenOf(head.headers) : undefined;
     if (token === undefined) this.#checkWithoutToken(head, from, access);
     else if (!this.#isValid(token)) throw unauthorized(`This token is not valid. ${this.#whereTokensAre()}`);
     else if (access !== 'read' && from === 'network' && !this.#access.allowsRemoteWrite) {
@@ -144,7 +146,7 @@ function tokenOf(headers: RequestHead['headers']): string | undefined {
   const bearer = /^Bearer +(\S+) *$/i.exec(headers['authorization'] ?? '')?.[1];
   if (bearer !== undefined) return bearer;
   if (headers['authorization'] !== undefined) return '';
-  if (headers['x-consul-token'] !== undefined) return headers['x-consul-token'];
+  if (headers['x-consul-token']) return headers['x-consul-token'];
   const protocols = headers['sec-websocket-protocol']?.split(/ *, */) ?? [];
   const carrier = protocols.find((protocol) => protocol.startsWith(TOKEN_PROTOCOL));
   return carrier && Buffer.from(carrier.slice(TOKEN_PROTOCOL.length), 'base64url').toString();

@@ -88,7 +88,7 @@ export function chooseServer({ server = 'auto', uwsFrom }: Pick<ListenOptions, '
   if (server === 'auto') return { reason: uws };
   throw new HearsayError(
     'ERR_CONFIG_INVALID',
-    `http-server: ${uws}. Install it beside hearsay (npm install uWebSockets.js@npm:uwebsockets), or leave the choice to "auto"`,
+    `http-server: ${uws}. Install it beside hearsay as docs/api.md says, or leave the choice to "auto"`,
   );
 }
 

@@ -73,7 +73,9 @@ export function loadUws(from: string = import.meta.url): Uws | string {
     return createRequire(from)('uWebSockets.js') as Uws;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'MODULE_NOT_FOUND') return 'uWebSockets.js is not installed';
-    return `uWebSockets.js does not load here: ${message.trim().split('\n').at(-1)}`;
+    if (code === 'MODULE_NOT_FOUND' && message.includes("'uWebSockets.js'")) return 'uWebSockets.js is not installed';
+    // The cause is the last line before the stack of files that required it.
+    const cause = message.split('\nRequire stack:')[0]?.trim().split('\n').at(-1);
+    return `uWebSockets.js does not load on Node.js ${process.versions.node}: ${cause}`;
   }
 }

@@ -35,8 +35,8 @@ export type HttpMethod = 'GET' | 'PUT' | 'POST' | 'DELETE';
 export interface Route {
   readonly method: HttpMethod;
   /**
-   * `/v1/agent/join/:address`; a part that begins with a colon takes any text without a slash. When the last
-   * one begins with a star, as in `/v1/kv/*key`, it takes the rest of the path.
+   * `/v1/agent/join/:address`; a part that begins with a colon takes any text, and the last one the rest of
+   * the path. With a star, as in `/v1/kv/*key`, the rest may be empty.
    */
   readonly path: string;
   /**

@@ -16,7 +16,7 @@ interface Entry {
 export class Router {
   /** Routes by the number of parts of their paths. Those with fewer named parts come first. */
   readonly #entries = new Map<number, Entry[]>();
-  /** Routes whose last part takes the rest of the path. */
+  /** Routes whose last part takes the rest of the path, when no route has as many parts as the path. */
   readonly #open: Entry[] = [];
   readonly #paths: readonly string[];
 
@@ -31,6 +31,8 @@ export class Router {
       entries.sort((a, b) => named(a.parts) - named(b.parts));
       if (!isOpen) this.#entries.set(parts.length, entries);
     }
+    // Clients of Consul do not escape the slashes in an id.
+    this.#open.push(...[...this.#entries.values()].flat().filter(({ parts }) => parts.at(-1)?.startsWith(':')));
     this.#paths = [...new Set(routes.map(({ path }) => path))];
   }
 
@@ -38,10 +40,10 @@ export class Router {
   find(method: string, path: string): Match {
     const given = path.split('/');
     const fitting = (this.#entries.get(given.length) ?? []).filter(({ parts }) =>
-      parts.every((part, i) => (part.startsWith(':') ? given[i] !== '' : part === given[i])),
+      parts.every((part, i) => fits(part, given[i])),
     );
     if (fitting.length === 0) {
-      const beginsLike = ({ parts }: Entry): boolean => parts.every((part, i) => part[0] === '*' || part === given[i]);
+      const beginsLike = ({ parts }: Entry): boolean => parts.every((part, i) => fits(part, given[i]));
       fitting.push(...this.#open.filter((entry) => given.length >= entry.parts.length && beginsLike(entry)));
     }
     if (fitting.length === 0) throw new HttpError(404, `There is no ${path}.${this.#advice(path)}`);
@@ -64,6 +66,10 @@ export class Router {
   }
 }
 
+function fits(part: string, given: string | undefined): boolean {
+  return part[0] === '*' || (part[0] === ':' ? given !== '' : part === given);
+}
+
 function named(parts: readonly string[]): number {
   return parts.filter((part) => part.startsWith(':')).length;
 }
@@ -77,7 +83,7 @@ function paramsOf(parts: readonly string[], given: readonly string[]): Readonly<
   const params: Record<string, string> = {};
   for (const [i, part] of parts.entries()) {
     if (!/^[:*]/.test(part)) continue;
-    const text = part[0] === '*' ? given.slice(i).join('/') : (given[i] as string);
+    const text = i === parts.length - 1 ? given.slice(i).join('/') : (given[i] as string);
     try {
       params[part.slice(1)] = decodeURIComponent(text);
     } catch {

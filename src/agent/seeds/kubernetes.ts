@@ -45,7 +45,9 @@ export async function kubernetesMembers(
     path: `/apis/discovery.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/endpointslices?labelSelector=${encodeURIComponent(`kubernetes.io/service-name=${service}`)}`,
   });
   return ((list as SliceList).items ?? []).flatMap(({ ports, endpoints }) => {
-    const port = ports?.find(({ name }) => name?.startsWith('gossip'))?.port ?? DEFAULT_PORT;
+    const named = (start: RegExp) => ports?.find(({ name }) => start.test(name ?? ''));
+    // Any other port may be that of the application, even if it is the only one.
+    const port = (named(/^gossip/) ?? named(/^(serf(?!-?wan)|memberlist)/))?.port ?? DEFAULT_PORT;
     const present = (endpoints ?? []).filter(({ conditions }) => conditions?.terminating !== true);
     const ips = present.flatMap(({ addresses = [] }) => addresses.flatMap((address) => parseIp(address) ?? []));
     return ips.map((ip) => formatAddress({ ip, port }));

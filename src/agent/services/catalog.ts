@@ -19,6 +19,8 @@ export class Catalog {
   #isOpen: (registry: Registry) => void = () => undefined;
   #opening: Promise<Registry> | undefined;
   #registry: Registry | undefined;
+  /** Names of services that have capitals, by their lower case. */
+  readonly #spellings = new Map<string, string[]>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -58,11 +60,40 @@ export class Catalog {
     return (member && zoneNameOf(member)) ?? DATACENTER;
   }
 
+  /** A member by its name, in any letter case. */
+  node(name: string): Member | undefined {
+    return this.#cluster.member(name) ?? this.nodes.find((node) => node.name.toLowerCase() === name.toLowerCase());
+  }
+
+  /** All instances of all services, whatever their health. */
+  get instances(): readonly Instance[] {
+    const registry = this.registry;
+    return registry?.allNames.flatMap((name) => registry.all(name)) ?? [];
+  }
+
+  /** The instances of a service, however they spell its name. `near`: the nearest of each spelling first. */
+  instancesOf(service: string, near = false): readonly Instance[] {
+    const lower = service.toLowerCase();
+    return [lower, ...this.spellingsOf(lower)].flatMap((name) => this.registry?.all(name, { near }) ?? []);
+  }
+
+  /** The names with capitals under which a service is registered. `service` is in lower case. */
+  spellingsOf(service: string): readonly string[] {
+    return this.#spellings.get(service) ?? [];
+  }
+
   /** Everything that a member runs, whatever its health. */
   servicesOf(member: string): readonly Instance[] {
-    const registry = this.registry;
-    const all = registry?.allNames.flatMap((name) => registry.all(name)) ?? [];
-    return all.filter((one) => one.member === member);
+    return this.instances.filter((one) => one.member === member);
+  }
+
+  #noteSpelling(registry: Registry, name: string): void {
+    const lower = name.toLowerCase();
+    if (lower === name) return;
+    const others = (this.#spellings.get(lower) ?? []).filter((one) => one !== name);
+    const all = registry.all(name).length > 0 ? [...others, name] : others;
+    if (all.length > 0) this.#spellings.set(lower, all);
+    else this.#spellings.delete(lower);
   }
 
   async #open(): Promise<Registry> {
@@ -70,6 +101,9 @@ export class Catalog {
     // It answers with what it has, when the others are slow.
     const isHere = this.#cluster.map(MAP).synced({ signal: AbortSignal.timeout(FIRST_MS) });
     await isHere.catch(() => undefined);
+    for (const name of registry.allNames) this.#noteSpelling(registry, name);
+    // Followers are called in the middle of a change.
+    registry.follow((name) => queueMicrotask(() => this.#noteSpelling(registry, name)));
     this.#registry = registry;
     this.#isOpen(registry);
     return registry;

@@ -1,8 +1,17 @@
+import { isRecord } from '../../cluster/checks.ts';
 import { encodeRecord } from '../../registry/record.ts';
 import { toAnnounced } from '../../registry/registration.ts';
 import { parseAddressParts } from '../../util/address.ts';
 import { parseChoice } from '../../util/parse.ts';
 import { type Author, Fields } from './fields.ts';
+
+interface Connection {
+  readonly address: string;
+  readonly usesTls: boolean;
+  readonly verifiesTls: boolean;
+  /** The name in the certificate, where that is not the host of the address. */
+  readonly tlsName?: string;
+}
 
 /** How a check finds out whether something works. */
 export type CheckWay =
@@ -16,8 +25,8 @@ export type CheckWay =
       readonly verifiesTls: boolean;
       readonly tlsName: string;
     }
-  | { readonly type: 'tcp'; readonly address: string; readonly usesTls: boolean; readonly verifiesTls: boolean }
-  | { readonly type: 'grpc'; readonly address: string; readonly usesTls: boolean; readonly verifiesTls: boolean }
+  | ({ readonly type: 'tcp' } & Connection)
+  | ({ readonly type: 'grpc' } & Connection)
   /** Somebody has to say within this time that it works. */
   | { readonly type: 'ttl'; readonly ttlMs: number }
   /** It stays as it is until it is removed. */
@@ -47,6 +56,9 @@ export interface CheckDefinition {
   readonly deregisterAfterMs: number;
 }
 
+/** Further addresses of a service by purpose, such as `wan`. */
+export type TaggedAddresses = Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
+
 export interface ServiceDefinition {
   readonly id: string;
   readonly name: string;
@@ -56,6 +68,9 @@ export interface ServiceDefinition {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
+  /** These two have no effect here. They are handed back to clients. */
+  readonly taggedAddresses?: TaggedAddresses;
+  readonly enableTagOverride?: boolean;
   readonly checks: readonly CheckDefinition[];
 }
 
@@ -80,11 +95,13 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
     address: fields.text('Address').replace(/^\[(.*)\]$/, '$1'),
     port: fields.number('Port', 0),
     weight: weights.number('Passing', 1),
+    ...taggedAddressesOf(fields, author),
+    ...(fields.isTrue('EnableTagOverride') ? { enableTagOverride: true } : {}),
   };
   if (name === '') fields.complain('Name: a service needs one');
   fields.refuse(['Kind', 'Connect', 'Proxy'], NO_MESH);
   fields.refuse(['SocketPath'], 'other members cannot reach a socket of this machine; give a Port');
-  fields.ignore('TaggedAddresses', 'EnableTagOverride', 'Namespace', 'Partition', 'Locality', 'Token');
+  fields.ignore('Namespace', 'Partition', 'Locality', 'Token');
   weights.ignore('Warning');
   weights.finish('Weights object');
   fields.finish('service');
@@ -98,6 +115,17 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
       serviceId: id,
     })),
   };
+}
+
+function taggedAddressesOf(service: Fields, author: Author): Pick<ServiceDefinition, 'taggedAddresses'> {
+  const given = service.value('TaggedAddresses');
+  const pairs = Object.entries(isRecord(given) ? given : {}).map(([name, value]) => {
+    const fields = new Fields(value, author);
+    const address = { Address: fields.text('Address'), Port: fields.number('Port', 0) };
+    fields.finish('tagged address');
+    return [name, address] as const;
+  });
+  return pairs.length === 0 ? {} : { taggedAddresses: Object.fromEntries(pairs) };
 }
 
 /** Go clients send an empty struct where a service has no check. */
@@ -182,8 +210,9 @@ function wayOf(fields: Fields, { isFile, warn }: Author): CheckWay | undefined {
     if (address && !hasPort(address))
       fields.complain(`${name}: expected a host and a port such as 127.0.0.1:5432, got ${address}`);
   }
-  if (tcp) return { type: 'tcp', address: tcp, usesTls: tcpTls, verifiesTls };
-  if (grpc) return { type: 'grpc', address: grpc, usesTls: grpcTls, verifiesTls };
+  const tls = { verifiesTls, ...(http.tlsName === '' ? {} : { tlsName: http.tlsName }) };
+  if (tcp) return { type: 'tcp', address: tcp, usesTls: tcpTls, ...tls };
+  if (grpc) return { type: 'grpc', address: grpc, usesTls: grpcTls, ...tls };
   if (ttlMs > 0) return { type: 'ttl', ttlMs };
   if (args.length > 0) return { type: 'script', args };
   if (service || node) return { type: 'alias', service, node };

@@ -5,12 +5,16 @@ import type { AgentLog } from '../context.ts';
 
 /** Where keys and values are, on all agents that were asked for one. */
 const MAP = 'hearsay.kv';
-/** All agents hold everything, and look through all keys for those that begin alike. */
-const LIMITS = { records: 100_000, totalBytes: 64 << 20 };
 /** Behind each value stand its flags and when it was written first and last: three numbers. */
 const BEHIND_BYTES = 24;
-/** The longest value, so that it fits into the map together with them. */
-export const VALUE_BYTES_MAX = 65_536 - BEHIND_BYTES;
+export const VALUE_BYTES_MAX = 65_536;
+/** All agents hold everything, and look through all keys for those that begin alike. */
+const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES_MAX + BEHIND_BYTES };
+/**
+ * Flags beyond 2^53 are stored as a 64-bit integer, not as a float. This is added to the time of creation to
+ * say so, which also makes an agent that knows only floats skip the entry.
+ */
+const WIDE_FLAGS = 0.5;
 /** How long the first question waits for the keys of the other members, ms. */
 const FIRST_MS = 2000;
 const FILE = 'kv.snapshot';
@@ -20,7 +24,8 @@ const SAVE_MS = 5000;
 export interface KvEntry {
   readonly key: string;
   readonly value: Uint8Array;
-  readonly flags: number;
+  /** Up to 64 bits; a bigint only beyond Number.MAX_SAFE_INTEGER. */
+  readonly flags: number | bigint;
   /** When it was written, ms since 1970. It grows with each write, whatever the clocks say. */
   readonly createdAt: number;
   readonly modifiedAt: number;
@@ -103,12 +108,21 @@ export function entriesBelow(map: ClusterMap, prefix: string): KvEntry[] {
   return entries.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-export function writeEntry(map: ClusterMap, key: string, value: Uint8Array, flags: number, nowMs: number): void {
+export function writeEntry(
+  map: ClusterMap,
+  key: string,
+  value: Uint8Array,
+  flags: KvEntry['flags'],
+  nowMs: number,
+): void {
   const before = readEntry(map, key);
   const modifiedAt = Math.max(nowMs, (before?.modifiedAt ?? 0) + 1);
   const behind = new DataView(new ArrayBuffer(BEHIND_BYTES));
-  for (const [i, number] of [flags, before?.createdAt ?? modifiedAt, modifiedAt].entries())
-    behind.setFloat64(i * 8, number);
+  const isWide = flags > Number.MAX_SAFE_INTEGER;
+  if (isWide) behind.setBigUint64(0, BigInt(flags));
+  else behind.setFloat64(0, Number(flags));
+  behind.setFloat64(8, (before?.createdAt ?? modifiedAt) + (isWide ? WIDE_FLAGS : 0));
+  behind.setFloat64(16, modifiedAt);
   map.set(key, Buffer.concat([value, new Uint8Array(behind.buffer)]));
 }
 
@@ -117,7 +131,9 @@ function decode(key: string, stored: Uint8Array): KvEntry | undefined {
   const length = stored.length - BEHIND_BYTES;
   if (length < 0) return undefined;
   const behind = new DataView(stored.buffer, stored.byteOffset + length);
-  const [flags, createdAt, modifiedAt] = [0, 8, 16].map((at) => behind.getFloat64(at)) as [number, number, number];
-  if (![flags, createdAt, modifiedAt].every(Number.isSafeInteger)) return undefined;
+  const isWide = behind.getFloat64(8) % 1 === WIDE_FLAGS;
+  const flags = isWide ? behind.getBigUint64(0) : behind.getFloat64(0);
+  const [createdAt, modifiedAt] = [behind.getFloat64(8) - (isWide ? WIDE_FLAGS : 0), behind.getFloat64(16)];
+  if (![isWide ? 0 : flags, createdAt, modifiedAt].every(Number.isSafeInteger)) return undefined;
   return { key, value: stored.subarray(0, length), flags, createdAt, modifiedAt };
 }

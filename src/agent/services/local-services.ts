@@ -1,9 +1,11 @@
 import { type Cluster, HearsayError, type Registration } from '../../index.ts';
+import type { Announcement } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { CheckResult } from '../checks/run.ts';
 import { CheckHost, RunningCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../context.ts';
 import { withOneTimer } from '../one-timer.ts';
+import { announcementOf } from './annex.ts';
 import type { CheckDefinition, CheckStatus, CheckWay, ServiceDefinition } from './definition.ts';
 
 /** Who has defined something: a program over HTTP, or a configuration file. */
@@ -80,7 +82,7 @@ export class LocalServices {
 
   /** The checks that say how a service is: its own, and those of the whole member. */
   checksOf(serviceId: string): readonly RunningCheck[] {
-    const checks = ['', serviceId].flatMap((id) => [...(this.#byService.get(id)?.values() ?? [])]);
+    const checks = [...new Set(['', serviceId])].flatMap((id) => [...(this.#byService.get(id)?.values() ?? [])]);
     return checks.map(({ running }) => running);
   }
 
@@ -105,10 +107,10 @@ export class LocalServices {
   }
 
   async #register(definition: ServiceDefinition, origin: Origin, keepsChecks: boolean): Promise<void> {
-    const { id, name, port, tags, meta, weight, address: host } = definition;
+    const { id, name, port } = definition;
     this.#assertRoomFor(definition.checks);
     const before = this.#services.get(id);
-    const announcement = { id, name, port, tags, meta, weight, host };
+    const announcement = this.#announcementOf(definition);
     const status = worstOf([
       ...definition.checks.map((check) => this.#checks.get(check.id)?.running ?? check),
       ...this.checksOf(keepsChecks ? id : ''),
@@ -172,9 +174,8 @@ export class LocalServices {
    */
   setMaintenance(serviceId: string, isOn: boolean, reason: string): boolean {
     if (serviceId !== '' && !this.#services.has(serviceId)) return false;
-    const id = serviceId === '' ? MAINTENANCE.node : `${MAINTENANCE.service}${serviceId}`;
-    if (!isOn) this.deregisterCheck(id);
-    else this.registerCheck(maintenanceCheck(id, serviceId, reason), 'program');
+    if (!isOn) this.deregisterCheck(maintenanceId(serviceId));
+    else this.registerCheck(maintenanceCheck(serviceId, reason), 'program');
     return true;
   }
 
@@ -226,10 +227,18 @@ export class LocalServices {
     const one = this.#services.get(serviceId);
     for (const { definition, registration } of serviceId === '' ? this.services : one ? [one] : []) {
       const checks = this.checksOf(definition.id);
-      const problems = checks.filter(({ status }) => status !== 'passing').map(({ output }) => output);
+      const problems = checks
+        .filter(({ status }) => status !== 'passing')
+        .map(({ output, definition }) => (definition.way.type === 'fixed' ? definition.notes : output));
       registration.set(worstOf(checks), problems.join('; '));
+      if (isNew) registration.replace(this.#announcementOf(definition));
     }
     if (isNew) this.#tell(false);
+  }
+
+  #announcementOf(definition: ServiceDefinition): Announcement {
+    const reasonOf = (serviceId: string) => this.#checks.get(maintenanceId(serviceId))?.running.definition.notes;
+    return announcementOf(definition, { maintenance: reasonOf(definition.id), nodeMaintenance: reasonOf('') });
   }
 
   #giveUp({ definition: { id, serviceId, deregisterAfterMs } }: RunningCheck): void {
@@ -243,7 +252,8 @@ export class LocalServices {
 
   #statusOfAlias({ service, node }: Extract<CheckWay, { readonly type: 'alias' }>): CheckResult {
     if (node === '' || node === this.#cluster.name) {
-      if (!this.#services.has(service)) return { status: 'critical', output: `there is no service ${service} here` };
+      if (service !== '' && !this.#services.has(service))
+        return { status: 'critical', output: `there is no service ${service} here` };
       return {
         status: worstOf(this.checksOf(service).filter(({ definition }) => definition.way.type !== 'alias')),
         output: '',
@@ -264,9 +274,14 @@ export class LocalServices {
   }
 }
 
-function maintenanceCheck(id: string, serviceId: string, reason: string): CheckDefinition {
+function maintenanceId(serviceId: string): string {
+  return serviceId === '' ? MAINTENANCE.node : `${MAINTENANCE.service}${serviceId}`;
+}
+
+/** '' is the whole member. */
+export function maintenanceCheck(serviceId: string, reason: string): CheckDefinition {
   return {
-    id,
+    id: maintenanceId(serviceId),
     serviceId,
     name: serviceId === '' ? 'Node Maintenance Mode' : 'Service Maintenance Mode',
     notes: reason || 'Maintenance mode is enabled, without a reason.',

@@ -301,6 +301,13 @@ export const SETTINGS = {
     flag: '',
     default: false,
   },
+  consistentAsStale: {
+    kind: SWITCH,
+    group: 'services',
+    help: 'answer reads with ?consistent from the local copy, like any other; Traefik needs this for its KV provider',
+    flag: '',
+    default: false,
+  },
   logLevel: {
     kind: choice(['debug', 'info', 'warn', 'error'], { trace: 'debug', warning: 'warn', err: 'error' }),
     group: 'run',

@@ -3,7 +3,7 @@ import { isDeepStrictEqual, promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { ClusterEvent, Member, SuspicionReport } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
-import { saidTags } from '../api/members.ts';
+import { saidTags } from '../api/member-shape.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel, HttpServer, Viewer } from '../http/port.ts';
 import { Columns } from './columns.ts';

@@ -119,8 +119,7 @@ describe('blocking queries', () => {
     expect(textOf(await next)).toBe('2');
   });
 
-  test('what needs a leader is refused, and so is a wait that is no time', async () => {
-    await expect(ask('consistent')).rejects.toMatchObject({ status: 501 });
+  test('a wait that is no time is refused', async () => {
     await expect(ask('wait=soon')).rejects.toMatchObject({ status: 400 });
   });
 });

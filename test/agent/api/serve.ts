@@ -20,8 +20,8 @@ afterEach(async () => {
 });
 
 /** Serves a cluster as an agent does; ends after the test. */
-export async function serve(cluster: Cluster): Promise<HttpServer> {
-  const agent = fakeContext(cluster);
+export async function serve(cluster: Cluster, settings = {}): Promise<HttpServer> {
+  const agent = { ...fakeContext(cluster), settings };
   const clock = systemClock(true);
   const view = new View(agent, clock);
   const folder = mkdtempSync(join(tmpdir(), 'hearsay-api-'));

@@ -32,7 +32,6 @@ test('keys and values are written at one agent, read at another, and a watcher h
   expect(await read('app/?recurse')).toMatchObject([{ Key: 'app/deep/er', Value: null }, { Key: 'app/limit' }, {}]);
   expect((await ask(here, '/v1/kv/b?raw')).text).toBe('c');
 
-  expect((await put('big', 'x'.repeat(65_530))).text).toContain('A value may have 65512 bytes');
   expect((await put('', 'x')).text).toContain('no key');
   await ask(here, '/v1/kv/app/?recurse', { method: 'DELETE' });
   expect(await read('?keys')).toEqual(['b']);

@@ -69,7 +69,7 @@ test('a wrong registration names every fault, and a script is never taken over H
   expect(await refused('{')).toContain('The body is no JSON');
   expect(await refused({ nmae: 'web', port: 'http' })).toMatch(/Port.*Name: a service needs one.*did you mean Name/is);
   expect(await refused({ name: 'web', port: 70_000 })).toContain('port: expected');
-  expect(await refused({ name: 'a b' })).toContain('name: expected');
+  expect(await refused({ name: 'a\nb' })).toContain('name: expected');
   expect(await refused({ name: 'web', check: { args: ['id'], interval: '5s' } })).toContain('configuration files');
   expect(await refused({ name: 'web', check: { http: 'localhost:80' } })).toMatch(/HTTP: expected a URL/);
   expect(await refused({ name: 'web', check: { tcp: '9', interval: '5s' } })).toMatch(
@@ -90,7 +90,7 @@ test('what needs consensus is refused with a sentence, and nothing is written', 
     expect([path, status, text.length > 30]).toEqual([path, 501, true]);
   }
   expect((await ask(server, '/v1/kv/a')).status).toBe(404);
-  expect((await ask(server, '/v1/catalog/nodes?dc=mars')).text).toContain('There is no datacenter mars');
+  expect((await ask(server, '/v1/catalog/nodes?dc=mars')).text).toContain('No path to datacenter "mars"');
   expect((await ask(server, '/v1/kv/a?filter=x')).status).toBe(501);
   expect((await put(server, '/v1/txn', [])).status).toBe(501);
   expect((await put(server, '/v1/catalog/register', {})).text).toContain('PUT /v1/agent/service/register');

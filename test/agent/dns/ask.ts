@@ -1,5 +1,6 @@
 import { type Answer, decode, encode, type RecordType } from 'dns-packet';
 import type { Responder } from '../../../src/agent/dns/responder.ts';
+import type { Registry } from '../../../src/index.ts';
 
 /** The types of the package lack ANY. */
 export type AskedType = RecordType | 'ANY';
@@ -66,4 +67,11 @@ function textOf(record: Answer): string {
   }
   if (record.type === 'SOA') return `${record.data.mname} ${record.data.rname} ${record.data.minimum}`;
   return String((record as { readonly data?: unknown }).data);
+}
+
+/** What DNS needs of an agent's catalog. */
+export function catalogOf(registry: Registry) {
+  const spellingsOf = (lower: string) =>
+    registry.allNames.filter((one) => one !== lower && one.toLowerCase() === lower);
+  return { registry, spellingsOf };
 }

@@ -35,11 +35,12 @@ describe('a question', () => {
       end: 37,
       answerBytes: 1000,
       hasEdns: true,
+      ednsFlags: 0,
       problem: RCODE.ok,
     });
     expect(readQuery(question('a.hearsay'))).toMatchObject({ answerBytes: 512, hasEdns: false });
     expect(readQuery(question('a.hearsay', 'A', { udpBytes: 100 }))?.answerBytes).toBe(512);
-    expect(readQuery(question('a.hearsay', 'A', { udpBytes: 9000 }))?.answerBytes).toBe(1232);
+    expect(readQuery(question('a.hearsay', 'A', { udpBytes: 9000 }))?.answerBytes).toBe(9000);
   });
 
   it('gets no answer when it is an answer itself, or has no header', () => {

@@ -5,7 +5,7 @@ import { Responder } from '../../../src/agent/dns/responder.ts';
 import type { Registration } from '../../../src/index.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 import { zonedCluster } from '../../helpers/zones.ts';
-import { ask, question } from './ask.ts';
+import { ask, catalogOf, question } from './ask.ts';
 
 /** Three members at 10.0.0.1 to 10.0.0.3, each with `instances` of web. The last one has the DNS server. */
 async function start(instances = 1) {
@@ -23,7 +23,7 @@ async function start(instances = 1) {
   await sim.untilAsync(() => registry.instances('web').length === 3 * instances, 5000);
   let nowMs = 0;
   const clock = { now: () => (nowMs += 1000) };
-  const catalog = { registry };
+  const catalog = catalogOf(registry);
   const names = new Names(cluster, catalog, clock);
   const responder = new Responder(names, { domains: ['hearsay', 'consul'], ttl: 7, server: '127.0.0.1' });
   return { sim, cluster, registry, own, responder };
@@ -139,7 +139,7 @@ describe('DNS for services', () => {
     const registry = sim.cluster('paris-0').registry();
     await sim.untilAsync(() => registry.instances('web').length === 2, 20_000);
     let nowMs = 0;
-    const names = new Names(sim.cluster('paris-0'), { registry }, { now: () => (nowMs += 1000) });
+    const names = new Names(sim.cluster('paris-0'), catalogOf(registry), { now: () => (nowMs += 1000) });
     const responder = new Responder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
     const membersOf = (name: string): string[] =>
       ask(responder, name, 'SRV').found.map((text) => text.split(' ').at(-1) as string);
@@ -158,10 +158,11 @@ describe('DNS for services', () => {
     expect(plain).toMatchObject({ isCut: true, result: 'NOERROR' });
     expect(plain.bytes).toBeLessThanOrEqual(512);
     expect(plain.found.length).toBeGreaterThan(8);
-    const large = ask(responder, 'web.service.hearsay', 'SRV', { udpBytes: 65_000 });
+    const large = ask(responder, 'web.service.hearsay', 'SRV', { udpBytes: 1232 });
     expect(large.isCut).toBe(true);
     expect(large.bytes).toBeLessThanOrEqual(1232);
     expect(large.found.length).toBeGreaterThan(plain.found.length);
+    expect(ask(responder, 'web.service.hearsay', 'SRV', { udpBytes: 8192 }).found).toHaveLength(120);
     const whole = ask(responder, 'web.service.hearsay', 'SRV', { isStream: true });
     expect(whole).toMatchObject({ isCut: false });
     expect([whole.found.length, whole.more.length]).toEqual([120, 3]);
@@ -206,6 +207,28 @@ describe('DNS for members', () => {
     ]);
     const other = '8.8.8.8.in-addr.arpa';
     expect(ask(responder, other, 'PTR')).toMatchObject({ result: 'NXDOMAIN', authority: [] });
+  });
+});
+
+describe("DNS in Consul's domain", () => {
+  it('targets and reverse names have the datacenter, and an address of a service gives its name', async () => {
+    const { cluster, registry } = await start();
+    await registry.announce({ name: 'db', id: 'db', host: '192.0.2.9', port: 1 }, 'passing');
+    const names = new Names(cluster, catalogOf(registry), { now: () => 0 });
+    const responder = new Responder(names, { domains: ['consul', 'hearsay'], ttl: 0, server: '127.0.0.1' });
+    const found = (name: string, type: 'SRV' | 'PTR' | 'A') =>
+      ask(responder, name, type).found.map((one) => one.split(' ').at(-1));
+    expect(found('db.service.consul', 'SRV')).toEqual(['c0000209.addr.dc1.consul']);
+    expect(found('c0000209.addr.dc1.consul', 'A')).toEqual(['192.0.2.9']);
+    expect(found('1.0.0.10.in-addr.arpa', 'PTR')).toEqual(['web-1.node.dc1.consul']);
+    expect(found('9.2.0.192.in-addr.arpa', 'PTR')).toEqual(['db.service.dc1.consul']);
+  });
+
+  it('the DO bit of a question is copied into the answer', async () => {
+    const { responder } = await unchanged;
+    const packet = question('web.service.consul', 'A', { udpBytes: 1232 });
+    packet.writeUInt16BE(0xffff, packet.length - 4);
+    expect(responder.answer(packet, false)?.subarray(-4).readUInt16BE()).toBe(0x8000);
   });
 });
 

@@ -8,7 +8,7 @@ import { Names } from '../../../src/agent/dns/names.ts';
 import { Responder } from '../../../src/agent/dns/responder.ts';
 import { type Answer, DnsServer } from '../../../src/agent/dns/server.ts';
 import { Simulation } from '../../../src/sim/index.ts';
-import { question, read } from './ask.ts';
+import { catalogOf, question, read } from './ask.ts';
 
 const faults: unknown[] = [];
 let answers = 0;
@@ -26,7 +26,7 @@ async function start(instances = 1): Promise<DnsServer> {
   const cluster = sim.cluster('a');
   const registry = cluster.registry();
   for (let i = 0; i < instances; i++) await registry.register({ name: 'web', port: 8000 + i });
-  const names = new Names(cluster, { registry }, { now: () => performance.now() });
+  const names = new Names(cluster, catalogOf(registry), { now: () => performance.now() });
   const responder = new Responder(names, { domains: ['hearsay'], ttl: 0, server: '127.0.0.1' });
   answers = 0;
   let noteAnswer: () => void;

@@ -67,11 +67,19 @@ describe('who may ask the agent what', () => {
       { authorization: 'Bearer wrong' },
       { authorization: 'Basic YTpi' },
       { 'x-consul-token': 'wrong' },
-      { 'x-consul-token': '' },
       { 'sec-websocket-protocol': 'hearsay, token.d3Jvbmc' },
     ]) {
       expect(verdict('read', withHeaders(LOCAL, headers)), JSON.stringify(headers)).toMatch(/^401 .*not valid/);
     }
+  });
+
+  test('while no token is configured, one that is sent is ignored, and so is an empty one', () => {
+    const leftOver = { 'x-consul-token': 'of-consul' };
+    expect(verdict('local', withHeaders(LOCAL, leftOver), {})).toBe('allowed');
+    expect(verdict('write', withHeaders(LOCAL, leftOver), {})).toMatch(/^401 /);
+    expect(verdict('read', withHeaders(REMOTE, BEARER), {})).toMatch(/^401 /);
+    expect(verdict('read', withHeaders(LOCAL, { ...BEARER, host: 'evil.example' }), {})).toMatch(/^421 /);
+    expect(verdict('read', withHeaders(LOCAL, { 'x-consul-token': '' }))).toBe('allowed');
   });
 
   test('a token comes as a bearer, as in Consul, or with the protocols of a WebSocket', () => {

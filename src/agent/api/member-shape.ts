@@ -1,0 +1,46 @@
+import type { Member, MemberStatus } from '../../index.ts';
+import { type StateName, stateOf } from './state.ts';
+
+/** Consul's numbers. A suspected member is alive there, too. */
+const STATUS: Readonly<Record<MemberStatus, number>> = { alive: 1, suspect: 1, left: 3, dead: 4 };
+
+/** A member in the shape of Consul. */
+export interface ConsulMember {
+  readonly Name: string;
+  readonly Addr: string;
+  readonly Port: number;
+  readonly Tags: Readonly<Record<string, string>>;
+  readonly Status: number;
+  readonly ProtocolMin: number;
+  readonly ProtocolMax: number;
+  readonly ProtocolCur: number;
+  readonly DelegateMin: number;
+  readonly DelegateMax: number;
+  readonly DelegateCur: number;
+  /** What Consul's Status cannot say. */
+  readonly State: StateName;
+}
+
+export function toConsul(member: Member): ConsulMember {
+  const { name, host, port, status, versions } = member;
+  const [min = 0, max = 0, cur = 0, delegateMin = 0, delegateMax = 0, delegateCur = 0] = versions;
+  return {
+    Name: name,
+    Addr: host,
+    Port: port,
+    Tags: saidTags(member),
+    Status: STATUS[status],
+    ProtocolMin: min,
+    ProtocolMax: max,
+    ProtocolCur: cur,
+    DelegateMin: delegateMin,
+    DelegateMax: delegateMax,
+    DelegateCur: delegateCur,
+    State: stateOf(member),
+  };
+}
+
+/** As in Serf, an empty text is the tag role. A member that has said nothing has none. */
+export function saidTags({ meta, tags }: Member): Member['tags'] {
+  return meta.length === 0 ? {} : tags;
+}

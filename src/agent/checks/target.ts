@@ -1,0 +1,23 @@
+import { isIP } from 'node:net';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import { parseAddressParts } from '../../util/address.ts';
+
+/** `[::1]:5432` is the host ::1 and the port 5432. `:5432` is on this machine. */
+export function targetOf(address: string): { readonly host: string; readonly port: number } {
+  const { host, port } = parseAddressParts(address) ?? {};
+  if (port === undefined) throw new Error(`${address} has no port`);
+  return { host: host || '127.0.0.1', port };
+}
+
+/** The certificate has to name `tlsName`, or else the host. SNI never carries an IP (RFC 6066, section 3). */
+export function tlsOptions(
+  host: string,
+  { verifiesTls, tlsName }: { readonly verifiesTls: boolean; readonly tlsName?: string },
+): ConnectionOptions {
+  const name = tlsName || host;
+  return {
+    rejectUnauthorized: verifiesTls,
+    servername: isIP(name) ? '' : name,
+    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
+  };
+}

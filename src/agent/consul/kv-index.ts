@@ -1,0 +1,58 @@
+import type { ClusterMap } from '../../index.ts';
+import type { Clock } from '../../util/clock.ts';
+import { entriesBelow, readEntry } from '../services/kv-store.ts';
+
+/** Deletions and late writes that are remembered by key. Older ones raise the index of all prefixes. */
+const MARKS_MAX = 1024;
+
+/**
+ * Gives a prefix the index that it has in Consul: the highest ModifyIndex below it. That alone would miss a
+ * deletion, and a write of another agent that arrives after a later one, so these leave a mark.
+ */
+export class KvIndex {
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #marks = new Map<string, number>();
+  /** What happened before this is not known by key. */
+  #floor = 0;
+  /** The index of the latest change of any key. */
+  #latest = 0;
+
+  constructor(clock: Pick<Clock, 'wallMs'>) {
+    this.#clock = clock;
+  }
+
+  /** From now on changed() hears of every change. */
+  begin(map: ClusterMap): void {
+    const times = entriesBelow(map, '').map(({ modifiedAt }) => modifiedAt);
+    this.#floor = this.#latest = times.reduce((a, b) => Math.max(a, b), this.#clock.wallMs());
+  }
+
+  /** The ModifyIndex for a write at this agent. */
+  get next(): number {
+    return Math.max(this.#clock.wallMs(), this.#latest + 1);
+  }
+
+  changed(map: ClusterMap, key: string): void {
+    const modifiedAt = readEntry(map, key)?.modifiedAt ?? 0;
+    this.#marks.delete(key);
+    if (modifiedAt > this.#latest) {
+      this.#latest = modifiedAt;
+      return;
+    }
+    this.#latest = this.next;
+    this.#marks.set(key, this.#latest);
+    for (const [oldest, index] of this.#marks) {
+      if (this.#marks.size <= MARKS_MAX) break;
+      this.#marks.delete(oldest);
+      this.#floor = index;
+    }
+  }
+
+  /** As in Consul, a prefix without keys has the index of the whole store. */
+  of(prefix: string, modifyIndexes: readonly number[]): number {
+    if (modifyIndexes.length === 0) return this.#latest;
+    let index = modifyIndexes.reduce((a, b) => Math.max(a, b), this.#floor);
+    for (const [key, mark] of this.#marks) if (key.startsWith(prefix)) index = Math.max(index, mark);
+    return index;
+  }
+}

@@ -1,0 +1,49 @@
+import { describe } from '../../cluster/describe.ts';
+import type { AgentContext } from '../context.ts';
+import { HttpError } from '../http/answers.ts';
+import type { Route } from '../http/port.ts';
+
+type Context = Pick<AgentContext, 'cluster' | 'catalog'>;
+
+/** The datacenter that a request names; '' when it names none. */
+export function datacenterIn(query: URLSearchParams): string {
+  return query.get('dc') || query.get('datacenter') || '';
+}
+
+/** Consul answers 500 here, and for a key 404 would say that it does not exist. */
+export function assertDatacenter({ catalog }: Pick<Context, 'catalog'>, query: URLSearchParams): void {
+  const wanted = datacenterIn(query);
+  // Listing them goes through all members.
+  if (wanted === '' || catalog.datacenters.includes(wanted)) return;
+  throw new HttpError(500, `No path to datacenter ${describe(wanted)}. There is ${catalog.datacenters.join(', ')}.`);
+}
+
+/**
+ * A write that is meant for another datacenter, namespace or partition would change this one. So every route
+ * that changes something refuses it.
+ */
+export function refusingForeignWrites(context: Context, routes: readonly Route[]): Route[] {
+  return routes.map((route) => {
+    if (route.method === 'GET' || route.access === 'read' || route.access === 'open') return route;
+    return {
+      ...route,
+      handle: (request) => {
+        assertOwnScope(context, request.query);
+        return route.handle(request);
+      },
+    };
+  });
+}
+
+function assertOwnScope(context: Context, query: URLSearchParams): void {
+  assertDatacenter(context, query);
+  const own = context.catalog.datacenterOf(context.cluster.name);
+  if (![own, ''].includes(datacenterIn(query))) {
+    const why = 'Services belong to their agent, and all datacenters share one set of keys';
+    throw new HttpError(400, `dc: this agent takes writes for ${own} only. ${why}. Nothing was written.`);
+  }
+  for (const name of ['ns', 'partition']) {
+    if ((query.get(name) || 'default') !== 'default')
+      throw new HttpError(400, `${name}: hearsay has no namespaces and no partitions. Nothing was written.`);
+  }
+}
