@@ -52,6 +52,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     Napi::Object all = Napi::Object::New(env);
     all.Set("EXT_KEY", layout::kExtKey);
     all.Set("LAYERS_KEY", layout::kLayersKey);
+    all.Set("START_KEY", layout::kStartKey);
 
 #define HEARSAY_SET_SCALAR(cpp, ts, value) all.Set(#ts, layout::cpp);
     HEARSAY_SCALARS(HEARSAY_SET_SCALAR)

@@ -14,7 +14,7 @@ class BlockHeap {
  public:
   static constexpr uint32_t kBlockBytesMax = 2048;
   // BLOCK_SIZES in src/kernels/arenas/interner.ts.
-  static constexpr std::array<uint32_t, 7> kSizes = {16, 32, 64, 128, 256, 544, kBlockBytesMax};
+  static constexpr std::array<uint32_t, 7> kSizes = {16, 32, 64, 128, 256, 560, kBlockBytesMax};
 
   BlockHeap() = default;
   // `heads`: a word per size. `top`: the word with the relative end of the used part. `heap`: the section,

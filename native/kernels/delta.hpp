@@ -117,6 +117,10 @@ class Delta {
       return;
     }
     uint32_t flags = (profile.ip.size() == 16 ? delta_flag::ip16 : 0) | (row.ext != 0 ? delta_flag::ext : 0);
+    if (row.ext != 0 && words_[delta::writesStarts / 4] != 0 && profile.start_ms() != 0) {
+      flags |= delta_flag::start;
+      put_bytes(delta_column::numbers, profile.start);
+    }
     const Profile known(previous_profile_);
     const bool same_family = has_previous_ && known.ip.size() == profile.ip.size();
     if (same_family && same_bytes(known.ip, profile.ip)) {

@@ -147,7 +147,8 @@ class DeltaReader {
   void read_row(uint32_t at) {
     using namespace layout;
     const uint32_t flags = byte(delta_column::flags);
-    const uint32_t status = flags & delta_flag::status;
+    const bool has_start = (flags & (delta_flag::status | delta_flag::ext)) == (delta_flag::start | delta_flag::ext);
+    const uint32_t status = has_start ? status::alive : flags & delta_flag::status;
     read_name();
     Record record{};
     record.number = varint(delta_column::numbers);
@@ -159,6 +160,10 @@ class DeltaReader {
       if (flags != status) fail(reject::fieldInvalid);
     } else {
       if ((flags & delta_flag::ext) != 0) record.ext = varint(delta_column::numbers);
+      if (has_start) {
+        record.from_offset = take(delta_column::numbers, kStartBytes);
+        record.from_length = kStartBytes;
+      }
       read_address(flags);
       read_strings(flags);
       if (failed_ == 0) {
@@ -256,12 +261,17 @@ class DeltaReader {
     return at;
   }
 
-  void copy(uint32_t column, uint32_t to, uint32_t length) {
+  /// Passes over the next bytes of a column, and returns their offset.
+  uint32_t take(uint32_t column, uint32_t length) {
     const uint32_t at = at_[column];
     if (failed_ == 0 && length > ends_[column] - at) fail(layout::reject::truncated);
-    if (failed_ != 0) return;
-    std::memcpy(base_ + to, base_ + at, length);
-    at_[column] = at + length;
+    if (failed_ == 0) at_[column] = at + length;
+    return at;
+  }
+
+  void copy(uint32_t column, uint32_t to, uint32_t length) {
+    const uint32_t at = take(column, length);
+    if (failed_ == 0) std::memcpy(base_ + to, base_ + at, length);
   }
 
   uint32_t byte(uint32_t column) {

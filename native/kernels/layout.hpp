@@ -15,14 +15,14 @@
 
 /// X(C++ name, TypeScript name, value)
 #define HEARSAY_SCALARS(X) \
-  X(kLayoutVersion, LAYOUT_VERSION, 2) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
+  X(kLayoutVersion, LAYOUT_VERSION, 3) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
   X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kNoRecord, NO_RECORD, 0xffffffff)                                        \
   X(kChainMax, CHAIN_MAX, 64) X(kCrowded, CROWDED, 0xffffffff) X(kLeapMax, LEAP_MAX, 0x1000000)                       \
   X(kLeapPauseMs, LEAP_PAUSE_MS, 1000) X(kMessagesMax, MESSAGES_MAX, 255)                                             \
   X(kStatusUnknown, STATUS_UNKNOWN, 255) X(kNestingMax, NESTING_MAX, 4) X(kNameBytesMax, NAME_BYTES_MAX, 512)         \
   X(kMetaBytesMax, META_BYTES_MAX, 512) X(kCompoundPartsMax, COMPOUND_PARTS_MAX, 127) \
   X(kDigestCellBytes, DIGEST_CELL_BYTES, 13) X(kDeltaBlockBytesMax, DELTA_BLOCK_BYTES_MAX, 65536) X(kDeltaColumns, DELTA_COLUMNS, 5)                                       \
-  X(kDeltaRowBytesMax, DELTA_ROW_BYTES_MAX, 1152)
+  X(kDeltaRowBytesMax, DELTA_ROW_BYTES_MAX, 1152) X(kStartBytes, START_BYTES, 6) X(kStartBit, START_BIT, 0x8000)
 
 #define HEARSAY_KERNEL_ID(X) \
   X(interner, 1) X(packetCodec, 2) X(memberTable, 3) X(broadcastQueue, 4) X(digest, 5) X(delta, 6)
@@ -107,7 +107,8 @@
   X(state, 0) X(name, 4) X(check, 8) X(count, 12) X(stride, 16)
 
 #define HEARSAY_DELTA(X) \
-  X(blockBytes, 64) X(dictionaryCapacity, 68) X(outLength, 72) X(dictionaryCount, 76) X(slotsOffset, 128)
+  X(blockBytes, 64) X(dictionaryCapacity, 68) X(outLength, 72) X(dictionaryCount, 76) X(writesStarts, 80)          \
+  X(slotsOffset, 128)
 
 #define HEARSAY_DELTA_ENTRY(X) \
   X(offset, 0) X(length, 4) X(stride, 8)
@@ -116,7 +117,7 @@
   X(flags, 0) X(names, 1) X(numbers, 2) X(addresses, 3) X(strings, 4)
 
 #define HEARSAY_DELTA_FLAG(X) \
-  X(status, 3) X(ip16, 4) X(samePort, 8) X(ext, 16) X(sameAbilities, 32) X(sameMeta, 64) X(sameIp, 128)
+  X(status, 3) X(start, 1) X(ip16, 4) X(samePort, 8) X(ext, 16) X(sameAbilities, 32) X(sameMeta, 64) X(sameIp, 128)
 
 #define HEARSAY_STATUS(X) \
   X(alive, 0) X(suspect, 1) X(dead, 2) X(left, 3)
@@ -143,7 +144,7 @@
 
 #define HEARSAY_CHANGE_FLAG(X) \
   X(rebroadcast, 1) X(suspicionEnded, 2) X(metaChanged, 4) X(created, 8) X(addressChanged, 16) X(stallChanged, 32)    \
-  X(self, 64)
+  X(self, 64) X(newLife, 128)
 
 #define HEARSAY_MERGE_FLAG(X) \
   X(bootstrap, 1)
@@ -174,6 +175,8 @@ namespace hearsay::layout {
 inline constexpr char kExtKey[] = "Hs";
 /// Map key of a member's layers (LAYERS_KEY).
 inline constexpr char kLayersKey[] = "Hl";
+/// Map key of a member's start (START_KEY).
+inline constexpr char kStartKey[] = "Hb";
 
 #define HEARSAY_DEFINE_SCALAR(cpp, ts, value) inline constexpr uint32_t cpp = value;
 HEARSAY_SCALARS(HEARSAY_DEFINE_SCALAR)

@@ -218,11 +218,20 @@ class MemberTable {
     return record.port != 0 ? record.port : rows_.word(layout::table::defaultPort);
   }
 
-  /// Makes the draft from a record for which has_profile() is true. Layers count only together with an
-  /// extension word. A record without one comes from a member, or through a member, that does not know
-  /// layers.
+  /// Layers count only together with an extension word. A record without one comes from a member, or through
+  /// a member, that does not know layers.
+  static uint32_t layers_in(const Record& record) { return record.ext != 0 ? record.layers : 0; }
+
+  /// 0 when the record has no start that counts.
+  static uint64_t start_in(const RecordView& view, const Record& record) {
+    if ((layers_in(record) & layout::kStartBit) == 0 || !view.is_inside(record.from_offset, record.from_length))
+      return 0;
+    return read_start(view.bytes(record.from_offset, record.from_length));
+  }
+
+  /// Makes the draft from a record for which has_profile() is true.
   void compose(const RecordView& view, const Record& record) {
-    draft_.compose(record.ext != 0 ? record.layers : 0, record.vsn, record.vsn_length, port_of(record),
+    draft_.compose(layers_in(record), start_in(view, record), record.vsn, record.vsn_length, port_of(record),
                    view.bytes(record.ip_offset, record.ip_length), view.bytes(record.data_offset, record.data_length));
   }
 
@@ -335,9 +344,10 @@ class MemberTable {
     const bool is_leap = incarnation != record.number;
     if (is_leap && now_ms < rows_.leap_ms()) return need::none;
     const Verdict verdict = supersedes(known_status, known_incarnation, status::alive, incarnation, news_bits);
-    if (verdict == Verdict::refute || (verdict == Verdict::refute_if_different &&
-                                       (!draft_.is_same_content(known) || ext_contradicts(row.ext, record.ext) ||
-                                        layers_contradict(row.ext, known.layers(), record.layers)))) {
+    if (verdict == Verdict::refute ||
+        (verdict == Verdict::refute_if_different &&
+         (!draft_.is_same_content(known) || are_other_lives(known.start_ms(), draft_.start_ms()) ||
+          ext_contradicts(row.ext, record.ext) || layers_contradict(row.ext, known.layers(), record.layers)))) {
       if (is_leap) note_leap(now_ms);
       refute(slot, incarnation, index);
       return need::none;
@@ -348,13 +358,15 @@ class MemberTable {
     if (!is_created) {
       if (!is_self && draft_.has_versions() && !can_talk_to_us()) return need::none;
       draft_.keep_versions(known);
-      if (record.ext == 0 && !is_back) draft_.set_layers(known.layers());
+      if (!is_back) draft_.keep_details(known, record.ext != 0);
+      if (are_other_lives(known.start_ms(), draft_.start_ms())) flags |= change_flag::newLife;
       if (!draft_.is_same_meta(known)) flags |= change_flag::metaChanged;
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }
     // 8. From here on the record is applied.
     if (is_leap) note_leap(now_ms);
+    if ((flags & change_flag::newLife) != 0) row.generation++;
     flags |= rows_.end_suspicion(slot);
     row.flags &= static_cast<uint8_t>(~row_flag::disputed);
     row.incarnation = incarnation;
@@ -373,24 +385,30 @@ class MemberTable {
     return need::none;
   }
 
-  /// Adds details from an alive message at a known incarnation: a newer extension word, or the layers if we
-  /// do not know them yet (we may have heard of the member through one that does not pass them on). Layers
-  /// alone are not passed on as news. Returns need::none, or what is missing.
+  /// Adds details from an alive message at a known incarnation: a newer extension word, or the layers and
+  /// the start if we do not know them yet (we may have heard of the member through one that does not pass
+  /// them on). These two alone are not passed on as news. Returns need::none, or what is missing.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);
+    const Profile known(profiles_->bytes(row.profile_id));
+    const uint32_t layers = layers_in(record);
+    const uint64_t start_ms = start_in(view, record);
+    const uint64_t known_ms = known.start_ms();
     if (record.number == row.incarnation &&
-        !same_bytes(Profile(profiles_->bytes(row.profile_id)).meta, view.bytes(record.data_offset, record.data_length)))
+        (!same_bytes(known.meta, view.bytes(record.data_offset, record.data_length)) ||
+         are_other_lives(known_ms, start_ms)))
       row.flags |= row_flag::disputed;
-    const bool brings_layers = record.layers != 0 && record.ext != 0 && record.number == row.incarnation &&
-                               row.status <= status::suspect && Profile(profiles_->bytes(row.profile_id)).layers() == 0;
-    if (brings_layers) {
-      draft_.compose_from(profiles_->bytes(row.profile_id), record.layers);
+    const bool is_newer = layers != 0 && record.number == row.incarnation && row.status <= status::suspect;
+    const bool brings_start = (known.layers() & kStartBit) != 0 && known_ms == 0 && start_ms != 0;
+    const bool brings_details = is_newer && (known.layers() == 0 || brings_start);
+    if (brings_details) {
+      draft_.compose_from(profiles_->bytes(row.profile_id), layers, start_ms);
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }
     const bool is_told = update_ext(slot, record.ext, record.number, index, change_flag::rebroadcast);
-    if (brings_layers && !is_told) rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, index, 0);
+    if (brings_details && !is_told) rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, index, 0);
     return need::none;
   }
 

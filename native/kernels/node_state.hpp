@@ -84,10 +84,15 @@ class NodeStateWriter {
   /// The header of the map and the keys that come before the name.
   void begin(uint32_t keys, const Row& row, uint32_t incarnation, const Profile& profile) {
     const uint32_t layers = row.ext != 0 ? profile.layers() : 0;
-    sink_.byte(0x80 + keys + (row.ext != 0 ? 1 : 0) + (layers != 0 ? 1 : 0));
+    const bool has_start = row.ext != 0 && profile.start_ms() != 0;
+    sink_.byte(0x80 + keys + (row.ext != 0 ? 1 : 0) + (layers != 0 ? 1 : 0) + (has_start ? 1 : 0));
     key("Addr");
     usually<4>(profile.ip);
     if (row.ext != 0) {
+      if (has_start) {
+        key(layout::kStartKey);
+        usually<layout::kStartBytes>(profile.start);
+      }
       if (layers != 0) {
         key(layout::kLayersKey);
         unsigned_integer(layers);

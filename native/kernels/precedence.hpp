@@ -78,4 +78,9 @@ inline bool layers_contradict(uint32_t own_ext, uint32_t own_layers, uint32_t cl
   return own_ext != 0 && claimed_layers != 0 && claimed_layers != own_layers;
 }
 
+/// True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
+inline bool are_other_lives(uint64_t start_ms, uint64_t other_ms) {
+  return start_ms != 0 && other_ms != 0 && start_ms != other_ms;
+}
+
 }  // namespace hearsay

@@ -1,5 +1,5 @@
-// The profile (layers, versions, port, IP, metadata) in an alive record, for comparison with the known one.
-// The specification is src/kernels/js/profile-draft.ts.
+// The profile (layers, versions, port, IP, metadata, start) in an alive record, to compare with the known
+// one. The specification is src/kernels/js/profile-draft.ts.
 #pragma once
 
 #include <algorithm>
@@ -20,12 +20,21 @@ inline bool same_bytes(std::span<const uint8_t> a, std::span<const uint8_t> b) {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
 }
 
+/// Reads kStartBytes bytes; 0 for any other length.
+inline uint64_t read_start(std::span<const uint8_t> bytes) {
+  if (bytes.size() != layout::kStartBytes) return 0;
+  uint64_t ms = 0;
+  for (uint32_t i = 0; i < layout::kStartBytes; i++) ms = (ms << 8) | bytes[i];
+  return ms;
+}
+
 /// A profile in the interner. All fields are empty when its bytes are invalid.
 struct Profile {
   std::span<const uint8_t> vsn;
   std::span<const uint8_t> address;  // port, IP length, IP
   std::span<const uint8_t> ip;
   std::span<const uint8_t> meta;
+  std::span<const uint8_t> start;
   uint32_t port = 0;
 
   explicit Profile(std::span<const uint8_t> bytes) {
@@ -36,6 +45,10 @@ struct Profile {
     address = bytes.subspan(profile::port, 3 + ip_length);
     ip = bytes.subspan(profile::ip, ip_length);
     meta = bytes.subspan(profile::ip + ip_length);
+    if ((bytes[profile::layers + 1] & (kStartBit >> 8)) != 0 && meta.size() >= kStartBytes) {
+      start = meta.last(kStartBytes);
+      meta = meta.first(meta.size() - kStartBytes);
+    }
     port = (uint32_t{bytes[profile::port]} << 8) | bytes[profile::port + 1];
   }
 
@@ -52,6 +65,9 @@ struct Profile {
     return value;
   }
 
+  /// 0 when it is unknown.
+  uint64_t start_ms() const { return read_start(start); }
+
   bool is_at(uint32_t other_port, std::span<const uint8_t> other_ip) const {
     return port == other_port && same_bytes(ip, other_ip);
   }
@@ -60,11 +76,10 @@ struct Profile {
 class ProfileDraft {
  public:
   /// `ip` has 4 or 16 bytes, `meta` at most kMetaBytesMax. Missing version bytes count as zeros.
-  void compose(uint32_t layers, const uint8_t* vsn, uint32_t vsn_length, uint32_t port, std::span<const uint8_t> ip,
-               std::span<const uint8_t> meta) {
+  void compose(uint32_t layers, uint64_t start_ms, const uint8_t* vsn, uint32_t vsn_length, uint32_t port,
+               std::span<const uint8_t> ip, std::span<const uint8_t> meta) {
     using namespace layout;
     vsn_length_ = vsn_length;
-    set_layers(layers);
     if (vsn_length >= kVsnBytes) {
       std::memcpy(bytes_ + profile::vsn, vsn, kVsnBytes);
     } else {
@@ -75,17 +90,27 @@ class ProfileDraft {
     bytes_[profile::ipLength] = static_cast<uint8_t>(ip.size());
     std::memcpy(bytes_ + profile::ip, ip.data(), ip.size());
     if (!meta.empty()) std::memcpy(bytes_ + profile::ip + ip.size(), meta.data(), meta.size());
-    length_ = profile::ip + static_cast<uint32_t>(ip.size() + meta.size());
+    meta_end_ = profile::ip + static_cast<uint32_t>(ip.size() + meta.size());
+    set_details(layers, start_ms);
   }
 
-  /// Makes a copy of a known profile with other layers.
-  void compose_from(std::span<const uint8_t> known, uint32_t layers) {
-    length_ = static_cast<uint32_t>(std::min(known.size(), sizeof bytes_));
-    std::memcpy(bytes_, known.data(), length_);
-    set_layers(layers);
+  /// Makes a copy of a known profile with other layers and another start.
+  void compose_from(std::span<const uint8_t> known, uint32_t layers, uint64_t start_ms) {
+    const std::size_t end = known.size() - Profile(known).start.size();
+    meta_end_ = static_cast<uint32_t>(std::min(end, sizeof bytes_ - layout::kStartBytes));
+    std::memcpy(bytes_, known.data(), meta_end_);
+    set_details(layers, start_ms);
   }
 
-  void set_layers(uint32_t layers) { std::memcpy(bytes_ + layout::profile::layers, &layers, sizeof layers); }
+  /// Keeps what a relay has left out: memberlist passes on no layers (`has_ext` is false), and older releases
+  /// of hearsay pass on no start.
+  void keep_details(const Profile& known, bool has_ext) {
+    const bool is_start_lost = (layers_ & layout::kStartBit) != 0 && start_ms_ == 0;
+    if (!has_ext || is_start_lost) set_details(has_ext ? layers_ : known.layers(), known.start_ms());
+  }
+
+  /// 0 when the draft has no start.
+  uint64_t start_ms() const { return start_ms_; }
 
   /// True when the record contained all six version bytes.
   bool has_versions() const { return vsn_length_ >= kVsnBytes; }
@@ -119,7 +144,20 @@ class ProfileDraft {
   }
 
  private:
-  uint8_t bytes_[layout::profile::ip + 16 + layout::kMetaBytesMax] = {};
+  void set_details(uint32_t layers, uint64_t start_ms) {
+    using namespace layout;
+    layers_ = layers;
+    std::memcpy(bytes_ + profile::layers, &layers, sizeof layers);
+    const bool has_field = (layers & kStartBit) != 0;
+    start_ms_ = has_field ? start_ms : 0;
+    length_ = meta_end_ + (has_field ? kStartBytes : 0);
+    for (uint32_t i = length_; i > meta_end_; i--, start_ms >>= 8) bytes_[i - 1] = static_cast<uint8_t>(start_ms);
+  }
+
+  uint8_t bytes_[layout::profile::ip + 16 + layout::kMetaBytesMax + layout::kStartBytes] = {};
+  uint64_t start_ms_ = 0;
+  uint32_t layers_ = 0;
+  uint32_t meta_end_ = 0;
   uint32_t length_ = 0;
   uint32_t vsn_length_ = 0;
 };

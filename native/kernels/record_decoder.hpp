@@ -89,6 +89,7 @@ class RecordDecoder {
     algo,
     buf,
     layers,
+    start,
   };
 
   /// The fields of a kind in declaration order, which is the order of the list form (§3.2), and as a set.
@@ -108,7 +109,7 @@ class RecordDecoder {
 
   static const Order& order_of(uint32_t kind) {
     constexpr uint32_t kExt = bit(Field::ext);
-    constexpr uint32_t kMember = kExt | bit(Field::layers);
+    constexpr uint32_t kMember = kExt | bit(Field::layers) | bit(Field::start);
     static constexpr Order kPing =
         make_order(kExt, Field::seq_no, Field::node, Field::source_addr, Field::source_port, Field::source_node);
     static constexpr Order kIndirectPing =
@@ -158,6 +159,7 @@ class RecordDecoder {
   static Field field_of(const uint8_t* key, uint32_t length) {
     switch (length) {
       case 2:
+        if (key[1] == 'b') return when(key, layout::kStartKey, Field::start);
         return key[1] == 's' ? when(key, layout::kExtKey, Field::ext) : when(key, layout::kLayersKey, Field::layers);
       case 3:
         return key[0] == 'V' ? when(key, "Vsn", Field::vsn) : when(key, "Buf", Field::buf);
@@ -217,6 +219,7 @@ class RecordDecoder {
         return read_text(reader, target, record::nameOffset);
       case Field::from:
       case Field::source_node:
+      case Field::start:
         return read_text(reader, target, record::fromOffset);
       case Field::seq_no:
       case Field::incarnation:

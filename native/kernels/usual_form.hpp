@@ -49,14 +49,16 @@ class UsualForm {
     Span ip{};
     Span meta{};
     Span name{};
+    Span start{};
     uint32_t layers = 0;
     uint32_t ext = 0;
     uint32_t incarnation = 0;
     uint32_t port = 0;
     uint32_t state = 0;
-    if (!take(head) || head < 0x80 + kEntries || head > 0x82 + kEntries) return false;
+    if (!take(head) || head < 0x80 + kEntries || head > 0x83 + kEntries) return false;
     if (!key("Addr") || !take_raw(ip) || (ip.length != 4 && ip.length != 16)) return false;
-    if (head == 0x82 + kEntries && (!key("Hl") || !take_uint(layers))) return false;
+    if (head == 0x83 + kEntries && (!key("Hb") || !take_raw(start) || start.length != kStartBytes)) return false;
+    if (head >= 0x82 + kEntries && (!key("Hl") || !take_uint(layers))) return false;
     if (head != 0x80 + kEntries && (!key("Hs") || !take_uint(ext))) return false;
     if (!key("Incarnation") || !take_uint(incarnation)) return false;
     if (!key("Meta") || !take_meta(meta)) return false;
@@ -68,6 +70,7 @@ class UsualForm {
     set_span(target, record::nameOffset, name);
     set_span(target, record::ipOffset, ip);
     if (meta.length != 0) set_span(target, record::dataOffset, meta);
+    if (start.length != 0) set_span(target, record::fromOffset, start);
     target[record::port] = static_cast<uint8_t>(port);
     target[record::port + 1] = static_cast<uint8_t>(port >> 8);
     std::memcpy(target + record::vsn, at_, kVsnBytes);

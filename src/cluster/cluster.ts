@@ -5,7 +5,6 @@ import type { GossipEvent } from '../protocol/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
-import { formatAddress } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import type { HearsayError } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
@@ -24,38 +23,21 @@ import {
 import { ATTACH, type Attachment, type ClusterSettings } from './attachment.ts';
 import type { Combine, Combined, CombineOptions } from './combined.ts';
 import { type BroadcastOptions, broadcastArguments, type Delivery } from './delivery.ts';
+import { Dispatch } from './dispatch.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './endings.ts';
 import { EventSlices } from './event-slices.ts';
-import { EventStreams } from './event-streams.ts';
-import {
-  type ClusterEvent,
-  type ClusterEventMap,
-  type ClusterEventName,
-  type LayerEvent,
-  messageOf,
-  progressOf,
-  publishProbe,
-} from './events.ts';
+import type { ClusterEvent, ClusterEventMap } from './events.ts';
 import { startInline } from './inline-link.ts';
 import { ClusterKeys } from './keys.ts';
 import { LeafDesk } from './leaf/desk.ts';
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link.ts';
-import {
-  type Logger,
-  logConflict,
-  logMember,
-  logStart,
-  logZone,
-  readableLogger,
-  silentLogger,
-  warn,
-} from './logger.ts';
+import { type Logger, logStart, readableLogger, silentLogger, warn } from './logger.ts';
 import type { ClusterMap } from './map.ts';
 import { driveMaps } from './map-host.ts';
 import { ClusterMaps, checkMaps } from './maps.ts';
-import { type Member, toMember } from './member.ts';
+import type { Member } from './member.ts';
 import { handleOf, type MemberHandle } from './member-reader.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './nearest.ts';
@@ -69,7 +51,7 @@ import type { ClusterStats } from './stats.ts';
 import { summaryOf } from './summary.ts';
 import { systemClock } from './system-clock.ts';
 import { WorkerLink } from './worker-link.ts';
-import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zoneEventOf, zonesOf } from './zones.ts';
+import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './zones.ts';
 
 /** How long leave() and setMeta() wait until their news is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
@@ -92,7 +74,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #settings: ClusterSettings;
   readonly #logger: Logger;
   readonly #clock: Clock;
-  readonly #streams = new EventStreams();
+  readonly #dispatch: Dispatch;
   #link: HostLink | undefined;
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
@@ -114,8 +96,18 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#snapshot = new MemberSnapshot(settings.name);
     this.#logger = logger;
     this.#clock = clock;
+    this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
+      member: (member) => {
+        this.#maps?.onMembersChanged();
+        this.#registry?.onMemberChange(member);
+      },
+      zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
+      maps: (from, data) => this.#maps?.receive(from, data),
+      leaves: (data) => void this.#leafDesk.answer(data),
+      question: (...question) => void this.#questions.receive(...question),
+    });
     this.#slices = new EventSlices(
-      (event) => this.#deliver(event),
+      (event) => this.#dispatch.deliver(event),
       true,
       () => clock.now(),
     );
@@ -143,9 +135,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Binds, starts the engine and tries to join through the seeds.
    *
-   * Resolves when the node is up, even if no seed answered: it is then a cluster of one that others can join,
-   * and it keeps trying its seeds. (With `requireJoin: true` it rejects with ERR_JOIN_FAILED instead.)
-   * Listeners that are added right after start() also get the events of the first join.
+   * Resolves when one seed has answered, or when all have failed: the node is then a cluster of one that
+   * others can join, and it keeps trying its seeds. (With `requireJoin: true` it rejects with ERR_JOIN_FAILED
+   * instead.) Listeners that are added right after start() also get the events of the first join.
    *
    * Rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or ERR_ABORTED.
    */
@@ -217,6 +209,14 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
+   * False while this node reaches the others, but they do not reach it at its advertised address (the warning
+   * HEARSAY_UNREACHABLE). Use it in a readiness check.
+   */
+  get isReachable(): boolean {
+    return this.#dispatch.isReachable;
+  }
+
+  /**
    * The members that are alive or suspect, as this node sees them now, this node included (`isSelf`). With
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
@@ -269,7 +269,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /**
    * Asks members a question of at most 64 KiB: `await cluster.ask(cluster.members(), 'version')`. Each gives
    * one answer. 2,000 questions are sent per second; `timeoutMs` (default 5000) starts with the last one.
-   * Lost packets are sent again, but the other program sees each question once.
+   * Lost packets are sent again, but the other program sees each question once. A member that is or becomes
+   * dead counts as silent at once.
    */
   ask(
     members: readonly (Member | string)[],
@@ -395,8 +396,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * The living member that has run for the longest time, the same on every node that sees the same members:
-   * the simplest way to have one leader. A hint, not a lock. Only members with a `zone` say how old they are;
-   * the others count as young, and the first name wins.
+   * the simplest way to have one leader. A hint, not a lock. It changes only when that member leaves or is
+   * declared dead. Age is `startedAt`; members without one count as young, and the first name wins.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
     return oldestOf(this.members(), options);
@@ -430,12 +431,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly keys = new ClusterKeys((name, ...args) => this.#call(name, ...args));
 
   /**
-   * Events as an async iterator, without 'error' and 'handle' (use on() for those). At most `capacity` events
-   * (default 1024) with 64 MiB of messages wait; then the oldest are dropped and counted in `dropped`. Ends
-   * when the cluster stops, its thread is lost, or `signal` aborts.
+   * Events as an async iterator, without 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
+   * At most `capacity` events (default 1024) with 64 MiB of messages wait; then the oldest are dropped and
+   * counted in `dropped`. Ends when the cluster stops, its thread is lost, or `signal` aborts.
    */
   events(options: { readonly signal?: AbortSignal; readonly capacity?: number } = {}): EventBuffer<ClusterEvent> {
-    return this.#streams.open(options, this.isStopped);
+    return this.#dispatch.streams.open(options, this.isStopped);
   }
 
   /**
@@ -489,7 +490,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     await link.close();
     this.#slices.release();
     await this.#slices.drained();
-    this.#streams.close();
+    this.#dispatch.streams.close();
     this.#logger.info({ cluster: this.name }, 'cluster stopped');
   }
 
@@ -535,66 +536,5 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       },
       arenas: (arenas) => this.emit('handle', { name: this.name, arenas }),
     };
-  }
-
-  #deliver(event: GossipEvent): void {
-    switch (event.type) {
-      case 'done':
-      case 'layerFault':
-      case 'layerStopped':
-        return;
-      case 'layer':
-        this.#deliverOfLayer(event);
-        return;
-      case 'probe':
-        publishProbe(this.name, event.member.name, event.rttMs);
-        return;
-      case 'message': {
-        const message = messageOf(event);
-        this.#streams.publish(this.name, { type: 'message', message });
-        this.emit('message', message);
-        return;
-      }
-      case 'conflict': {
-        const conflict = { member: toMember(event.member, this.name), other: formatAddress(event.other) };
-        logConflict(this.#logger, this.name, conflict);
-        this.#streams.publish(this.name, { type: 'conflict', conflict });
-        this.emit('conflict', conflict);
-        return;
-      }
-      default: {
-        this.#maps?.onMembersChanged();
-        this.#registry?.onMemberChange(event.member);
-        // A process with many nodes sees each join once per node, so no object is made when nobody listens.
-        if (!this.#isWatched(event.type)) return;
-        const member = toMember(event.member, this.name);
-        logMember(this.#logger, this.name, event.type, member);
-        this.#streams.publish(this.name, { type: event.type, member });
-        this.emit(event.type, member);
-      }
-    }
-  }
-
-  #deliverOfLayer({ layer, from, payload: data }: LayerEvent): void {
-    const progress = layer === 'broadcast' ? progressOf(from, data) : undefined;
-    if (progress) this.emit('progress', progress);
-    else if (layer === 'maps') this.#maps?.receive(from, data);
-    else if (layer === 'leaves') void this.#leafDesk.answer(data);
-    else if (layer === 'zones') {
-      const event = zoneEventOf(data);
-      this.#registry?.onZoneChange(event.zone, event.type === 'zoneUnreachable');
-      logZone(this.#logger, this.name, event);
-      this.#streams.publish(this.name, event);
-      this.emit(event.type, event.zone);
-    } else if (layer === 'messages' || layer === 'broadcast') void this.#questions.receive(layer, from, data);
-    else {
-      const message = { layer, from, data };
-      this.#streams.publish(this.name, { type: 'layer', message });
-      this.emit('layer', message);
-    }
-  }
-
-  #isWatched(type: ClusterEventName): boolean {
-    return this.listenerCount(type) > 0 || this.#streams.areRead || this.#logger !== silentLogger;
   }
 }

@@ -1,3 +1,4 @@
+import type { JoinOutcome, ResolvedSeeds } from '../driver/seed-watch.ts';
 import type { BroadcastResult } from '../layers/broadcast/index.ts';
 import { isSealed } from '../layers/key-steps.ts';
 import type { LeafMail } from '../layers/leaves/index.ts';
@@ -15,10 +16,12 @@ import type { HostCommandName, HostCommands } from './link.ts';
 import { callRoll } from './roll-call.ts';
 import type { ClusterStats } from './stats.ts';
 import { reportSuspicions, steadyEpoch } from './suspicion-report.ts';
-import { type JoinProblem, joinFailed, targetAddress, unknownTarget } from './targets.ts';
+import { joinFailed, targetAddress, unknownTarget } from './targets.ts';
 
 /** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
 const PING_TIMEOUT_MS = 5000;
+/** Most name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed again. */
+export const CONFLICT_CHECKS_MAX = 3;
 /** Most addresses that are asked for their state at the same time. */
 const JOINS_AT_A_TIME = 8;
 /**
@@ -27,28 +30,6 @@ const JOINS_AT_A_TIME = 8;
  */
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
-
-/** The addresses behind a list of seeds. */
-export interface ResolvedSeeds {
-  /** Without our own addresses: an exchange with ourselves would succeed but bring nothing. */
-  readonly others: readonly Address[];
-  /** Addresses of this machine where other nodes may run. It is no problem when nobody answers there. */
-  readonly neighbours?: readonly Address[];
-  /** Number of addresses, with our own. */
-  readonly found: number;
-  /** The problems, one line each. */
-  readonly problems: string[];
-}
-
-/** The result of an attempt to join. */
-export interface JoinOutcome {
-  /** Number of addresses that answered. */
-  readonly joined: number;
-  /** Why the other addresses did not. */
-  readonly problems: readonly JoinProblem[];
-  /** True when all seeds are this node itself. This is normal for the first node of a cluster. */
-  readonly onlySelf: boolean;
-}
 
 /** Drives the engine: a ClusterHost with the machine's clock and sockets, or a simulation. */
 export interface CommandDriver {
@@ -65,6 +46,7 @@ export interface CommandDriver {
 }
 
 type DoneEvent = Extract<GossipEvent, { readonly type: 'done' }>;
+type ConflictEvent = Extract<GossipEvent, { readonly type: 'conflict' }>;
 type Outcome = Pick<DoneEvent, 'ok' | 'detail' | 'value'>;
 
 /** Runs the commands of a Cluster on its engine. */
@@ -73,6 +55,7 @@ export class CommandRunner {
   /** Callbacks for 'done' events, by the engine's request id. */
   readonly #waiters = new Map<number, (outcome: Outcome) => void>();
   #isClosed = false;
+  #conflictChecks = 0;
   /** The time of the wall clock when the engine's clock was 0. */
   #epochMs = 0;
 
@@ -109,18 +92,37 @@ export class CommandRunner {
   }
 
   /**
-   * After a join: asks the seeds for their state until it contains this node. The first answer cannot contain
-   * it, because a seed answers before it has read who asks. Returns false when no seed lists this node within
-   * some seconds.
+   * After a join: asks the seeds that answered for their state until it contains this node. The first answer
+   * cannot contain it, because a seed answers before it has read who asks. Returns false when no seed lists
+   * this node within some seconds.
    */
-  async untilSeen(seeds: readonly string[]): Promise<boolean> {
+  async untilSeen(seeds: readonly Address[]): Promise<boolean> {
     const { engine } = this.#driver;
     for (let pauseMs = SEEN_PAUSE_MS; !engine.isSeen && pauseMs <= SEEN_PAUSE_MAX_MS; pauseMs *= 2) {
       await new Promise<void>((resolve) => this.#driver.clock.after(pauseMs, resolve));
       if (this.#isClosed) return false;
-      await this.join(seeds);
+      await this.joinAddresses(seeds);
     }
     return engine.isSeen;
+  }
+
+  /**
+   * True when two living processes have the name of a conflict. Otherwise the member has restarted at another
+   * address, and we have heard of its new life before the end of the old one, or the other way round.
+   */
+  async isConflictReal({ member, other }: ConflictEvent): Promise<boolean> {
+    const { clock, engine } = this.#driver;
+    // The engine reports a conflict about its own name only after the other process has answered.
+    if (member.name === engine.config.name) return true;
+    if (this.#conflictChecks >= CONFLICT_CHECKS_MAX) return false;
+    this.#conflictChecks++;
+    // The engine is still reporting events.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    const ask = async (at: Address): Promise<boolean> =>
+      !this.#isClosed && (await this.#run((it, now) => it.ping(now, member.name, at))).ok;
+    const answers = await Promise.all([ask(member.address), ask(other)]);
+    this.#conflictChecks--;
+    return !answers.includes(false);
   }
 
   /** Joins through each address, a few at a time. Each answers with everything that it knows. */

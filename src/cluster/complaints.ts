@@ -1,11 +1,11 @@
 import { performance } from 'node:perf_hooks';
+import type { JoinOutcome } from '../driver/seed-watch.ts';
 import { isAboutKeys } from '../driver/stream-problems.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent, ReachabilityState } from '../protocol/types.ts';
 import { type Address, formatAddress, formatIp, isLoopback } from '../util/address.ts';
 import type { WarningCode } from '../util/errors.ts';
 import { REJECT } from '../wire/constants.ts';
-import type { JoinOutcome } from './command-runner.ts';
 import type { HostSink } from './link.ts';
 import type { HostSettings } from './options.ts';
 import { isOwnIp } from './place.ts';
@@ -27,6 +27,15 @@ const LOOK_MS = 500;
 const REPEAT_MS = 10_000;
 const REPEAT_MAX_MS = 3_600_000;
 
+/**
+ * Services that start together find each other within this time, ms. Until then a silent seed is no problem.
+ */
+const QUIET_MS = 1500;
+/**
+ * The first node of a cluster waits for others this many rejoin intervals before it reports that it is alone.
+ */
+const QUIET_INTERVALS = 1.5;
+
 /** Packets and streams that are rejected for these reasons come from nodes with other settings. */
 const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMismatch] as const;
 
@@ -41,6 +50,14 @@ export class Complaints {
   readonly #self: Address;
   /** When a conflict about each name was reported, oldest first. */
   readonly #conflicts = new Map<string, number>();
+  readonly #startedMs = performance.now();
+  /**
+   * True when there were other members at some time. If this node is alone later, its setup is not the
+   * reason.
+   */
+  #hasMet = false;
+  /** True while no seed has answered, although one was asked. */
+  #isWaiting = false;
   #nextLookMs = 0;
   /** The last rejected sender at our last check, by REJECT code. */
   readonly #rejected: (Address | undefined)[] = [];
@@ -76,7 +93,11 @@ export class Complaints {
     if (event.type === 'layerStopped') return this.#noteLayer(event.layer, event.reason);
     if (event.type === 'layerFault') return this.#noteFault(event.layer, event.from, event.reason);
     if (event.type === 'conflict') return this.#isNewConflict(event.member.name, event.other);
-    if (event.type === 'join' && event.member.name !== this.#settings.name) this.#checkNetwork(event.member.address);
+    if (event.type === 'reachability') this.#noteReachability(event.state);
+    if (event.type === 'join' && event.member.name !== this.#settings.name) {
+      this.#hasMet = true;
+      this.#checkNetwork(event.member.address);
+    }
     return true;
   }
 
@@ -95,14 +116,32 @@ export class Complaints {
 
   #isNewConflict(name: string, other: Address): boolean {
     if (name === this.#settings.name) this.#noteNameTaken(other);
+    if (!this.wouldReport(name)) return false;
+    this.#conflicts.set(name, performance.now());
+    return true;
+  }
+
+  /** False when a conflict about this name was reported a moment ago, or too many others were. */
+  wouldReport(name: string): boolean {
     const nowMs = performance.now();
     for (const [known, toldMs] of this.#conflicts) {
       if (nowMs - toldMs < CONFLICT_QUIET_MS) break;
       this.#conflicts.delete(known);
     }
-    if (this.#conflicts.has(name) || this.#conflicts.size >= CONFLICTS_MAX) return false;
-    this.#conflicts.set(name, nowMs);
-    return true;
+    return !this.#conflicts.has(name) && this.#conflicts.size < CONFLICTS_MAX;
+  }
+
+  #noteReachability(state: ReachabilityState): void {
+    const address = formatAddress(this.#self);
+    if (state === 'reachable') this.#sink.log('info', { address }, 'the other members reach this node again');
+    else if (state === 'tcpOnly') {
+      const message = `probes of this node are answered only over TCP: UDP to or from ${address} seems to be blocked. The node stays a member, but gossip and unreliable messages do not arrive. Allow UDP on that port.`;
+      this.#warn('HEARSAY_UDP_BLOCKED', { address }, message);
+    } else {
+      const cause = isOwnIp(this.#self.ip) ? '' : ', which is no address of this machine';
+      const message = `this node reaches the other members, but none of them reaches it at ${address}${cause}. Set \`advertise\` to an address that they can reach, or open TCP and UDP on that port. If the machine's address has changed, start the node again.`;
+      this.#warn('HEARSAY_UNREACHABLE', { address }, message);
+    }
   }
 
   /**
@@ -135,8 +174,22 @@ export class Complaints {
     );
   }
 
-  /** Some seeds answered. One that is not running is normal, but one with other keys will never answer. */
-  noteJoined({ problems }: JoinOutcome): void {
+  /** Reports what the operator must know about an attempt to join through the seeds. */
+  noteSeeds(outcome: JoinOutcome): void {
+    const { joined, onlySelf } = outcome;
+    const { rejoinIntervalMs } = this.#settings;
+    if (joined > 0 && this.#isWaiting) this.#sink.log('info', { joined }, 'joined through a seed');
+    this.#isWaiting = joined === 0 && !onlySelf && (this.#isWaiting || !this.#hasMet);
+    const waitedMs = performance.now() - this.#startedMs;
+    const isPatient = onlySelf
+      ? rejoinIntervalMs === 0 || waitedMs < QUIET_INTERVALS * rejoinIntervalMs
+      : rejoinIntervalMs > 0 && waitedMs < QUIET_MS;
+    if (joined > 0 || this.#hasMet) this.#noteOtherKeys(outcome);
+    else if (!isPatient) this.#noteAlone(outcome);
+  }
+
+  /** A seed that is not running is normal, but one with other keys will never answer. */
+  #noteOtherKeys({ problems }: JoinOutcome): void {
     const deaf = problems.filter(({ why }) => isAboutKeys(why));
     if (deaf.length === 0) return;
     const message = `a seed does not understand this node. ${formatProblems(deaf)}. All nodes of a cluster need the same \`keys\`.`;
@@ -144,7 +197,7 @@ export class Complaints {
   }
 
   /** No seed has answered, and nobody has joined this node either. */
-  noteAlone({ problems, onlySelf }: JoinOutcome): void {
+  #noteAlone({ problems, onlySelf }: JoinOutcome): void {
     const { seeds, rejoinIntervalMs } = this.#settings;
     const name = JSON.stringify(this.#settings.name);
     if (onlySelf) {

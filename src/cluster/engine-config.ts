@@ -47,6 +47,7 @@ export function engineConfig(
     name: settings.name,
     address,
     meta: settings.meta,
+    startedMs: Date.now(),
     rngSeed: settings.rngSeed,
     syncKey: getRandomValues(new Uint32Array(4)),
     protocolVersion: settings.protocolVersion,

@@ -26,7 +26,7 @@ export interface LayerMessage {
   readonly data: Uint8Array;
 }
 
-/** Another address claims the name of a member. */
+/** Another living process claims the name of a member. */
 export interface Conflict {
   /** The known member, which keeps its name. */
   readonly member: Member;
@@ -71,10 +71,15 @@ export interface ClusterEventMap {
   suspect: [member: Member];
   /** A suspicion was refuted. */
   alive: [member: Member];
-  /** A member failed: it did not refute its suspicion in time. */
+  /** A member failed: it did not refute its suspicion in time, or a new process has taken its place. */
   dead: [member: Member];
   /** A member left on purpose. Also this node itself (`isSelf`), when leave() is called. */
   leave: [member: Member];
+  /**
+   * This node was declared dead, after a pause or a partition, and is a member again. It has missed the
+   * broadcasts of that time and others may have taken its roles: flush caches here.
+   */
+  rejoined: [];
   message: [message: Message];
   /** An event from one of the program's own layers. */
   layer: [message: LayerMessage];
@@ -104,7 +109,7 @@ export type ClusterEventName = keyof ClusterEventMap;
 
 /**
  * The elements of `cluster.events()`: the event's name and its one argument. Every event of ClusterEventMap
- * except 'handle' and 'error'.
+ * except 'rejoined', 'progress', 'handle' and 'error'.
  */
 export type ClusterEvent =
   | {

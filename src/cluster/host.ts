@@ -1,5 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { NodeDriver } from '../driver/node-driver.ts';
+import { Rejoiner } from '../driver/rejoiner.ts';
+import type { JoinOutcome, Seeds, SeedWatch } from '../driver/seed-watch.ts';
 import { STREAM_BYTES_MAX } from '../driver/stream-budget.ts';
 import type { NodeWorld } from '../driver/world.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
@@ -13,9 +15,10 @@ import type { GossipEvent, MemberInfo } from '../protocol/types.ts';
 import type { Transport, TransportHandlers } from '../transport/transport.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
+import { Prng } from '../util/prng.ts';
 import { Keyring } from '../wire/keyring.ts';
 import { acquireKernels } from './acquire-kernels.ts';
-import { CommandRunner, type JoinOutcome } from './command-runner.ts';
+import { CommandRunner } from './command-runner.ts';
 import { Complaints } from './complaints.ts';
 import { stopped } from './endings.ts';
 import { engineConfig } from './engine-config.ts';
@@ -26,7 +29,6 @@ import { openTransport } from './open-transport.ts';
 import type { HostHooks, HostSettings } from './options.ts';
 import { advertisedAddress, isSelf, withName } from './place.ts';
 import { PoolJobs } from './pool-jobs.ts';
-import { Rejoiner } from './rejoiner.ts';
 import { findSeeds } from './seeds.ts';
 import type { SharedArenas } from './shared-table.ts';
 import { StallWatch } from './stall-watch.ts';
@@ -92,7 +94,7 @@ export class ClusterHost {
     this.#keyring = Keyring.create(settings.keys, settings.keys[0] ?? new Uint8Array(0));
   }
 
-  /** Binds, starts the engine, and tries the seeds once. */
+  /** Binds, starts the engine, and waits until a seed has answered or all have failed. */
   async start(requireJoin: boolean): Promise<HostHello> {
     const handlers: TransportHandlers = {
       packet: (from, bytes) => this.#receive(from, bytes),
@@ -109,15 +111,16 @@ export class ClusterHost {
     }
     const layers = await loadLayers(this.#settings.layers);
     // From here on packets arrive. So do not await anything before the engine exists.
-    const { transport, packets, bound } = await openTransport(this.#settings, this.#hooks, handlers);
+    const { transport, packets, bound, routed } = await openTransport(this.#settings, this.#hooks, handlers);
     this.#transport = transport;
     this.#isBound = true;
     try {
       this.#assertRunning();
-      const self = advertisedAddress(this.#settings.advertise, bound);
+      const self = advertisedAddress(this.#settings.advertise, bound, routed);
       const settings = withName(this.#settings, self);
       this.#complaints = new Complaints(this.#sink, settings, self);
-      const resolve = (seeds: readonly string[]) => findSeeds(seeds, (address) => isSelf(address, bound, self));
+      const resolve = (seeds: readonly string[]) =>
+        findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
       const config = engineConfig(settings, this.#hooks, self, this.#keyring, layers, this.#outbox);
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
@@ -138,12 +141,12 @@ export class ClusterHost {
       });
       this.#commands = commands;
       this.#driver.turn((now) => this.#engine.start(now));
-      this.#rejoiner = new Rejoiner(settings, commands, this.#complaints, this.#sink);
-      const first = settings.seeds.length > 0 ? await this.#firstJoin(settings, commands, requireJoin) : undefined;
+      this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
+      const { seeds } = this.#rejoiner;
+      const first = seeds && (await this.#firstJoin(settings, seeds, commands, requireJoin));
       this.#assertRunning();
       this.#hello = { name: settings.name, backend, packets, joined: first?.joined ?? 0 };
       this.#complaints.begin();
-      this.#rejoiner.start(first);
       return this.#hello;
     } catch (error) {
       await this.stop();
@@ -265,11 +268,30 @@ export class ClusterHost {
   }
 
   #onEvent(event: GossipEvent): void {
+    this.#rejoiner?.onEvent(event);
     if (event.type === 'done') this.#commands?.onDone(event);
-    else if (this.#complaints.isNews(event)) {
-      this.#rejoiner?.onEvent(event);
-      this.#events.push(event);
-    }
+    else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
+      if (this.#complaints.wouldReport(event.member.name)) void this.#checkConflict(event);
+    } else if (this.#complaints.isNews(event)) this.#events.push(event);
+  }
+
+  async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
+    if ((await this.#commands?.isConflictReal(event)) && this.#complaints.isNews(event)) this.#outbox.push([event]);
+  }
+
+  #makeRejoiner({ rejoinIntervalMs, rngSeed, seeds, unref }: HostSettings, resolve: Seeds['resolve']): Rejoiner {
+    return new Rejoiner(
+      {
+        engine: this.#engine,
+        clock: systemClock(unref),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+        intervalMs: rejoinIntervalMs,
+      },
+      seeds.length > 0
+        ? { names: seeds, resolve, report: (outcome) => this.#complaints.noteSeeds(outcome) }
+        : undefined,
+    );
   }
 
   #onTurnEnd(): void {
@@ -291,9 +313,17 @@ export class ClusterHost {
     if (!isFirst) this.#sink.arenas(this.#arenas);
   }
 
-  async #firstJoin(settings: HostSettings, commands: CommandRunner, requireJoin: boolean): Promise<JoinOutcome> {
+  async #firstJoin(
+    settings: HostSettings,
+    watch: SeedWatch,
+    commands: CommandRunner,
+    requireJoin: boolean,
+  ): Promise<JoinOutcome> {
     const { name, naming, seeds } = settings;
-    const outcome = await commands.join(seeds);
+    const [outcome, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
+      watch.start((...result) => resolve(result)),
+    );
+    this.#assertRunning();
     const { joined, problems, onlySelf } = outcome;
     const { namesake } = this.#complaints;
     // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
@@ -303,7 +333,7 @@ export class ClusterHost {
         `name: the node at ${namesake} also has the name ${JSON.stringify(name)}; give each node its own name`,
       );
     }
-    if (requireJoin && joined > 0 && !(await commands.untilSeen(seeds))) {
+    if (requireJoin && joined > 0 && !(await commands.untilSeen(answered))) {
       this.#assertRunning();
       throw new HearsayError(
         'ERR_JOIN_FAILED',

@@ -103,6 +103,7 @@ function parseList(message: Uint8Array): readonly MemberInfo[] {
       replicates: false,
       unpacks: false,
       statusSinceMs: 0,
+      startedMs: 0,
     });
   }
   return members;

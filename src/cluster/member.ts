@@ -20,6 +20,11 @@ export interface Member {
   readonly status: MemberStatus;
   /** Only the member itself increments it. */
   readonly incarnation: number;
+  /**
+   * When its process called Cluster.start(), ms since 1970 by the clock of its machine. It tells a
+   * restarted process from its predecessor. Absent for members of memberlist, Serf and older releases.
+   */
+  readonly startedAt?: number;
   /** Metadata that the member has set, at most 512 bytes. */
   readonly meta: Uint8Array;
   /**
@@ -75,6 +80,7 @@ export function toMember(info: MemberInfo, selfName: string): Member {
     port: info.address.port,
     status: STATUS_TEXT[info.status],
     incarnation: info.incarnation,
+    ...(info.startedMs > 0 && { startedAt: info.startedMs }),
     meta: info.meta,
     stalled: info.stalled,
     extended: info.extended,

@@ -6,13 +6,16 @@ import { HearsayError } from '../util/errors.ts';
 import { streamTimeoutMs } from './engine-config.ts';
 import { knowsOtherMachines } from './neighbours.ts';
 import type { HostHooks, HostSettings } from './options.ts';
-import { bindCandidates, hasLocalSeeds } from './place.ts';
-import { type HostPort, resolveHost } from './resolve.ts';
+import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from './place.ts';
+import { ANY_HOST, type HostPort, resolveHost } from './resolve.ts';
+import { routeToSeeds } from './route.ts';
 
 export interface OpenTransport {
   readonly transport: Transport;
   readonly packets: 'dgram' | 'batched' | 'custom';
   readonly bound: Address;
+  /** The address from which this machine sends to the seeds, when that was needed and is known. */
+  readonly routed?: Uint8Array | undefined;
 }
 
 /**
@@ -27,13 +30,18 @@ export async function openTransport(
   if (hooks.transport) {
     return { transport: hooks.transport, packets: 'custom', bound: await hooks.transport.start(handlers) };
   }
-  const { bind: wanted } = settings;
+  const { advertise, bind: wanted, seeds } = settings;
   const isLocal = !wanted && hasLocalSeeds(settings) && !(await knowsOtherMachines(settings));
-  const candidates = bindCandidates(wanted, isLocal);
+  const host = wanted?.host ?? ANY_HOST;
+  const isAny = !isLocal && [ANY_HOST, '0.0.0.0', '::'].includes(host);
+  const route = await routeToSeeds(isAny ? seeds : [], host !== '0.0.0.0');
+  const isV6Given = [advertise?.host ?? '', ...seeds].some((text) => /:.*:/.test(text));
+  const usesV6 = isAny && (route.needsV6 || isV6Given || (route.ip === undefined && hasOnlyV6()));
+  const candidates = bindCandidates(wanted, isLocal, usesV6);
   for (const [i, bind] of candidates.entries()) {
     const transport = await netTransport(settings, bind);
     try {
-      return { transport, packets: transport.udp, bound: await transport.start(handlers) };
+      return { transport, packets: transport.udp, bound: await transport.start(handlers), routed: route.ip };
     } catch (error) {
       if (i === candidates.length - 1 || !isPortTaken(error)) throw error;
     }

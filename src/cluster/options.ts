@@ -20,16 +20,21 @@ export interface ClusterOptions {
   readonly name?: string;
   /**
    * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one.
-   * Default: "0.0.0.0:7946". When all seeds are on 127.0.0.1, the cluster is probably on this machine, so the
-   * default is "127.0.0.1:7946", unless a seed there has members on other machines. If another process has
-   * this port, the next free one is used.
+   * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine
+   * need that. When all seeds are on 127.0.0.1, the cluster is probably on this machine, so the default is
+   * "127.0.0.1:7946", unless a seed there has members on other machines. If another process has this port,
+   * the next free one is used.
    */
   readonly bind?: string | { readonly host?: string; readonly port?: number };
-  /** Address that others should use, "ip:port" or "ip", when it differs from `bind` (NAT, containers). */
+  /**
+   * Address that others should use, "ip:port" or "ip", when it differs from `bind` (NAT, containers).
+   * Default: the bound address, or the one from which this machine sends to its seeds.
+   */
   readonly advertise?: string;
   /**
-   * Members through which to join, "host:port" each. The default port is 7946. Names are resolved to all
-   * their addresses. Our own address among them is ignored.
+   * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried.
+   * Names are resolved to all their addresses, anew whenever a seed is no living member. Our own address
+   * among them is ignored.
    */
   readonly seeds?: readonly string[];
   /**
@@ -37,7 +42,10 @@ export interface ClusterOptions {
    * `seeds`. Default false: keep trying in the background.
    */
   readonly requireJoin?: boolean;
-  /** Values for a kind of network (docs/tuning.md). Default 'fast'. */
+  /**
+   * Values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's detection
+   * times and none of the ring's.
+   */
   readonly profile?: ProfileName;
   readonly tuning?: Tuning;
   /** Metadata of this node, at most 512 bytes. A text is sent as UTF-8. */
@@ -115,8 +123,8 @@ export interface ClusterOptions {
    */
   readonly stallAfterMs?: number;
   /**
-   * How often to try a lost seed or a failed member again, ms; 0 = never. Default 30000 (Serf's reconnect
-   * interval).
+   * How often to look for failed members and for seeds that are no members, ms; 0 = never. A seed that has
+   * just gone is tried each second. Default 30000 (Serf's reconnect interval).
    */
   readonly rejoinIntervalMs?: number;
   /** Stops the cluster (without a leave) when it aborts. During start(), this rejects with ERR_ABORTED. */

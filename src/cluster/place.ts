@@ -4,7 +4,7 @@ import { HearsayError } from '../util/errors.ts';
 import { isWildcard } from './checks.ts';
 import { complaint } from './describe.ts';
 import type { HostSettings } from './options.ts';
-import { DEFAULT_PORT, type HostPort, LOCAL_PORTS, parseHostPort } from './resolve.ts';
+import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, LOCAL_PORTS, parseHostPort } from './resolve.ts';
 
 /**
  * Chooses where a node listens, which address it tells the others, and its name, when the program does not.
@@ -12,11 +12,13 @@ import { DEFAULT_PORT, type HostPort, LOCAL_PORTS, parseHostPort } from './resol
 
 /**
  * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. So a
- * second process needs no settings, and usually gets the same port after a restart.
+ * second process needs no settings, and usually gets the same port after a restart. `usesV6`: without a host,
+ * listen on IPv6 as well as IPv4.
  */
-export function bindCandidates(bind: HostPort | undefined, isLocal: boolean): readonly HostPort[] {
-  if (bind) return [bind];
-  const host = isLocal ? '127.0.0.1' : '0.0.0.0';
+export function bindCandidates(bind: HostPort | undefined, isLocal: boolean, usesV6 = false): readonly HostPort[] {
+  const wildcard = usesV6 ? '::' : '0.0.0.0';
+  if (bind) return [bind.host === ANY_HOST ? { ...bind, host: wildcard } : bind];
+  const host = isLocal ? '127.0.0.1' : wildcard;
   return [...LOCAL_PORTS, 0].map((port) => ({ host, port }));
 }
 
@@ -46,23 +48,43 @@ export function withName(settings: HostSettings, self: Address): HostSettings {
 }
 
 /**
- * The address that this node tells the others: the option `advertise`, or one that matches the bound address.
+ * The address that this node tells the others: the option `advertise`, else the bound address. When bound to
+ * all addresses: `routed`, from which it sends to its seeds, else a guess.
  */
-export function advertisedAddress(advertise: HostPort | undefined, bound: Address): Address {
-  if (!advertise) return { ip: advertisedIp(bound.ip), port: bound.port };
+export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
+  if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };
   const ip = parseIp(advertise.host);
   if (!ip) throw new HearsayError('ERR_CONFIG_INVALID', complaint('advertise', advertise.host, 'an IP address'));
   return { ip, port: advertise.port === 0 ? bound.port : advertise.port };
 }
 
 /**
- * When bound to a specific IP: this IP. When bound to all addresses: the machine's first private IPv4 address
- * (protocol §15), else the first one that is not internal, else loopback.
+ * Bridges and tunnels for the containers and virtual machines of this host. Other hosts have the same
+ * addresses.
  */
-function advertisedIp(boundIp: Uint8Array): Uint8Array {
-  if (!isWildcard(boundIp)) return boundIp;
-  const usable = ownAddresses().filter((entry) => !entry.internal && !entry.address.startsWith('fe80:'));
-  const wanted = boundIp.length === 4 ? usable.filter((entry) => entry.family === 'IPv4') : usable;
+const GUEST_INTERFACE = /^(docker|br-[0-9a-f]{12}$|virbr|veth|cni|podman|lx[cd]br|flannel|cali|kube-|vboxnet|vmnet)/;
+
+/**
+ * The addresses of this machine that others may reach. Those on interfaces for guests count only when there
+ * are no others.
+ */
+function outerAddresses(): NetworkInterface[] {
+  const usable = Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
+    entries.filter(({ internal, address }) => !internal && !isLinkLocal(address)).map((entry) => ({ name, entry })),
+  );
+  const outer = usable.filter(({ name }) => !GUEST_INTERFACE.test(name));
+  return (outer.length > 0 ? outer : usable).map(({ entry }) => entry);
+}
+
+/** True when this machine has addresses for others, and none of them is IPv4. */
+export function hasOnlyV6(): boolean {
+  const all = outerAddresses();
+  return all.length > 0 && all.every(({ family }) => family === 'IPv6');
+}
+
+/** The machine's first private IPv4 address (protocol §15), else its first one, else loopback. */
+function guessedIp(boundIp: Uint8Array): Uint8Array {
+  const wanted = outerAddresses().filter(({ family }) => boundIp.length === 16 || family === 'IPv4');
   const best = wanted.find((entry) => isPrivateV4(entry.address)) ?? wanted[0];
   const ip = best && parseIp(best.address);
   return ip ?? (boundIp.length === 4 ? Uint8Array.of(127, 0, 0, 1) : (parseIp('::1') as Uint8Array));

@@ -35,7 +35,7 @@ export interface Answers {
   readonly answers: ReadonlyMap<string, Uint8Array>;
   /** Errors that the programs of these members threw, by name. */
   readonly errors: ReadonlyMap<string, string>;
-  /** Members that did not answer in time. */
+  /** Members that did not answer in time, are dead or have left. */
   readonly silent: readonly string[];
   /** Members that cannot answer: they run memberlist or Serf, or their program has not called answer(). */
   readonly unable: readonly string[];
@@ -147,6 +147,11 @@ export class Questions {
       this.#open--;
     }
   }
+}
+
+/** True for the notice of another member that it had declared this one dead. The engine has answered it. */
+export function isDeathNotice(event: Uint8Array): boolean {
+  return event[8] === ABOUT.declaredDead;
 }
 
 function failed(why: string): { readonly outcome: number; readonly data: Uint8Array } {

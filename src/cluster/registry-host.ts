@@ -44,6 +44,7 @@ export function openRegistry(
   };
   const host: RegistryHost = {
     node: cluster.name,
+    startedMs: cluster.self.startedAt ?? 0,
     clock,
     map: cluster.map(SERVICES_MAP, OPTIONS),
     members: () => link.members(),

@@ -9,7 +9,7 @@ import {
   PROTOCOL_VERSION_MIN,
   validateConfig,
 } from '../protocol/config.ts';
-import { DEFAULT_PROFILE, TUNING } from '../protocol/tuning.ts';
+import { profileFor, TUNING } from '../protocol/tuning.ts';
 import { parseIp } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
@@ -37,7 +37,7 @@ import type { LayerModule } from './layer-modules.ts';
 import type { Logger } from './logger.ts';
 import { OPTIONS } from './option-tables.ts';
 import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from './options.ts';
-import { DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
+import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
 
 const THREADS = ['worker', 'inline'] as const;
 const BACKENDS = ['auto', 'native', 'js'] as const;
@@ -93,7 +93,7 @@ class OptionReader {
     const thread = this.#choice('thread', THREADS, 'worker');
     const hooks = this.#hooks(thread);
     const transport = hooks.transport ? 'auto' : this.#namedTransport();
-    const profile = this.#choice('profile', Object.keys(PROFILES) as ProfileName[], DEFAULT_PROFILE);
+    const profile = this.#choice('profile', Object.keys(PROFILES) as ProfileName[], profileFor(this.#given['tuning']));
     const backend = this.#given['backend'] === undefined ? undefined : this.#choice('backend', BACKENDS, 'auto');
     this.#signalAndLogger();
     const settings: HostSettings = {
@@ -181,18 +181,20 @@ class OptionReader {
 
   #bind(): HostPort | undefined {
     const value = this.#given['bind'];
-    const fallback = { host: '0.0.0.0', port: DEFAULT_PORT };
+    const fallback = { host: ANY_HOST, port: DEFAULT_PORT };
     if (value === undefined) return undefined;
     if (!isRecord(value)) {
       // A port alone is written ":7999", as in Go.
-      const text = typeof value === 'string' && /^:\d+$/.test(value) ? `${fallback.host}${value}` : value;
+      if (typeof value === 'string' && /^:\d+$/.test(value))
+        return { ...(this.#parsed('bind', `0.0.0.0${value}`, fallback.port, BIND) ?? fallback), host: ANY_HOST };
       const isPort = typeof value === 'string' && /^\d+$/.test(value);
       if (isPort) this.#refuse('bind', value, BIND);
-      return (isPort ? undefined : this.#parsed('bind', text, fallback.port, BIND)) ?? fallback;
+      return (isPort ? undefined : this.#parsed('bind', value, fallback.port, BIND)) ?? fallback;
     }
     this.#problems.push(...unknownKeys('bind.', value, ['host', 'port']));
     const { host = fallback.host, port = fallback.port } = value;
-    if (typeof host !== 'string' || !isHost(host)) this.#refuse('bind.host', host, 'an IP or a host name');
+    if (typeof host !== 'string' || (value['host'] !== undefined && !isHost(host)))
+      this.#refuse('bind.host', host, 'an IP or a host name');
     else if (isLinkLocal(host)) this.#refuse('bind.host', host, NOT_LINK_LOCAL);
     if (!isIntegerWithin(port, 0, 65535)) this.#refuse('bind.port', port, 'a whole number from 0 to 65535');
     return { host, port } as HostPort;

@@ -1,4 +1,5 @@
 import { internerSections } from '../kernels/arenas/interner.ts';
+import { metaEnd, startOf } from '../kernels/arenas/profile.ts';
 import { type Arena, PROFILE } from '../kernels/contract.ts';
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, TABLE } from '../kernels/layout.ts';
 import type { MemberInfo } from '../protocol/types.ts';
@@ -213,8 +214,8 @@ function versionsOf(profile: Uint8Array): readonly number[] {
   return lastVersions;
 }
 
-/** Address, metadata and versions of a profile. The metadata is a copy. */
-function decodeProfile(profile: Uint8Array): Pick<MemberInfo, 'address' | 'meta' | 'vsn'> {
+/** Address, metadata, start and versions of a profile. The metadata is a copy. */
+function decodeProfile(profile: Uint8Array): Pick<MemberInfo, 'address' | 'meta' | 'vsn' | 'startedMs'> {
   const ipLength = profile[PROFILE.ipLength] as number;
   const ipEnd = PROFILE.ip + ipLength;
   return {
@@ -222,7 +223,8 @@ function decodeProfile(profile: Uint8Array): Pick<MemberInfo, 'address' | 'meta'
       ip: profile.slice(PROFILE.ip, ipEnd),
       port: ((profile[PROFILE.port] as number) << 8) | (profile[PROFILE.port + 1] as number),
     },
-    meta: profile.slice(ipEnd),
+    meta: profile.slice(ipEnd, metaEnd(profile, 0, profile.length)),
+    startedMs: startOf(profile, 0, profile.length),
     vsn: versionsOf(profile),
   };
 }

@@ -1,3 +1,4 @@
+import type { JoinProblem } from '../driver/seed-watch.ts';
 import { type Address, parseAddress } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 
@@ -8,13 +9,6 @@ export function targetAddress(text: string): Address | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Why a join through a seed failed. */
-export interface JoinProblem {
-  /** Address of the seed; undefined when it has none. */
-  readonly at?: string;
-  readonly why: string;
 }
 
 /** `to` is neither a member, nor an address, nor a leaf that answers. */

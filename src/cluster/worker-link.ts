@@ -17,6 +17,9 @@ import type { HostSettings } from './options.ts';
 import { type SharedArenas, SharedTableReader } from './shared-table.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from './stall-watch.ts';
 
+/** Longest wait for the end of a thread, ms. */
+const TERMINATE_MS = 1000;
+
 /** The data for a new worker. */
 export interface WorkerInput {
   /** The purpose of the thread. The pool's threads start from the same file (scripts/worker.mjs). */
@@ -68,10 +71,10 @@ export class WorkerLink implements HostLink {
       execArgv: [],
       env: workerEnv(),
     });
-    const abort = (): void => void worker.terminate();
-    signal?.addEventListener('abort', abort, { once: true });
     return new Promise((resolve, reject) => {
       let link: WorkerLink | undefined;
+      const abort = (): void => void terminate(worker).then(() => reject(stopped()));
+      signal?.addEventListener('abort', abort, { once: true });
       const fail = (error: Error): void => {
         signal?.removeEventListener('abort', abort);
         if (link) link.#lost(error);
@@ -116,7 +119,7 @@ export class WorkerLink implements HostLink {
 
   async close(): Promise<void> {
     this.#closing = true;
-    await this.#worker.terminate();
+    await terminate(this.#worker);
     this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
   }
 
@@ -154,6 +157,19 @@ export class WorkerLink implements HostLink {
     for (const { reject } of this.#pending.values()) reject(error);
     this.#pending.clear();
   }
+}
+
+/**
+ * Ends a thread. A lookup of a host name cannot be cancelled, and the thread ends only after it. With a
+ * silent name server that takes many seconds, so do not wait for it.
+ */
+async function terminate(worker: Worker): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise((resolve) => {
+    timer = setTimeout(resolve, TERMINATE_MS);
+  });
+  await Promise.race([worker.terminate(), late]);
+  clearTimeout(timer);
 }
 
 /**

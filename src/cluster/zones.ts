@@ -59,13 +59,14 @@ export function oldestOf(members: readonly Member[], options: OldestOptions): Me
   const { tag, zone } = optionsArgument(options, ['tag', 'zone']);
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('zone', zone, 'the name of a zone'));
-  const startedS = ({ meta }: Member): number => zoneOf(meta)?.startedS ?? Number.MAX_SAFE_INTEGER;
+  // Older releases announce their start only together with a zone, in seconds.
+  const startedMs = ({ startedAt, meta }: Member): number =>
+    startedAt ?? 1000 * (zoneOf(meta)?.startedS ?? Number.MAX_SAFE_INTEGER);
   const [first, ...others] = withTags(members, tag).filter(
-    ({ status, stalled, meta }) =>
-      status === 'alive' && !stalled && (zone === undefined || zoneOf(meta)?.name === zone),
+    ({ meta }) => zone === undefined || zoneOf(meta)?.name === zone,
   );
   return others.reduce((oldest, member) => {
-    const difference = startedS(member) - startedS(oldest as Member);
+    const difference = startedMs(member) - startedMs(oldest as Member);
     return difference < 0 || (difference === 0 && member.name < (oldest as Member).name) ? member : oldest;
   }, first);
 }

@@ -1,4 +1,4 @@
-import { isProven } from '../protocol/acceptor.ts';
+import type { EngineConfig } from '../protocol/config.ts';
 import { ANSWER_RATIO } from '../protocol/gate.ts';
 import type { StreamAnswer } from '../protocol/types.ts';
 import { formatIp } from '../util/address.ts';
@@ -175,4 +175,9 @@ export class AcceptedStream {
     this.#account.close();
     this.#connection.destroy();
   }
+}
+
+/** True when only members with a key can be at the other end of a stream. */
+function isProven({ verifyIncoming, keyring }: EngineConfig): boolean {
+  return verifyIncoming && (keyring?.size ?? 0) > 0;
 }

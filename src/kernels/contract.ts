@@ -16,7 +16,10 @@ export type BackendName = 'native' | 'js';
 /** Stands for a status that we do not know. */
 export const STATUS_UNKNOWN = 255;
 
-/** Layout of a profile: layers (u32), vsn (6), port (u16 big-endian), IP length (u8), IP, metadata. */
+/**
+ * Layout of a profile: layers (u32), vsn (6), port (u16 big-endian), IP length (u8), IP, metadata. When the
+ * layers contain START_BIT, the member's start follows (START_BYTES; zeros while it is unknown).
+ */
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
 /**
@@ -57,6 +60,8 @@ export const CHANGE_FLAG = {
   stallChanged: 32,
   /** The change is about the local member. */
   self: 64,
+  /** Another process has the member's name now: its start differs. The row has a new generation. */
+  newLife: 128,
 } as const;
 
 export const MERGE_FLAG = {

@@ -8,7 +8,7 @@
  * heap section, so that an arena can grow by copying sections.
  */
 
-export const LAYOUT_VERSION = 2;
+export const LAYOUT_VERSION = 3;
 /** "HRSY" in little-endian. */
 export const ARENA_MAGIC = 0x59535248;
 
@@ -133,7 +133,7 @@ export const RECORD = {
   number: 8, // u32: Incarnation, or SeqNo
   nameOffset: 12, // Node or Name
   nameLength: 16,
-  fromOffset: 20, // From (suspect, dead) or SourceNode (ping, indirect ping)
+  fromOffset: 20, // From (suspect, dead), SourceNode (ping, indirect ping), or the start (alive, node state)
   fromLength: 24,
   ipOffset: 28, // Addr or Target
   ipLength: 32, // 0, 4 or 16
@@ -198,7 +198,7 @@ export const ROW = {
   incarnation: 8,
   status: 12, // u8
   flags: 13, // u8: ROW_FLAG
-  generation: 14, // u16, incremented each time the row is reused, so that an old slot number can be recognized
+  generation: 14, // u16, incremented when the row gets another member, or another life of its member
   statusSinceMs: 16, // f64: when the status last changed; -1 = never
   orderIndex: 24, // position in the order section
   ext: 28, // extension word; in a free row the link to the next one
@@ -337,6 +337,7 @@ export const DELTA = {
   dictionaryCapacity: 68, // power of two
   outLength: 72,
   dictionaryCount: 76,
+  writesStarts: 80, // not 0: encode() adds the starts of members. Written by the engine
   slotsOffset: 128,
 } as const;
 /**
@@ -355,6 +356,8 @@ export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, stri
  */
 export const DELTA_FLAG = {
   status: 3,
+  /** Together with `ext`, instead of a status: the row is alive, and its start follows the extension word. */
+  start: 1,
   ip16: 4,
   samePort: 8,
   ext: 16,

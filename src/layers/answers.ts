@@ -11,13 +11,15 @@ interface Open {
   readonly id: number;
   /** After this time nobody waits for the answer. */
   readonly endMs: number;
+  /** False while we do not know the asking member, which has just joined. */
+  isEmitted: boolean;
   /** The encoded answer. It is sent again when the question is repeated. */
   answer: Uint8Array | undefined;
 }
 
 export interface AnswererPort {
-  /** Passes a question to the application's thread. */
-  emit(from: string, id: number, about: number, data: Uint8Array): void;
+  /** Passes a question to the application's thread. Returns false when `from` is no living member. */
+  emit(from: string, id: number, about: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
   /** Does a step of a key change and returns the answer. */
   keyStep(nowMs: number, data: Uint8Array): Uint8Array;
@@ -39,6 +41,7 @@ export class Answerer {
     const known = this.#open.get(key);
     if (known !== undefined) {
       if (known.answer) this.#port.send(nowMs, from, id, known.answer);
+      else if (!known.isEmitted && data.length >= 5) this.#emit(nowMs, known, data);
       return;
     }
     if (!isNew || data.length < 5 || data.length > 5 + QUESTION_BYTES_MAX) {
@@ -52,11 +55,16 @@ export class Answerer {
       return;
     }
     const timeoutMs = new DataView(data.buffer, data.byteOffset).getUint32(1, true);
-    const open: Open = { from, id, endMs: nowMs + timeoutMs, answer: undefined };
+    const open: Open = { from, id, endMs: nowMs + timeoutMs, isEmitted: false, answer: undefined };
     this.#open.set(key, open);
-    const about = data[0] as number;
-    if (about === ABOUT.keys) this.#answer(nowMs, open, this.#port.keyStep(nowMs, data.subarray(5)));
-    else this.#port.emit(from, id, about, data.subarray(5));
+    if (data[0] === ABOUT.keys) this.#answer(nowMs, open, this.#port.keyStep(nowMs, data.subarray(5)));
+    else this.#emit(nowMs, open, data);
+  }
+
+  #emit(nowMs: number, open: Open, question: Uint8Array): void {
+    const about = question[0] as number;
+    open.isEmitted = this.#port.emit(open.from, open.id, about, question.subarray(5));
+    if (open.isEmitted && about === ABOUT.declaredDead) this.#answer(nowMs, open, Uint8Array.of(OUTCOME.answer));
   }
 
   /** The program has answered. */

@@ -3,10 +3,12 @@ import { Answerer } from './answers.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { type KeyAccess, KeySteps } from './key-steps.ts';
 import { encodeLetter, LETTER, type Letter, parseLetter } from './letter.ts';
-import { Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
+import { ABOUT, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
+/** How long the notice that we had declared a member dead is sent again until it is confirmed, ms. */
+const NOTICE_MS = 10_000;
 
 interface SendOptions {
   readonly data?: Uint8Array;
@@ -25,8 +27,8 @@ export interface AnswerRequest {
 
 /**
  * Messages of programs to single members: those of send(), which an observer cannot repeat, and questions,
- * which each member answers. Its commands are `ask` and `answer`. A question of another member comes as an
- * event with its id (f64), its subject (u8) and the data.
+ * which each member answers. Its commands are `ask`, `answer` and `declaredDead`. A question of another
+ * member comes as an event with its id (f64), its subject (u8) and the data.
  */
 export const messages: LayerKind<KeyAccess | undefined> = {
   id: 3,
@@ -59,6 +61,7 @@ class Messages implements Layer {
     });
     this.#asker = new Asker({
       randomId,
+      members: port,
       send: (nowMs, to, id, data) => this.#send(nowMs, LETTER.question, to, id, { data }),
     });
     this.#answerer = new Answerer({
@@ -81,8 +84,8 @@ class Messages implements Layer {
     return encodeLetter(this.#letter(nowMs, LETTER.message, name, this.#randomId(), payload));
   }
 
-  written(nowMs: number, { name }: MemberRef, done: () => void): void {
-    this.#contacts.wait(nowMs, name, done);
+  written(nowMs: number, to: MemberRef, done: () => void): void {
+    this.#contacts.wait(nowMs, to, done);
   }
 
   receive(nowMs: number, by: MemberRef, body: Uint8Array, isReliable: boolean): void {
@@ -90,7 +93,8 @@ class Messages implements Layer {
     if (letter === undefined || letter.to !== this.#port.self.name) this.#port.refuse();
     else if (letter.kind === LETTER.clockQuestion) {
       this.#send(nowMs, LETTER.clockAnswer, letter.from, letter.id, { by, isReliable });
-      this.#contacts.onAsked(letter.from);
+      const asker = this.#port.find(letter.from);
+      if (asker) this.#contacts.onAsked(asker);
     } else if (letter.kind === LETTER.clockAnswer) this.#senders.onClockAnswer(nowMs, letter);
     // It has the id of a question that we have asked, so it is new.
     else if (letter.kind === LETTER.answer) this.#asker.onAnswer(letter.id, letter.from, letter.data);
@@ -99,11 +103,18 @@ class Messages implements Layer {
 
   command(nowMs: number, name: string, args: unknown, answer: (result: unknown) => void): void {
     if (name === 'ask') this.#asker.ask(nowMs, args as AskRequest, answer);
-    else if (name === 'answer') {
+    else if (name === 'declaredDead') {
+      const notice = { to: args as string[], about: ABOUT.declaredDead, data: NO_DATA, timeoutMs: NOTICE_MS };
+      this.#asker.ask(nowMs, notice, answer);
+    } else if (name === 'answer') {
       const { to, id, outcome, data } = args as AnswerRequest;
       this.#answerer.answer(nowMs, to, id, outcome, data);
       answer(undefined);
     } else answer(new Error(`there is no command ${name}`));
+  }
+
+  membersChanged(nowMs: number): void {
+    this.#asker.onMembersChanged(nowMs);
   }
 
   tick(nowMs: number): void {
@@ -145,13 +156,14 @@ class Messages implements Layer {
     return { kind, id, sentMs: this.#clockMs + nowMs, to, from: this.#port.self.name, data };
   }
 
-  #emit(from: string, id: number, about: number, data: Uint8Array): void {
+  #emit(from: string, id: number, about: number, data: Uint8Array): boolean {
     const event = new Uint8Array(9 + data.length);
     new DataView(event.buffer).setFloat64(0, id, true);
     event[8] = about;
     event.set(data, 9);
     const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
     if (member) this.#port.emit(event, member);
+    return member !== undefined;
   }
 
   #randomId(): number {

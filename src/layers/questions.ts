@@ -1,8 +1,10 @@
+import type { LayerPort, MemberRef } from '../protocol/layer.ts';
+
 /**
- * The subject of a question. The engine's thread answers questions about keys. The others go to the
- * application's thread.
+ * The subject of a question. The engine's thread answers questions about keys, and confirms the notice
+ * that the asker had declared this member dead. All but those about keys go to the application's thread.
  */
-export const ABOUT = { program: 0, keys: 1, services: 2 } as const;
+export const ABOUT = { program: 0, keys: 1, services: 2, declaredDead: 3 } as const;
 
 /** How a member has answered. */
 export const OUTCOME = {
@@ -24,6 +26,11 @@ export const STEP_MS = 10;
 const STREAM_WEIGHT = 10;
 /** A question is repeated after this time until its answer comes, ms. */
 const REPEAT_MS = 500;
+/**
+ * Changes of members are looked at together after this time, ms. It also lets the answer of a member arrive
+ * that leaves in reply to the question.
+ */
+const GONE_MS = 50;
 /** Longer data is sent over a stream. */
 export const PACKET_DATA_MAX = 1024;
 
@@ -38,7 +45,7 @@ export interface AskRequest {
 /** Result of the command `ask`. */
 export interface AskResult {
   readonly answers: readonly MemberAnswer[];
-  /** Members that did not answer in time. */
+  /** Members that did not answer in time, or are dead or gone. */
   readonly silent: readonly string[];
 }
 
@@ -52,7 +59,9 @@ interface Ask {
   readonly id: number;
   /** The encoded question. */
   readonly data: Uint8Array;
-  readonly waiting: Set<string>;
+  /** Members whose answer is missing, each with the life that we asked; undefined while we do not know it. */
+  readonly waiting: Map<string, MemberRef | undefined>;
+  readonly silent: string[];
   readonly answers: MemberAnswer[];
   readonly timeoutMs: number;
   /** Known after the last question was sent. */
@@ -68,6 +77,7 @@ interface Question {
 
 export interface AskerPort {
   randomId(): number;
+  readonly members: Pick<LayerPort, 'find' | 'isGone'>;
   /** Returns false when the member does not run this layer, and so accepts no questions. */
   send(nowMs: number, to: string, id: number, data: Uint8Array): boolean;
 }
@@ -81,6 +91,8 @@ export class Asker {
   #next = 0;
   /** Sent questions that will be repeated, in the order of dueMs. */
   #repeats: Question[] = [];
+  /** When to look for members that are gone. */
+  #goneDueMs: number | undefined;
   dueMs: number | undefined;
 
   constructor(port: AskerPort) {
@@ -98,13 +110,33 @@ export class Asker {
     question[0] = about;
     new DataView(question.buffer).setUint32(1, timeoutMs, true);
     question.set(data, 5);
-    const waiting = new Set(to);
+    const waiting = new Map<string, MemberRef | undefined>(to.map((name) => [name, undefined]));
     const endMs = Number.POSITIVE_INFINITY;
-    const ask: Ask = { id, data: question, waiting, answers: [], timeoutMs, endMs, done };
+    const ask: Ask = { id, data: question, waiting, silent: [], answers: [], timeoutMs, endMs, done };
     this.#asks.set(id, ask);
-    for (const name of waiting) this.#fresh.push({ ask, to: name, dueMs: nowMs });
-    if (waiting.size === 0) this.#finish(ask);
-    else this.tick(nowMs);
+    this.#dropGone(ask);
+    for (const name of waiting.keys()) this.#fresh.push({ ask, to: name, dueMs: nowMs });
+    if (waiting.size > 0) this.tick(nowMs);
+  }
+
+  /** Members have changed. Those that are gone now will not answer. */
+  onMembersChanged(nowMs: number): void {
+    if (this.#asks.size === 0) return;
+    this.#goneDueMs ??= nowMs + GONE_MS;
+    this.dueMs = Math.min(this.dueMs ?? this.#goneDueMs, this.#goneDueMs);
+  }
+
+  /** Stops waiting for members that are dead, have left or were restarted. */
+  #dropGone(ask: Ask): void {
+    const { members } = this.#port;
+    for (const [name, asked] of ask.waiting) {
+      const life = members.find(name);
+      if (asked === undefined ? members.isGone(name) : life !== asked) {
+        ask.waiting.delete(name);
+        ask.silent.push(name);
+      } else ask.waiting.set(name, life);
+    }
+    if (ask.waiting.size === 0) this.#finish(ask);
   }
 
   /** A member has answered. */
@@ -117,6 +149,10 @@ export class Asker {
 
   /** Sends the questions of one step, and ends calls that have taken too long. */
   tick(nowMs: number): void {
+    if (this.#goneDueMs !== undefined && nowMs >= this.#goneDueMs) {
+      this.#goneDueMs = undefined;
+      for (const ask of [...this.#asks.values()]) this.#dropGone(ask);
+    }
     let left = QUESTIONS_PER_STEP;
     while (left > 0 && this.#next < this.#fresh.length) {
       const question = this.#fresh[this.#next++] as Question;
@@ -148,17 +184,18 @@ export class Asker {
 
   #finish(ask: Ask): void {
     this.#asks.delete(ask.id);
-    ask.done({ answers: ask.answers, silent: [...ask.waiting] });
+    ask.done({ answers: ask.answers, silent: [...ask.silent, ...ask.waiting.keys()] });
   }
 
   #plan(nowMs: number): void {
     if (this.#asks.size === 0) {
       this.#repeats = [];
+      this.#goneDueMs = undefined;
       this.dueMs = undefined;
       return;
     }
     let dueMs = this.#fresh.length > 0 ? nowMs : (this.#repeats[0]?.dueMs ?? Number.POSITIVE_INFINITY);
     for (const { endMs } of this.#asks.values()) dueMs = Math.min(dueMs, endMs);
-    this.dueMs = Math.max(dueMs, nowMs + STEP_MS);
+    this.dueMs = Math.max(Math.min(dueMs, this.#goneDueMs ?? dueMs), nowMs + STEP_MS);
   }
 }

@@ -95,6 +95,7 @@ class Reports implements Layer {
   constructor(port: LayerPort) {
     this.#port = port;
     this.#asker = new Asker({
+      members: port,
       randomId: () => this.#randomId(),
       send: (nowMs, to, id, data) => this.#ask(nowMs, to, id, data),
     });
@@ -102,6 +103,10 @@ class Reports implements Layer {
 
   get dueMs(): number | undefined {
     return this.#asker.dueMs;
+  }
+
+  membersChanged(nowMs: number): void {
+    this.#asker.onMembersChanged(nowMs);
   }
 
   tick(nowMs: number): void {

@@ -181,6 +181,7 @@ export class Shard {
       beats: this.#sockets.length === 1 ? this.#beats.keeper(index) : undefined,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
+      startedMs: Date.now(),
       nonces: (out) => nonces.fill(out),
       name: nameOf(index),
       address: addressOf(index, this.#ports),
@@ -485,7 +486,8 @@ export class Shard {
   }
 
   /**
-   * Does the same as a Cluster (src/cluster/rejoiner.ts). Each node gets its turn about once per interval.
+   * Looks for failed members as a Cluster does (src/driver/rejoiner.ts), but without a timer per node. Each
+   * node gets its turn about once per interval.
    */
   #rejoin(): void {
     const now = this.#now();
@@ -493,9 +495,8 @@ export class Shard {
     for (const node of this.#nodes) {
       if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance || !node.failed.mayHaveSome) continue;
       const isBack = (name: string): boolean => (node.engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect;
-      const address = node.failed.pick(this.#luck, now, node.engine.aliveCount, isBack);
-      if (address === undefined) continue;
-      node.driver.turn((nowMs) => node.engine.join(nowMs, [address]));
+      for (const { name, address } of node.failed.due(this.#luck, now, node.engine.aliveCount, isBack))
+        node.driver.turn((nowMs) => node.engine.reconnect(nowMs, name, address));
     }
   }
 

@@ -1,11 +1,10 @@
-import { type Address, sameHost } from '../util/address.ts';
+import type { Address } from '../util/address.ts';
 import { bytesEqual, bytesOf, keepable } from '../util/bytes.ts';
 import type { Turns } from '../util/turns.ts';
 import { MESSAGE, REJECT } from '../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../wire/decode.ts';
 import { encodeAck } from '../wire/messages.ts';
 import { MsgpackReader } from '../wire/msgpack.ts';
-import type { EngineConfig } from './config.ts';
 import type { Context } from './context.ts';
 import type { DeltaSync } from './delta-sync.ts';
 import type { Layers } from './layers.ts';
@@ -14,11 +13,6 @@ import { countReject, countStranger } from './stats.ts';
 import type { WantedState } from './types.ts';
 
 const ACK_BYTES_MAX = 64;
-
-/** True when only members with a key can be at the other end of a stream. */
-export function isProven({ verifyIncoming, keyring }: EngineConfig): boolean {
-  return verifyIncoming && (keyring?.size ?? 0) > 0;
-}
 
 /**
  * Answers the messages on streams that others opened to us: one per stream (protocol §7.5), or two with delta
@@ -79,7 +73,7 @@ export class Acceptor {
   #layer(nowMs: number, from: Address, message: Uint8Array): void {
     const mail = this.#open(message);
     if (mail === undefined) return;
-    const slot = this.#context.roster.find(bytesOf(this.#claimant(mail.claimed, from)));
+    const slot = this.#context.roster.find(bytesOf(this.#sender(mail.claimed, from)));
     if (slot < 0 && !this.#layers.takesStrangers(mail.payload)) countStranger(this.#context.stats);
     else this.#layers.receive(nowMs, slot, mail.payload, true);
   }
@@ -94,24 +88,15 @@ export class Acceptor {
   }
 
   /**
-   * Returns the claimed name when the member of that name has this IP. Else returns the name of the only
-   * member with this IP, or ''.
+   * The member that a stream names as its sender, whatever its source address: NAT and routing change that,
+   * and whoever may open streams may also join. A stream without a name, as memberlist sends it, belongs to
+   * the only member with its IP. '' when there is no such member.
    */
   #sender(claimed: Uint8Array, from: Address): string {
     const { roster, timers } = this.#context;
-    const slot = claimed.length > 0 ? roster.find(claimed) : -1;
-    const isThere = slot >= 0 && sameHost(roster.address(slot).ip, from.ip);
-    return isThere ? roster.name(slot) : roster.nameAtIp(timers.nowMs, from.ip);
-  }
-
-  /**
-   * Like #sender(). But a sender with a key is believed when it claims to be a member: a machine with several
-   * addresses may open streams from another address than it advertises.
-   */
-  #claimant(claimed: Uint8Array, from: Address): string {
-    const { roster, config } = this.#context;
-    const slot = isProven(config) && claimed.length > 0 ? roster.find(claimed) : -1;
-    return slot >= 0 ? roster.name(slot) : this.#sender(claimed, from);
+    if (claimed.length === 0) return roster.nameAtIp(timers.nowMs, from.ip);
+    const slot = roster.find(claimed);
+    return slot < 0 ? '' : roster.name(slot);
   }
 
   /** Answers a ping that came over a stream because packets failed. This ack never has a payload. */
@@ -124,6 +109,7 @@ export class Acceptor {
       stats.pingsForOthers++;
       return undefined;
     }
+    this.#context.reachability.onPinged();
     const out = new Uint8Array(ACK_BYTES_MAX);
     return out.subarray(0, encodeAck(out, 0, { seqNo: ping.seqNo, payload: null, ext: self.ext }));
   }

@@ -18,7 +18,7 @@ const LOST_SHARE = 0.8;
 /** A member in the table. The slot may be used again for another one. */
 export interface Neighbour {
   readonly slot: number;
-  readonly nameId: number;
+  readonly generation: number;
 }
 
 /** A beat that is repeated byte for byte. `ext` is the extension word of its sender. */
@@ -45,7 +45,8 @@ export class Beats {
   #taken = 0;
   /** When the last beat came, and from which member. */
   #heardMs = 0;
-  #heardName = 0;
+  #heardSlot = -1;
+  #heardGeneration = 0;
   /** How late beats usually are. We wait longer when they often are. */
   #lateness = new RoundTrips();
 
@@ -67,9 +68,9 @@ export class Beats {
   send(nowMs: number, to: Neighbour): void {
     const { config, roster, self, stats } = this.#context;
     let beat = this.#own;
-    const isNew = beat?.slot !== to.slot || beat.nameId !== to.nameId || beat.ext !== self.ext;
+    const isNew = beat?.slot !== to.slot || beat.generation !== to.generation || beat.ext !== self.ext;
     if (beat === undefined || isNew) {
-      beat = { bytes: this.#encode(to.slot), slot: to.slot, nameId: to.nameId, ext: self.ext };
+      beat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
       this.#own = beat;
     }
     if (this.#keeper === undefined) {
@@ -88,19 +89,20 @@ export class Beats {
   }
 
   /** A beat came from our successor. */
-  onBeat(nowMs: number, { nameId }: Neighbour): void {
+  onBeat(nowMs: number, from: Neighbour): void {
     this.#catchUp();
     const { ringIntervalMs } = this.#context.config;
     const lateMs = nowMs - this.#heardMs - ringIntervalMs;
     // A very late beat means that one was lost in between, so do not count it.
-    if (this.#heardName === nameId && lateMs < ringIntervalMs * LOST_SHARE) this.#lateness.add(Math.max(0, lateMs));
-    this.#heardName = nameId;
+    if (this.hasHeard(from) && lateMs < ringIntervalMs * LOST_SHARE) this.#lateness.add(Math.max(0, lateMs));
+    this.#heardSlot = from.slot;
+    this.#heardGeneration = from.generation;
     this.#heardMs = nowMs;
   }
 
   /** A beat came that has these bytes and contains nothing else. */
   remember(nowMs: number, from: Neighbour, ext: number, packet: Uint8Array): void {
-    this.#heard = { bytes: packet.slice(), slot: from.slot, nameId: from.nameId, ext };
+    this.#heard = { bytes: packet.slice(), slot: from.slot, generation: from.generation, ext };
     this.listen(nowMs);
   }
 
@@ -108,12 +110,15 @@ export class Beats {
    * True when a packet equals the last beat of our successor. Then it need not be decoded: only the time at
    * which we heard the successor changes.
    */
-  isRepeated(packet: Uint8Array, { slot, nameId }: Neighbour): boolean {
+  isRepeated(packet: Uint8Array, { slot, generation }: Neighbour): boolean {
     const beat = this.#heard;
     if (beat === undefined || !bytesEqual(packet, beat.bytes)) return false;
     const { roster } = this.#context;
     return (
-      beat.slot === slot && nameId === beat.nameId && roster.nameId(slot) === nameId && roster.ext(slot) === beat.ext
+      beat.slot === slot &&
+      generation === beat.generation &&
+      roster.generation(slot) === generation &&
+      roster.ext(slot) === beat.ext
     );
   }
 
@@ -126,8 +131,8 @@ export class Beats {
   }
 
   /** True when the last beat came from this member. */
-  hasHeard({ nameId }: Neighbour): boolean {
-    return this.#heardName === nameId;
+  hasHeard({ slot, generation }: Neighbour): boolean {
+    return this.#heardSlot === slot && this.#heardGeneration === generation;
   }
 
   /** When the last beat came. */

@@ -11,10 +11,9 @@ import type { Mail } from './mail.ts';
 import type { Membership } from './membership.ts';
 import type { NameClaim } from './name-claim.ts';
 import { type Outbox, SEND } from './outbox.ts';
-import { PING_BYTES_MAX, type Prober } from './prober.ts';
+import type { Pings } from './pings.ts';
+import type { Prober } from './prober.ts';
 import type { PushPull } from './push-pull.ts';
-import type { Sequences } from './sequences.ts';
-import { TIMER } from './timers.ts';
 
 export interface CommandParts {
   readonly context: Context;
@@ -25,7 +24,7 @@ export interface CommandParts {
   readonly outbox: Outbox;
   readonly prober: Prober;
   readonly pushPull: PushPull;
-  readonly sequences: Sequences;
+  readonly pings: Pings;
   readonly mail: Mail;
   readonly layers: Layers;
 }
@@ -39,7 +38,6 @@ export class Commands {
   readonly #context: Context;
   /** What to do when a broadcast is finished, by its token. */
   readonly #awaited = new Map<number, () => void>();
-  readonly #pings = new Map<number, { request: number; sentMs: number; token: number }>();
   #lastRequest = 0;
   #lastToken = 0;
   #hasLeft = false;
@@ -158,27 +156,21 @@ export class Commands {
     return request;
   }
 
-  ping(nowMs: number, name: string): number {
-    const slot = this.#known(name);
+  ping(nowMs: number, name: string, at?: Address): number {
+    const slot = at === undefined ? this.#known(name) : -1;
     const request = ++this.#lastRequest;
-    const { config, roster, self, timers } = this.#context;
-    const { layers, outbox, sequences } = this.#parts;
+    const { config, roster } = this.#context;
+    const { layers, outbox, pings } = this.#parts;
     const { stopwatch } = config;
-    const nameId = roster.nameId(slot);
+    const generation = slot < 0 ? 0 : roster.generation(slot);
     const sentUs = stopwatch?.nowUs() ?? 1000 * nowMs;
-    const seqNo = sequences.allocate({
-      onAck: (atMs, _, payload) => {
-        this.#pinged(seqNo, true, atMs);
-        if (roster.nameId(slot) === nameId)
-          layers.acked(atMs, slot, (stopwatch?.nowUs() ?? 1000 * atMs) - sentUs, payload);
-      },
-      onNack: () => {},
+    const flags = slot < 0 ? 0 : SEND.piggyback | (outbox.flagsOf(slot) & SEND.extended);
+    const bytes = slot < 0 ? bytesOf(name) : roster.nameBytes(slot);
+    pings.send(nowMs, bytes, at ?? roster.address(slot), flags, (atMs, payload) => {
+      this.#done(request, payload !== undefined, payload === undefined ? 'no answer' : String(atMs - nowMs));
+      if (payload !== undefined && slot >= 0 && roster.generation(slot) === generation)
+        layers.acked(atMs, slot, (stopwatch?.nowUs() ?? 1000 * atMs) - sentUs, payload);
     });
-    const token = timers.schedule(nowMs + config.probeTimeoutMs, TIMER.pingEnd, seqNo);
-    this.#pings.set(seqNo, { request, sentMs: nowMs, token });
-    outbox.reserve(PING_BYTES_MAX);
-    const end = self.encodePing(outbox.bytes, outbox.top, seqNo, roster.nameBytes(slot));
-    outbox.commit(end, roster.address(slot), SEND.piggyback | (outbox.flagsOf(slot) & SEND.extended));
     return request;
   }
 
@@ -202,11 +194,6 @@ export class Commands {
     return request;
   }
 
-  /** A ping command got no answer in time. */
-  onPingTimeout(nowMs: number, seqNo: number): void {
-    this.#pinged(seqNo, false, nowMs);
-  }
-
   /** A broadcast with a token was sent often enough, or newer news has replaced it. */
   onFinished(token: number): void {
     const done = this.#awaited.get(token);
@@ -225,15 +212,6 @@ export class Commands {
     const token = ++this.#lastToken;
     this.#awaited.set(token, done);
     return token;
-  }
-
-  #pinged(seqNo: number, ok: boolean, nowMs: number): void {
-    const ping = this.#pings.get(seqNo);
-    if (ping === undefined) return;
-    this.#pings.delete(seqNo);
-    this.#parts.sequences.release(seqNo);
-    this.#context.timers.cancel(ping.token);
-    this.#done(ping.request, ok, ok ? String(nowMs - ping.sentMs) : 'no answer');
   }
 
   /**

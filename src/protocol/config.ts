@@ -1,7 +1,7 @@
 import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { META_BYTES_MAX, NAME_BYTES_MAX } from '../wire/constants.ts';
+import { META_BYTES_MAX, NAME_BYTES_MAX, START_BYTES } from '../wire/constants.ts';
 import type { NonceSource } from '../wire/crypto.ts';
 import type { Keyring } from '../wire/keyring.ts';
 import type { BeatKeeper } from './beat-keeper.ts';
@@ -70,6 +70,11 @@ export interface EngineConfig extends TuningValues {
    * Default: all.
    */
   readonly memberEvents: readonly MemberEventName[];
+  /**
+   * When this process started, ms since 1970. It tells the others this life of the member from earlier ones.
+   * Default 0: it is not announced.
+   */
+  readonly startedMs: number;
   /** Report each answered probe as an event. Default false, because most programs do not need it. */
   readonly probeEvents: boolean;
   /**
@@ -134,6 +139,7 @@ const COMMON = {
   nonces: undefined,
   allowedCidrs: undefined,
   memberEvents: MEMBER_EVENTS,
+  startedMs: 0,
   probeEvents: false,
   aliveFilter: undefined,
   mergeFilter: undefined,
@@ -183,6 +189,7 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     phiThreshold: config.phiThreshold,
     stopwatch: config.stopwatch,
     probeEvents: config.probeEvents,
+    startedMs: config.startedMs ?? 0,
     extensions: config.extensions,
     pingPayload: config.pingPayload,
     sharesProcess: config.sharesProcess,
@@ -275,6 +282,9 @@ export function validateConfig(config: EngineConfig): void {
   for (const cidr of config.allowedCidrs ?? []) {
     if (parseCidr(cidr) === undefined) refuse('allowedCidrs', cidr, 'networks like 10.0.0.0/8 or fd00::/8');
   }
+  const { startedMs = 0 } = config;
+  if (!Number.isInteger(startedMs) || startedMs < 0 || startedMs >= 256 ** START_BYTES)
+    refuse('startedMs', startedMs, 'whole ms since 1970, or 0');
   if (problems.length > 0) throw new HearsayError('ERR_CONFIG_INVALID', problems.join('; '));
 }
 

@@ -6,6 +6,7 @@ import type { Awareness } from './awareness.ts';
 import type { EngineConfig } from './config.ts';
 import type { MemberEventName } from './events.ts';
 import type { NewsMemory } from './news-memory.ts';
+import type { Reachability } from './reachability.ts';
 import type { Roster } from './roster.ts';
 import type { Scope } from './scope.ts';
 import type { Self } from './self.ts';
@@ -30,6 +31,7 @@ export interface Context {
   readonly timers: Timers;
   readonly prng: Prng;
   readonly awareness: Awareness;
+  readonly reachability: Reachability;
   readonly stats: EngineStats;
   readonly newsMemory: NewsMemory;
   readonly suspicionLog: SuspicionLog;

@@ -3,8 +3,15 @@ import type { Digest } from '../kernels/contract.ts';
 import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../kernels/layout.ts';
 import { type Address, formatAddress } from '../util/address.ts';
 import { atOnce, type Turns } from '../util/turns.ts';
-import { EXT } from '../wire/constants.ts';
-import { decodeSync, encodeSyncInTurns, rowsIn, SYNC_PART, type SyncMessage } from '../wire/sync-message.ts';
+import { EXT, START_BIT } from '../wire/constants.ts';
+import {
+  decodeSync,
+  encodeSyncInTurns,
+  rowsIn,
+  SYNC_PART,
+  SYNC_VERSION,
+  type SyncMessage,
+} from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
@@ -48,15 +55,16 @@ export interface Announcement {
   readonly salt: number;
   readonly crowd: Uint32Array;
   /**
-   * The first message of each exchange: a description of our table, and the rows of the crowd. undefined
-   * until the first exchange begins.
+   * The first message of each exchange: a description of our table, and the rows of the crowd. By
+   * SYNC_VERSION; each is written when the first exchange in that version begins.
    */
-  opening: Uint8Array | undefined;
+  readonly openings: Map<number, Uint8Array>;
 }
 
 interface Conversation {
   /** Slot of the member that we have asked; -1 when the other side asks us. */
   readonly with: number;
+  readonly version: number;
   readonly key: Uint32Array;
   readonly salt: number;
 }
@@ -129,7 +137,8 @@ export class DeltaSync {
     const to = roster.address(slot);
     stats.pushPullsStarted++;
     stats.syncsStarted++;
-    const conversation = { with: slot, key: announcement.key, salt: announcement.salt };
+    const version = (roster.layers(slot) & START_BIT) === 0 ? SYNC_VERSION.plain : SYNC_VERSION.withStarts;
+    const conversation = { with: slot, version, key: announcement.key, salt: announcement.salt };
     const preparation = this.#prepare(conversation, announcement);
     this.#streams.start({
       to,
@@ -138,7 +147,7 @@ export class DeltaSync {
       preparation,
       message: () => {
         atOnce(preparation);
-        return this.#counted(announcement.opening as Uint8Array);
+        return this.#counted(announcement.openings.get(version) as Uint8Array);
       },
       reply: (reply) => this.#receive(reply, conversation),
       finish: (atMs, reply, error) => {
@@ -169,14 +178,16 @@ export class DeltaSync {
    * Prepares to tell several members of the crowd in these slots. It is written only once for all of them.
    */
   announcement(crowd: Uint32Array): Announcement {
-    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, opening: undefined };
+    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, openings: new Map() };
   }
 
   *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
-    if (announcement.opening !== undefined) return;
-    const blocks = yield* this.#rows.encode(announcement.crowd, CROWD_ROWS);
+    const { version } = conversation;
+    if (announcement.openings.has(version)) return;
+    const blocks = yield* this.#rows.encode(announcement.crowd, version, CROWD_ROWS);
     yield* this.#hashInTurns(conversation);
-    announcement.opening ??= yield* encodeSyncInTurns(this.#open(conversation, blocks));
+    if (!announcement.openings.has(version))
+      announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
   }
 
   /** The table must have been hashed for this conversation. */
@@ -205,7 +216,7 @@ export class DeltaSync {
     yield;
     // Steps 1 and 3 contain the key of the conversation, step 2 the key of the acceptor.
     this.#adoptKey(message.key);
-    const conversation = own ?? { with: -1, key: message.key, salt: message.salt };
+    const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
     if (step === 1 && message.blocks.length > 0) this.#rounds.onList(timers.nowMs, rowsIn(message.blocks));
     const merged = yield* this.#rows.merge(message.blocks, conversation.with);
     if (merged.problem !== undefined) return failed(merged.problem);
@@ -270,7 +281,7 @@ export class DeltaSync {
     if (slots.length === 0 && theirs.step !== 3) return undefined;
     if (slots.length > HASHED_ROWS) yield;
     message.parts = slots.length === 0 ? SYNC_PART.last : SYNC_PART.rows | SYNC_PART.last;
-    if (slots.length > 0) message.blocks = yield* this.#rows.encode(slots);
+    if (slots.length > 0) message.blocks = yield* this.#rows.encode(slots, message.version);
     return message;
   }
 
@@ -285,7 +296,7 @@ export class DeltaSync {
     const lacking = digest.u32.slice(digest.namesOffset >>> 2, (digest.namesOffset >>> 2) + left);
     this.#updateEstimate(found);
     message.parts |= (slots.length > 0 ? SYNC_PART.rows : 0) | (left > 0 ? SYNC_PART.wants : 0);
-    message.blocks = yield* this.#rows.encode(slots);
+    message.blocks = yield* this.#rows.encode(slots, message.version);
     message.wants = lacking;
     return message;
   }
@@ -305,7 +316,7 @@ export class DeltaSync {
     this.#updateEstimate(ITEMS_MIN);
     message.parts |= SYNC_PART.rows | SYNC_PART.wantsAll;
     if (message.items > HASHED_ROWS) yield;
-    message.blocks = yield* this.#rows.encode(this.#context.roster.slots());
+    message.blocks = yield* this.#rows.encode(this.#context.roster.slots(), message.version);
     return message;
   }
 
@@ -356,10 +367,11 @@ export class DeltaSync {
     for (let i = 0; i < count; i++) message.ranges[i] = digest.u8[digest.rangesOffset + 8 * i] as number;
   }
 
-  #message(step: number, { key, salt }: Conversation): Draft {
+  #message(step: number, { version, key, salt }: Conversation): Draft {
     const { u32 } = this.#context.kernels.sync.digest;
     const sum = DIGEST.sum >>> 2;
     return {
+      version,
       step,
       parts: 0,
       key,

@@ -4,7 +4,7 @@ import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Turns } from '../util/turns.ts';
-import { MESSAGE } from '../wire/constants.ts';
+import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
 import { type EngineConfig, inOneShape, validateConfig } from './config.ts';
@@ -221,11 +221,17 @@ export class GossipEngine {
 
   /**
    * Measures one round trip. The detail of the result is its time in ms. The status of the member does not
-   * change. Throws ERR_MEMBER_UNKNOWN.
+   * change. With `at` it asks that address, member or not. Throws ERR_MEMBER_UNKNOWN.
    */
-  ping(nowMs: number, name: string): number {
+  ping(nowMs: number, name: string, at?: Address): number {
     this.#advance(nowMs);
-    return this.#parts.commands.ping(nowMs, name);
+    return this.#parts.commands.ping(nowMs, name, at);
+  }
+
+  /** Joins a member that has failed, if a process with its name answers at this address. */
+  reconnect(nowMs: number, name: string, address: Address): void {
+    this.#advance(nowMs);
+    this.#parts.reconnect.seek(nowMs, bytesOf(name), address);
   }
 
   /** Probes a member now, with all consequences (indirect probes, suspicion). Throws ERR_MEMBER_UNKNOWN. */
@@ -368,6 +374,12 @@ export class GossipEngine {
   /** True when a member has this IP address. In a large table, changes of the last second may be missing. */
   isMemberHost(nowMs: number, ip: Uint8Array): boolean {
     return this.#parts.roster.hasHost(nowMs, ip);
+  }
+
+  /** True when a member that is alive or suspected advertises this address. */
+  isLiveAt(address: Address): boolean {
+    const slot = this.#parts.roster.slotAt(address);
+    return slot >= 0 && this.#parts.roster.status(slot) <= STATUS.suspect;
   }
 
   /** Number of alive members, with ourselves. */
@@ -526,7 +538,7 @@ export class GossipEngine {
         );
         break;
       case TIMER.pingEnd:
-        this.#parts.commands.onPingTimeout(nowMs, timer.subject);
+        this.#parts.pings.end(nowMs, timer.subject);
         break;
       case TIMER.earlyExchange:
         this.#parts.pushPull.earlyTick(nowMs, lateMs);

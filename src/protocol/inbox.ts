@@ -3,6 +3,7 @@ import { CODEC, PACKET } from '../kernels/layout.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
 import type { PacketSeal } from '../wire/packet.ts';
+import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
 import type { Context } from './context.ts';
 import type { DirectNews } from './direct-news.ts';
 import type { Gate } from './gate.ts';
@@ -13,6 +14,7 @@ import { RecordView } from './record-view.ts';
 import type { Responder } from './responder.ts';
 import type { RingProber } from './ring-prober.ts';
 import type { Rumors } from './rumors.ts';
+import { SenderTags } from './sender-tags.ts';
 import type { Sequences } from './sequences.ts';
 import { countReject } from './stats.ts';
 
@@ -53,6 +55,7 @@ export class Inbox {
   readonly #parts: InboxParts;
   readonly #context: Context;
   readonly #record = new RecordView();
+  #tags: SenderTags | undefined;
   /** Senders of the collected datagrams. */
   readonly #froms: Address[];
   /** Number of collected datagrams. Changing the length of an array is slow in V8. */
@@ -191,9 +194,11 @@ export class Inbox {
     if (record.number >= incarnation || !record.isNamed(self.name) || roster.status(roster.selfSlot) !== STATUS.alive)
       return;
     const slot = roster.find(record.from);
-    // Many members pass on the suspicion of another. Answer only a member that speaks for itself.
-    if (slot < 0 || !sameEndpoint(roster.address(slot), this.#froms[packet] as Address)) return;
-    if (this.#parts.gate.mayAsk()) this.#parts.direct.tellAlive(slot);
+    if (slot < 0 || roster.isSelf(slot) || !this.#parts.gate.mayAsk()) return;
+    // Many members pass on the suspicion of another, and those need no answer. But a source address that is
+    // no member's may be that of the accuser behind NAT.
+    const from = this.#froms[packet] as Address;
+    if (sameEndpoint(roster.address(slot), from) || roster.slotAt(from) < 0) this.#parts.direct.tellAlive(slot);
   }
 
   /**
@@ -265,10 +270,23 @@ export class Inbox {
         break;
       }
       case MESSAGE.layer:
-        layers.receive(nowMs, roster.slotAt(from), record.data, false, from);
+        this.#toLayer(nowMs, record.data, from);
         break;
       default:
     }
+  }
+
+  #toLayer(nowMs: number, message: Uint8Array, from: Address): void {
+    const { roster } = this.#context;
+    const { layers } = this.#parts;
+    const end = message.length - SENDER_TAG_BYTES;
+    if (end < 1 || ((message[0] as number) & TAGGED) === 0) {
+      layers.receive(nowMs, roster.slotAt(from), message, false, from);
+      return;
+    }
+    this.#tags ??= new SenderTags(roster);
+    message[0] = (message[0] as number) & ~TAGGED;
+    layers.receive(nowMs, this.#tags.slotOf(nowMs, from, message, end), message.subarray(0, end), false, from);
   }
 
   #deliver(from: string, { ip, port }: Address, payload: Uint8Array, via: 'packet' | 'broadcast'): void {

@@ -63,7 +63,7 @@ export interface Layer {
 
 export type MemberChange = 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' | 'stall' | 'resume';
 
-/** A member. As long as it is a member, this is always the same object. */
+/** One life of a member. It is the same object until the member is forgotten or its process is replaced. */
 export interface MemberRef {
   readonly name: string;
   readonly address: Address;
@@ -233,6 +233,8 @@ export interface LayerPort {
   members(): MemberRef[];
   /** The member with this name, if it is alive or suspected. */
   find(name: string): MemberRef | undefined;
+  /** True when we know the member with this name as dead or left. */
+  isGone(name: string): boolean;
   /** True when a member has this layer. */
   has(member: MemberRef): boolean;
   /** What we know of all members. */

@@ -476,6 +476,10 @@ export class Layers {
         const slot = roster.find(bytesOf(name));
         return slot < 0 || roster.status(slot) > STATUS.suspect ? undefined : refs.at(slot);
       },
+      isGone: (name) => {
+        const slot = roster.find(bytesOf(name));
+        return slot >= 0 && roster.status(slot) > STATUS.suspect;
+      },
       has: (member) => {
         const slot = refs.slotOf(member);
         return slot >= 0 && this.#has(running, slot);

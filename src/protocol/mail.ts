@@ -1,8 +1,9 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
-import { MESSAGE } from '../wire/constants.ts';
+import { MESSAGE, START_BIT } from '../wire/constants.ts';
 import { encodeUser, encodeUserHeader } from '../wire/messages.ts';
 import { encodeRumor, type Rumor, rumorPrefixBytes } from '../wire/rumor.ts';
+import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
 import { STREAM_LIMITS } from '../wire/stream-body.ts';
 import type { Context } from './context.ts';
 import type { SendOptions } from './layer.ts';
@@ -71,8 +72,15 @@ export class Mail {
 
   #packet(type: number, to: Address, slot: number, payload: Uint8Array, isBare = false): void {
     const outbox = this.#outbox;
-    outbox.reserve(payload.length + 1);
-    const end = encodeUser(outbox.bytes, outbox.top, payload, type);
+    const { roster, self } = this.#context;
+    outbox.reserve(1 + payload.length + SENDER_TAG_BYTES);
+    let end = encodeUser(outbox.bytes, outbox.top, payload, type);
+    const readsTags = type === MESSAGE.layer && slot >= 0 && (roster.layers(slot) & START_BIT) !== 0;
+    if (readsTags && payload.length + SENDER_TAG_BYTES <= this.limit(false)) {
+      outbox.bytes[outbox.top + 1] = (payload[0] as number) | TAGGED;
+      outbox.bytes.set(self.tag, end);
+      end += SENDER_TAG_BYTES;
+    }
     const flags = slot < 0 ? 0 : this.#outbox.flagsOf(slot);
     // As with a ping, news of members may be added to a layer's message.
     const news = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);

@@ -4,23 +4,34 @@ import type { Roster } from './roster.ts';
 
 class Ref implements MemberRef {
   readonly name: string;
-  readonly nameId: number;
   readonly slot: number;
+  readonly #generation: number;
   readonly #roster: Roster;
+  #address: Address;
 
   constructor(roster: Roster, slot: number) {
     this.#roster = roster;
     this.slot = slot;
-    this.nameId = roster.nameId(slot);
+    this.#generation = roster.generation(slot);
     this.name = roster.name(slot);
+    this.#address = roster.address(slot);
+  }
+
+  /** False once the slot has another member, or another life of this one. */
+  get isCurrent(): boolean {
+    return this.#roster.generation(this.slot) === this.#generation;
   }
 
   get address(): Address {
-    return this.#roster.address(this.slot);
+    if (this.isCurrent) this.#address = this.#roster.address(this.slot);
+    return this.#address;
   }
 }
 
-/** Keeps one object per member for the layers, so that they can compare members and use them as keys. */
+/**
+ * Keeps one object per life of a member for the layers, so that they can compare members and use them as
+ * keys.
+ */
 export class MemberRefs {
   readonly #roster: Roster;
   readonly #bySlot = new Map<number, Ref>();
@@ -31,15 +42,14 @@ export class MemberRefs {
 
   at(slot: number): MemberRef {
     const known = this.#bySlot.get(slot);
-    if (known !== undefined && known.nameId === this.#roster.nameId(slot)) return known;
+    if (known?.isCurrent) return known;
     const ref = new Ref(this.#roster, slot);
     this.#bySlot.set(slot, ref);
     return ref;
   }
 
-  /** The member's slot in the table; -1 after it was removed. */
+  /** The member's slot in the table; -1 after it was removed, or its process was replaced. */
   slotOf(member: MemberRef): number {
-    if (!(member instanceof Ref)) return -1;
-    return this.#roster.nameId(member.slot) === member.nameId ? member.slot : -1;
+    return member instanceof Ref && member.isCurrent ? member.slot : -1;
   }
 }

@@ -375,7 +375,7 @@ export class Membership {
     const isRevival = kind === CHANGE_KIND.alive && prevStatus !== STATUS.alive;
     // A refutation counts even if we do not know the accusation. Members without the new incarnation would
     // believe a verdict that is on its way.
-    const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0;
+    const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0 && !isNewLife(flags);
     const isNewer = record !== undefined && kind === CHANGE_KIND.alive && !isUpdate;
     const isUrgent = isAccusation || isRevival || isNewer || kind === CHANGE_KIND.refute;
     if (!isUrgent) return URGENCY.none;
@@ -399,7 +399,8 @@ export class Membership {
         if ((flags & CHANGE_FLAG.self) !== 0) news.announceSelf(urgency, this.#token);
         else if (this.#source === SOURCE.bulk && isGone(prevStatus)) news.onMembersLearned(nowMs, 1);
         else if (record !== undefined) news.relayAlive(record, slot, incarnation, urgency, change);
-        if (prevStatus === STATUS.suspect) suspicionLog.ended(nowMs, slot, ended, 'answered');
+        if (prevStatus === STATUS.suspect)
+          suspicionLog.ended(nowMs, slot, ended, isNewLife(flags) ? 'failed' : 'answered');
         this.#aliveEvents(nowMs, slot, prevStatus, flags);
         break;
       case CHANGE_KIND.suspect: {
@@ -459,6 +460,7 @@ export class Membership {
 
   #aliveEvents(nowMs: number, slot: number, prevStatus: number, flags: number): void {
     if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1);
+    else if (isNewLife(flags)) this.#replaceLife(nowMs, slot);
     else {
       if (prevStatus === STATUS.suspect) {
         this.#context.stats.memberEvents.alive++;
@@ -467,6 +469,14 @@ export class Membership {
       if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0);
     }
     this.#stallEvents(slot, flags);
+  }
+
+  /** A process has restarted before its failure was detected. The program learns of both. */
+  #replaceLife(nowMs: number, slot: number): void {
+    const { emit, roster, stats } = this.#context;
+    stats.memberEvents.dead++;
+    if (this.#wanted.dead) emit({ type: 'dead', member: { ...roster.info(slot), status: STATUS.dead, startedMs: 0 } });
+    this.#remember(nowMs, 'join', slot, 0);
   }
 
   #stallEvents(slot: number, flags: number): void {
@@ -503,7 +513,8 @@ export class Membership {
   #isOfNamesake(record: RecordView | undefined, status: number): record is RecordView {
     if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
     const { config, self } = this.#context;
-    return !sameEndpoint(record.address(config.address.port), self.address);
+    // A row of a delta exchange that is not alive has no address.
+    return record.addrLength > 0 && !sameEndpoint(record.address(config.address.port), self.address);
   }
 
   /** Another member knows our name as alive at another address. */
@@ -534,7 +545,7 @@ export class Membership {
    */
   #accuser(record: RecordView | undefined, slot: number): Uint8Array {
     const { roster, self } = this.#context;
-    if (record === undefined) return self.name;
+    if (record === undefined || record.kind === MESSAGE.alive) return self.name;
     if (record.kind !== MESSAGE.pushPull) return record.from;
     return record.status === STATUS.left ? roster.nameBytes(slot) : self.name;
   }
@@ -581,4 +592,8 @@ export class Membership {
 /** True for a status that means "not in the cluster". */
 function isGone(status: number): boolean {
   return status === STATUS.dead || status === STATUS.left;
+}
+
+function isNewLife(flags: number): boolean {
+  return (flags & CHANGE_FLAG.newLife) !== 0;
 }

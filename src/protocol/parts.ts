@@ -30,10 +30,13 @@ import { NewsQueue } from './news-queue.ts';
 import { Outbox } from './outbox.ts';
 import { Pauses } from './pauses.ts';
 import { PhiMonitor } from './phi-monitor.ts';
+import { Pings } from './pings.ts';
 import { ProbePace } from './probe-pace.ts';
 import type { ProbeParts } from './probe-parts.ts';
 import { Prober, type StreamPing } from './prober.ts';
 import { PushPull } from './push-pull.ts';
+import { Reachability } from './reachability.ts';
+import { Reconnect } from './reconnect.ts';
 import { Responder } from './responder.ts';
 import { RingProber } from './ring-prober.ts';
 import { Roster } from './roster.ts';
@@ -91,6 +94,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     timers,
     prng,
     awareness,
+    reachability: new Reachability(config, timers, emit),
     stats,
     newsMemory: new NewsMemory(),
     suspicionLog: new SuspicionLog(config.name, roster),
@@ -168,6 +172,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const responder = new Responder(context, membership, direct, gate, outbox, sequences, layers, (nowMs, slot) =>
     ring.onBeat(nowMs, slot),
   );
+  const pings = new Pings(context, outbox, sequences);
+  const reconnect = new Reconnect(context, pings, pushPull);
+  responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
   const streamPing: StreamPing = (_, to, ping, seqNo, deadlineMs, report) =>
     streams.start({
       to,
@@ -223,7 +230,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     outbox,
     prober,
     pushPull,
-    sequences,
+    pings,
     mail,
     layers,
   });
@@ -248,7 +255,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     membership,
     nameClaim,
     newcomers,
+    pings,
     pushPull,
+    reconnect,
     rejectedFrom,
     responder,
     ring,

@@ -24,17 +24,17 @@ const SD_SHARE = 0.1;
 class Watch implements Waiting {
   readonly monitor: PhiMonitor;
   readonly slot: number;
-  readonly nameId: number;
+  readonly generation: number;
   readonly window: ArrivalWindow;
   /** Sequence number of this period's ping. */
   seqNo = 0;
   /** The last tick in which the member was on the ring. */
   seenTick = 0;
 
-  constructor(monitor: PhiMonitor, slot: number, nameId: number, window: ArrivalWindow) {
+  constructor(monitor: PhiMonitor, slot: number, generation: number, window: ArrivalWindow) {
     this.monitor = monitor;
     this.slot = slot;
-    this.nameId = nameId;
+    this.generation = generation;
     this.window = window;
   }
 
@@ -56,13 +56,9 @@ export class PhiMonitor {
   readonly #membership: Membership;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
-  /** By name id. */
+  /** By slot. */
   readonly #watches = new Map<number, Watch>();
-  /** Positions on the ring, by name id. */
-  readonly #places = new Map<number, number>();
   #tick = 0;
-  /** Value of `membersReaped` when #places was last emptied. */
-  #reaped = 0;
 
   constructor({ context, membership, outbox, sequences }: ProbeParts) {
     this.#context = context;
@@ -87,17 +83,14 @@ export class PhiMonitor {
     // removed.
     this.#membership.nextProbe(nowMs);
     this.#tick++;
-    // Ids of names are reused after their members were removed.
-    if (stats.membersReaped !== this.#reaped) this.#places.clear();
-    this.#reaped = stats.membersReaped;
     const ring = this.#ring();
     for (const slot of ring) {
-      const nameId = roster.nameId(slot);
-      let watch = this.#watches.get(nameId);
-      if (watch?.slot !== slot) {
+      const generation = roster.generation(slot);
+      let watch = this.#watches.get(slot);
+      if (watch?.generation !== generation) {
         if (watch) this.#sequences.release(watch.seqNo);
-        watch = new Watch(this, slot, nameId, new ArrivalWindow(nowMs, config.probeIntervalMs));
-        this.#watches.set(nameId, watch);
+        watch = new Watch(this, slot, generation, new ArrivalWindow(nowMs, config.probeIntervalMs));
+        this.#watches.set(slot, watch);
       }
       watch.seenTick = this.#tick;
       // After a pause of this process, acks are waiting unread (Cassandra's local pause).
@@ -114,7 +107,7 @@ export class PhiMonitor {
     this.#sequences.release(watch.seqNo);
     watch.seqNo = 0;
     stats.probesAcked++;
-    if (roster.nameId(watch.slot) !== watch.nameId) return;
+    if (roster.generation(watch.slot) !== watch.generation) return;
     this.#membership.onHeard(watch.slot);
     if (ext !== 0) this.#membership.noteExt(nowMs, watch.slot, ext);
     watch.window.heartbeat(nowMs, (1 + PAUSE_PERIODS) * config.probeIntervalMs);
@@ -135,7 +128,7 @@ export class PhiMonitor {
 
   #forget(watch: Watch): void {
     if (watch.seqNo !== 0) this.#sequences.release(watch.seqNo);
-    this.#watches.delete(watch.nameId);
+    this.#watches.delete(watch.slot);
   }
 
   #ping(watch: Watch): void {
@@ -153,11 +146,11 @@ export class PhiMonitor {
   /** The members after us on the ring, nearest first. */
   #ring(): number[] {
     const { roster } = this.#context;
-    const own = this.#place(roster.selfSlot);
+    const own = roster.ringPosition(roster.selfSlot);
     const nearest: { readonly slot: number; readonly distance: number }[] = [];
     for (const slot of roster.slots()) {
       if (roster.isSelf(slot) || roster.status(slot) > STATUS.suspect || !roster.hasAddress(slot)) continue;
-      const distance = (this.#place(slot) - own) >>> 0;
+      const distance = (roster.ringPosition(slot) - own) >>> 0;
       const last = nearest.at(-1);
       if (nearest.length === PHI_WATCHED && last && distance >= last.distance) continue;
       let at = nearest.length;
@@ -166,16 +159,5 @@ export class PhiMonitor {
       if (nearest.length > PHI_WATCHED) nearest.pop();
     }
     return nearest.map(({ slot }) => slot);
-  }
-
-  /** FNV-1a of the name, mixed. The same on every member. */
-  #place(slot: number): number {
-    const { roster } = this.#context;
-    const nameId = roster.nameId(slot);
-    const known = this.#places.get(nameId);
-    if (known !== undefined) return known;
-    const hash = roster.ringPosition(slot);
-    this.#places.set(nameId, hash);
-    return hash;
   }
 }

@@ -67,7 +67,7 @@ export const PROOF_PERIODS = 8;
 class Probe implements Waiting {
   readonly prober: Prober;
   readonly slot: number;
-  readonly nameId: number;
+  readonly generation: number;
   readonly incarnation: number;
   readonly startMs: number;
   /** Start of the round trip. */
@@ -89,7 +89,7 @@ class Probe implements Waiting {
   constructor(
     prober: Prober,
     slot: number,
-    nameId: number,
+    generation: number,
     incarnation: number,
     nowMs: number,
     nowUs: number,
@@ -98,7 +98,7 @@ class Probe implements Waiting {
   ) {
     this.prober = prober;
     this.slot = slot;
-    this.nameId = nameId;
+    this.generation = generation;
     this.incarnation = incarnation;
     this.startMs = nowMs;
     this.startUs = nowUs;
@@ -254,7 +254,7 @@ export class Prober {
     const probe = new Probe(
       this,
       slot,
-      roster.nameId(slot),
+      roster.generation(slot),
       roster.incarnation(slot),
       nowMs,
       this.#nowUs(nowMs),
@@ -278,6 +278,7 @@ export class Prober {
       if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
     }
     stats.probesAcked++;
+    this.#context.reachability.onPacketAck();
     if (probe.stage === STAGE.direct) {
       const tookUs = this.#nowUs(nowMs) - probe.startUs;
       countRoundTrip(stats, tookUs / 1000);
@@ -350,6 +351,7 @@ export class Prober {
     if (probe.isAckedByStream) {
       stats.probesAcked++;
       stats.probesAckedByStream++;
+      this.#context.reachability.onStreamAck();
       this.#succeed(nowMs, probe);
       return;
     }
@@ -498,8 +500,8 @@ export class Prober {
     if (probe.request !== 0) this.#context.emit({ type: 'done', request: probe.request, ok, detail });
   }
 
-  /** False when the slot was reused for another member. */
+  /** False when the slot has another member by now, or another life of this one. */
   #isSameMember(probe: Probe): boolean {
-    return this.#context.roster.nameId(probe.slot) === probe.nameId;
+    return this.#context.roster.generation(probe.slot) === probe.generation;
   }
 }

@@ -51,6 +51,8 @@ export class PushPull {
   readonly #merger: Merger;
   readonly #rounds: CrowdRounds;
   readonly #shedding: Shedding;
+  /** True once a join of ours has worked. */
+  hasJoined = false;
   #tickToken = 0;
   /**
    * Number of early exchanges since the last join, and the timer of the next one with its time. Token 0: none
@@ -117,6 +119,7 @@ export class PushPull {
 
   /** A join worked. Some exchanges follow soon, as long as they bring new members (protocol §14.2). */
   onJoined(nowMs: number): void {
+    this.hasJoined = true;
     this.#earlyStep = 0;
     // Otherwise an exchange is planned already.
     if (!this.#rounds.isExpected(nowMs) || this.#earlyToken === 0) this.#scheduleEarly(nowMs);

@@ -58,6 +58,8 @@ class Relay implements Waiting {
   }
 }
 
+type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => void;
+
 /** Answers pings, and pings members on behalf of others (protocol §5.5). */
 export class Responder {
   readonly #context: Context;
@@ -69,6 +71,7 @@ export class Responder {
   readonly #layers: Layers;
   readonly #beat: (nowMs: number, slot: number) => void;
   readonly #relays = new Map<number, Relay>();
+  #onUnknownPeer: UnknownPeerReport | undefined;
 
   constructor(
     context: Context,
@@ -90,6 +93,11 @@ export class Responder {
     this.#sequences = sequences;
   }
 
+  /** `report` is called when a hearsay member that we do not know probes us. */
+  onUnknownPeer(report: UnknownPeerReport): void {
+    this.#onUnknownPeer = report;
+  }
+
   /** Returns the slot of the member when this was its beat, else -1. */
   ping(nowMs: number, record: RecordView, from: Address): number {
     const { roster, self, stats } = this.#context;
@@ -107,7 +115,8 @@ export class Responder {
     }
     const ext = record.ext;
     const slot = roster.find(record.from);
-    if (slot >= 0 && roster.status(slot) === STATUS.dead) this.#tellDead(slot, from);
+    this.#context.reachability.onPinged();
+    if (slot >= 0 && roster.status(slot) === STATUS.dead) this.#tellDead(slot, record, from);
     if (ext !== 0) {
       // Members behind a changed address announce these facts in their alive messages and acks too.
       if (slot >= 0 && sameHost(roster.address(slot).ip, from.ip)) {
@@ -121,6 +130,7 @@ export class Responder {
     }
     if (!this.#gate.mayAsk()) return -1;
     const asker = this.#gate.asker(record, from, slot);
+    if (slot < 0 && ext !== 0) this.#onUnknownPeer?.(nowMs, record.from, asker.address);
     const payload = asker.isMember ? this.#payload(nowMs, ext !== 0 && self.ext !== 0, slot) : undefined;
     const length = Math.min(payload?.length ?? 0, ACK_BYTES_MAX);
     const outbox = this.#outbox;
@@ -139,9 +149,9 @@ export class Responder {
    * A member that we hold for dead pings us. It may not know that, or we have missed its answer. Without this
    * we would learn that it is alive only with an exchange of state, up to a minute later.
    */
-  #tellDead(slot: number, from: Address): void {
-    const { roster } = this.#context;
-    if (sameHost(roster.address(slot).ip, from.ip) && this.#direct.mayWarn()) this.#direct.warn(slot);
+  #tellDead(slot: number, ping: RecordView, from: Address): void {
+    const address = this.#context.roster.address(slot);
+    if ((ping.hasSource(address) || sameHost(address.ip, from.ip)) && this.#direct.mayWarn()) this.#direct.warn(slot);
   }
 
   /**

@@ -13,7 +13,8 @@ import type { ProbePace } from './probe-pace.ts';
 import type { ProbeParts } from './probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 import { ringDistance, ringPosition } from './ring.ts';
-import type { Sequences, Waiting } from './sequences.ts';
+import { RingProbe } from './ring-probe.ts';
+import type { Sequences } from './sequences.ts';
 import { doubtMs } from './suspicions.ts';
 import { TIMER, type Timer } from './timers.ts';
 
@@ -37,44 +38,10 @@ const TRIPS_KEPT_MS = 5000;
 /** Time between two probes of a successor that does not know us yet. */
 const UNTOLD_MS = 2000;
 
-class RingProbe implements Waiting {
-  readonly prober: RingProber;
-  readonly slot: number;
-  readonly nameId: number;
-  readonly incarnation: number;
-  readonly startMs: number;
-  seqNo = 0;
-  timeoutToken = 0;
-  endMs = 0;
-  endToken = 0;
-  relaysAsked = 0;
-  nacks = 0;
-  /** Others do not hear the member either, but we still wait before we accuse it. */
-  isDoubted = false;
-  /** None of the others has answered in time, so we have asked once more. */
-  isRepeated = false;
-
-  constructor(prober: RingProber, slot: number, nameId: number, incarnation: number, nowMs: number) {
-    this.prober = prober;
-    this.slot = slot;
-    this.nameId = nameId;
-    this.incarnation = incarnation;
-    this.startMs = nowMs;
-  }
-
-  onAck(nowMs: number, ext: number): void {
-    this.prober.handleAck(nowMs, this, ext);
-  }
-
-  onNack(nowMs: number): void {
-    if (++this.nacks === 1 && this.isRepeated) this.prober.endAt(nowMs, this);
-  }
-}
-
 /** One of our two neighbours on the ring. Slot -1: none is known. */
 interface Neighbour {
   slot: number;
-  nameId: number;
+  generation: number;
   distance: number;
 }
 
@@ -117,6 +84,8 @@ export class RingProber {
   /** The last beat that came. It is kept when the successor changes. */
   #beatSlot = -1;
   #beatMs = 0;
+  /** The member that has answered its last probe only over TCP. */
+  #tcpOnly: RingProbe | undefined;
   #walked = 0;
   #walkToken = 0;
   #tickToken = 0;
@@ -238,10 +207,11 @@ export class RingProber {
   onBeat(nowMs: number, from: number): void {
     const { awareness, roster, stats } = this.#context;
     stats.ringBeatsReceived++;
+    this.#context.reachability.onPinged();
     this.#beatSlot = from;
     this.#beatMs = nowMs;
-    const { slot, nameId } = this.#successor;
-    if (slot < 0 || from !== slot || roster.nameId(slot) !== nameId) return;
+    const { slot, generation } = this.#successor;
+    if (slot < 0 || from !== slot || roster.generation(slot) !== generation) return;
     if (this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(this.#successor)) this.#watchAt(nowMs, 0);
     this.#beats.onBeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
@@ -277,8 +247,8 @@ export class RingProber {
     const wasSuccessor = slot === this.#successor.slot;
     if (wasSuccessor || slot === this.#predecessor.slot) {
       this.#forgetBeats();
-      const { nameId } = wasSuccessor ? this.#successor : this.#predecessor;
-      if (this.#isEligible(slot) && this.#context.roster.nameId(slot) === nameId) return;
+      const { generation } = wasSuccessor ? this.#successor : this.#predecessor;
+      if (this.#isEligible(slot) && this.#context.roster.generation(slot) === generation) return;
       this.forgetNeighbours();
       if (wasSuccessor) this.#scheduleNext(nowMs);
       return;
@@ -306,13 +276,16 @@ export class RingProber {
   handleAck(nowMs: number, probe: RingProbe, ext: number): void {
     const { awareness, roster, stats } = this.#context;
     stats.ringProbesAcked++;
+    probe.isAcked = true;
+    this.#context.reachability.onPacketAck();
+    if (probe.slot === this.#tcpOnly?.slot) this.#tcpOnly = undefined;
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
     if (probe.relaysAsked === 0) {
       this.#trips.add(nowMs - probe.startMs);
       this.#measuredMs = nowMs;
     }
     awareness.apply(-1);
-    if (roster.nameId(probe.slot) === probe.nameId) {
+    if (roster.generation(probe.slot) === probe.generation) {
       this.#membership.onHeard(probe.slot);
       if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
     }
@@ -386,8 +359,9 @@ export class RingProber {
     if (probe === undefined) return;
     const { awareness, config, stats, strangers } = this.#context;
     const isSame = this.#isSame(probe);
-    const asksByStream = !config.disableTcpPings && this.#isBeating(nowMs, probe);
-    if (isSame && probe.nacks > 0 && !probe.isDoubted && !asksByStream) {
+    const isTcpOnly = probe.slot === this.#tcpOnly?.slot && probe.generation === this.#tcpOnly.generation;
+    const asksByStream = !config.disableTcpPings && (isTcpOnly || this.#isBeating(nowMs, probe));
+    if (isSame && (probe.nacks > 0 || this.#isOnlyPeer()) && !probe.isDoubted && !asksByStream) {
       this.#doubt(nowMs, probe);
       return;
     }
@@ -411,8 +385,13 @@ export class RingProber {
       if (!isStranger) awareness.apply(1);
       return;
     }
-    if (asksByStream) this.#askByStream(nowMs, probe);
+    if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
     else this.#accuse(nowMs, probe);
+  }
+
+  /** True when there is no third member that could confirm a silence. */
+  #isOnlyPeer(): boolean {
+    return this.#context.scope.aliveCount <= 2;
   }
 
   /** True when no beat is missing, or when one has come late. */
@@ -425,13 +404,14 @@ export class RingProber {
 
   /**
    * Others do not hear the member either. One that is only busy answers a little later. An accusation would
-   * be news for everybody, because it has to be refuted. So go on asking for a while, and watch the next
-   * successor meanwhile.
+   * be news for everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
+   * watch the next successor meanwhile.
    */
   #doubt(nowMs: number, probe: RingProbe): void {
     probe.isDoubted = true;
     this.endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
     this.#scheduleTimeout(nowMs, probe);
+    if (!this.#context.config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
     if (probe.slot !== this.#successor.slot) return;
     this.forgetNeighbours();
     this.#scheduleNext(nowMs);
@@ -442,22 +422,28 @@ export class RingProber {
   }
 
   /**
-   * The successor answers no packets, but its beats arrive. Either its socket is full and drops our pings, or
-   * somebody repeats the beats of a dead member. A living member answers over a stream.
+   * The member answers no packets. If it is alive, its UDP is blocked or its socket is full, and it answers
+   * over a stream. Beats prove nothing here: somebody may repeat those of a dead member.
    */
-  #askByStream(nowMs: number, probe: RingProbe): void {
-    const { roster, timers } = this.#context;
+  #askByStream(nowMs: number, probe: RingProbe, onSilence: () => void): void {
+    const { reachability, roster, stats, timers } = this.#context;
     const end = this.#encodePing(probe.slot, probe.seqNo);
     const ping = this.#outbox.bytes.slice(this.#outbox.top, end);
     const to = roster.address(probe.slot);
     this.#streamPing(nowMs, to, ping, probe.seqNo, nowMs + STREAM_PING_MS, (isAnswered) => {
-      if (!isAnswered && this.#isSame(probe)) this.#accuse(timers.nowMs, probe);
+      if (!this.#isSame(probe) || probe.isAcked) return;
+      if (!isAnswered) return onSilence();
+      stats.probesAckedByStream++;
+      reachability.onStreamAck();
+      this.#tcpOnly = probe;
+      if (this.#probes.get(probe.seqNo) === probe) this.#endProbe(probe);
+      this.#watchAgain(timers.nowMs, probe.slot);
     });
   }
 
   #accuse(nowMs: number, probe: RingProbe): void {
     this.#context.stats.ringProbesFailed++;
-    const isWitnessed = probe.nacks >= WITNESSES;
+    const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
     if (!isWitnessed) this.#direct.tellSuspect(probe.slot, probe.incarnation, this.#context.self.name);
     this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed);
   }
@@ -465,10 +451,10 @@ export class RingProber {
   #probeSuccessor(nowMs: number): void {
     const { config, roster, stats, timers } = this.#context;
     if (this.#isStale) this.findNeighbours();
-    const { slot, nameId } = this.#successor;
+    const { slot, generation } = this.#successor;
     if (slot < 0) return;
     for (const probe of this.#probes.values()) if (probe.slot === slot) return;
-    const probe = new RingProbe(this, slot, nameId, roster.incarnation(slot), nowMs);
+    const probe = new RingProbe(this, slot, generation, roster.incarnation(slot), nowMs);
     probe.seqNo = this.#sequences.allocate(probe);
     this.#probes.set(probe.seqNo, probe);
     if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
@@ -500,10 +486,12 @@ export class RingProber {
   }
 
   /** True when this is still the member that was probed, and it is still alive for us. */
-  #isSame({ slot, nameId, incarnation }: RingProbe): boolean {
+  #isSame({ slot, generation, incarnation }: RingProbe): boolean {
     const { roster } = this.#context;
     return (
-      roster.nameId(slot) === nameId && roster.status(slot) === STATUS.alive && roster.incarnation(slot) === incarnation
+      roster.generation(slot) === generation &&
+      roster.status(slot) === STATUS.alive &&
+      roster.incarnation(slot) === incarnation
     );
   }
 
@@ -559,19 +547,19 @@ export class RingProber {
     const isPredecessor = behind < this.#predecessor.distance;
     const isSuccessor = ahead < this.#successor.distance;
     if (isPredecessor || isSuccessor) this.#forgetBeats();
-    if (isPredecessor) setNeighbour(this.#predecessor, slot, roster.nameId(slot), behind);
+    if (isPredecessor) setNeighbour(this.#predecessor, slot, roster.generation(slot), behind);
     if (!isSuccessor) return false;
-    setNeighbour(this.#successor, slot, roster.nameId(slot), ahead);
+    setNeighbour(this.#successor, slot, roster.generation(slot), ahead);
     return true;
   }
 }
 
 function noNeighbour(): Neighbour {
-  return { slot: -1, nameId: 0, distance: Number.POSITIVE_INFINITY };
+  return { slot: -1, generation: 0, distance: Number.POSITIVE_INFINITY };
 }
 
-function setNeighbour(neighbour: Neighbour, slot: number, nameId: number, distance: number): void {
+function setNeighbour(neighbour: Neighbour, slot: number, generation: number, distance: number): void {
   neighbour.slot = slot;
-  neighbour.nameId = nameId;
+  neighbour.generation = generation;
   neighbour.distance = distance;
 }

@@ -1,4 +1,5 @@
 import { internerEntry } from '../kernels/arenas/interner.ts';
+import { metaAt, metaEnd, startOf } from '../kernels/arenas/profile.ts';
 import { type Arena, type EngineKernels, PROFILE } from '../kernels/contract.ts';
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../util/address.ts';
@@ -97,6 +98,14 @@ export class Roster {
   isUsed(slot: number): boolean {
     return this.#row(slot, ROW.nameId) !== 0;
   }
+  /**
+   * Tells apart the members, and the lives of a member, that use a slot one after the other; 0 for a free
+   * slot. Whoever keeps a slot beyond the present turn must keep this too. Interned ids do not serve: like
+   * slots, they are reused as soon as their member is removed.
+   */
+  generation(slot: number): number {
+    return this.isUsed(slot) ? (this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1 : 0;
+  }
   nameId(slot: number): number {
     return this.#row(slot, ROW.nameId);
   }
@@ -154,6 +163,7 @@ export class Roster {
       vsn: Uint8Array.from(vsn),
       ext: this.ext(slot),
       layers: this.layers(slot),
+      startedMs: this.startedMs(slot),
     });
   }
 
@@ -223,9 +233,17 @@ export class Roster {
     const id = this.#row(slot, ROW.profileId);
     const at = stringOffset(profiles, id);
     if (at === 0) return NO_META;
-    const start = PROFILE.ip + (profiles.u8[at + PROFILE.ipLength] as number);
-    const end = stringLength(profiles, id);
-    return end === start ? NO_META : profiles.u8.slice(at + start, at + end);
+    const start = metaAt(profiles.u8, at);
+    const end = metaEnd(profiles.u8, at, stringLength(profiles, id));
+    return end === start ? NO_META : profiles.u8.slice(start, end);
+  }
+
+  /** When the member's process started, ms since 1970 by its own clock; 0 when we do not know. */
+  startedMs(slot: number): number {
+    const { profiles } = this.#kernels;
+    const id = this.#row(slot, ROW.profileId);
+    const at = stringOffset(profiles, id);
+    return at === 0 ? 0 : startOf(profiles.u8, at, stringLength(profiles, id));
   }
 
   /** A copy of everything that we know about a member. */
@@ -246,6 +264,7 @@ export class Roster {
       unpacks: (ext & EXT.packed) !== 0,
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
+      startedMs: this.startedMs(slot),
     };
   }
 

@@ -13,11 +13,20 @@ export interface RowBlock {
   readonly bytes: Uint8Array;
 }
 
-/** Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. */
-export function encodeBlock({ sync: { delta }, table }: EngineKernels, slots: Uint32Array, first: number): RowBlock {
+/**
+ * Encodes the rows in slots[first, first + BLOCK_ROWS), or as many as fit into a block. `withStarts`: the
+ * reader understands the starts of members.
+ */
+export function encodeBlock(
+  { sync: { delta }, table }: EngineKernels,
+  slots: Uint32Array,
+  first: number,
+  withStarts = true,
+): RowBlock {
   const count = Math.min(BLOCK_ROWS, slots.length - first);
   if (count > delta.capacity) delta.rehome(grownDeltaArena(delta.arena, { capacity: BLOCK_ROWS }));
   delta.u32.set(slots.subarray(first, first + count), delta.slotsOffset >>> 2);
+  delta.u32[DELTA.writesStarts >>> 2] = withStarts ? 1 : 0;
   const used = delta.encode(table, 0, count, delta.blockBytes);
   const length = delta.u32[DELTA.outLength >>> 2] as number;
   return { used, bytes: delta.u8.slice(delta.outOffset, delta.outOffset + length) };

@@ -1,9 +1,11 @@
 import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
-import { EXT } from '../wire/constants.ts';
+import { EXT, START_BIT } from '../wire/constants.ts';
 import { encodeAlive, encodePing, type PingSource, pingSource } from '../wire/messages.ts';
+import { senderTag } from '../wire/sender-tag.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
 import type { LayerSetup } from './layer.ts';
+import { ringPosition } from './ring.ts';
 
 const PAUSE_BITS = 3 << EXT.pauseShift;
 
@@ -28,7 +30,10 @@ export class Self {
   ext: number;
   /** The layers that we run: bit n = the layer with id n. Never changes. */
   readonly layers: number;
+  /** When our process started; 0 = we do not announce it. */
+  readonly startedMs: number;
   #flags: number;
+  #tag: Uint8Array | undefined;
   readonly #source: PingSource;
 
   constructor(config: EngineConfig) {
@@ -50,8 +55,15 @@ export class Self {
     );
     this.meta = config.meta.slice();
     this.#flags = flagsOf(config);
-    this.layers = config.extensions ? layerBits(config.layers) : 0;
+    this.startedMs = config.extensions ? config.startedMs : 0;
+    this.layers = config.extensions ? (layerBits(config.layers) | (this.startedMs === 0 ? 0 : START_BIT)) >>> 0 : 0;
     this.ext = config.extensions ? this.#flags | (1 << EXT.sequenceShift) : 0;
+  }
+
+  /** The bytes that name us in packets of layers. */
+  get tag(): Uint8Array {
+    this.#tag ??= senderTag(ringPosition(this.name), this.name);
+    return this.#tag;
   }
 
   get isStalled(): boolean {
@@ -115,6 +127,7 @@ export class Self {
       vsn: this.vsn,
       ext: this.ext,
       layers: this.layers,
+      startedMs: this.startedMs,
     });
   }
 }

@@ -52,7 +52,7 @@ export const URGENCY = {
 /** The leader of a slice. Slot -1 = none. */
 interface Leader {
   slot: number;
-  nameId: number;
+  generation: number;
   rank: number;
 }
 
@@ -301,7 +301,8 @@ export class Slices {
     // The slot will be reused for another member.
     if (this.#followers !== undefined && !roster.isUsed(slot)) this.#followers = undefined;
     if (slot === this.#leader.slot) {
-      if (!isEligible(this.#context, slot) || roster.nameId(slot) !== this.#leader.nameId) this.#loseLeader(nowMs);
+      if (!isEligible(this.#context, slot) || roster.generation(slot) !== this.#leader.generation)
+        this.#loseLeader(nowMs);
       return;
     }
     if (roster.status(slot) > STATUS.suspect || !roster.isUsed(slot)) return;
@@ -366,7 +367,7 @@ export class Slices {
 
   #setLeader(leader: Leader, slot: number, rank: number): void {
     leader.slot = slot;
-    leader.nameId = this.#context.roster.nameId(slot);
+    leader.generation = this.#context.roster.generation(slot);
     leader.rank = rank;
   }
 
@@ -399,9 +400,9 @@ export class Slices {
   /** True when no leader is gone. New leaders are noticed by onMemberChange(). */
   #isStillLed(all: readonly Leader[]): boolean {
     const { roster } = this.#context;
-    for (const { slot, nameId } of all) {
+    for (const { slot, generation } of all) {
       if (slot < 0 || slot === roster.selfSlot) continue;
-      if (roster.nameId(slot) !== nameId || !isEligible(this.#context, slot)) return false;
+      if (roster.generation(slot) !== generation || !isEligible(this.#context, slot)) return false;
     }
     return true;
   }
@@ -446,7 +447,7 @@ function isOwnNews(urgency: number): boolean {
 }
 
 function nobody(): Leader {
-  return { slot: -1, nameId: 0, rank: 0 };
+  return { slot: -1, generation: 0, rank: 0 };
 }
 
 /** True for members that can lead and that get urgent news. */

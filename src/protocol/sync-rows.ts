@@ -1,7 +1,7 @@
 import { shrinkStateCodec } from '../kernels/arenas/packet-codec.ts';
 import type { Turns } from '../util/turns.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
-import { rowsIn, SYNC_BYTES_MAX } from '../wire/sync-message.ts';
+import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../wire/sync-message.ts';
 import type { Context } from './context.ts';
 import type { CrowdRounds } from './crowd-rounds.ts';
 import type { Gate } from './gate.ts';
@@ -185,7 +185,7 @@ export class SyncRows {
    * Writes these rows as blocks, as many as fit into a message. Leaves out members that probably do not
    * exist.
    */
-  *encode(wanted: Uint32Array, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
+  *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
     const { kernels, stats, strangers } = this.#context;
     const slots = strangers.isWary ? yield* chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
     const { delta } = kernels.sync;
@@ -197,7 +197,12 @@ export class SyncRows {
         pausedAt = room;
         yield;
       }
-      const { used, bytes } = encodeBlock(kernels, slots.subarray(0, at + blockRows), at);
+      const { used, bytes } = encodeBlock(
+        kernels,
+        slots.subarray(0, at + blockRows),
+        at,
+        version === SYNC_VERSION.withStarts,
+      );
       // A block has room for any row, so this happens only with damaged memory.
       if (used === 0) break;
       at += used;

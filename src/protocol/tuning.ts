@@ -155,6 +155,24 @@ export type ProfileName = keyof typeof PRESETS;
 export const DEFAULT_PROFILE: ProfileName = 'fast';
 export const PROFILE_NAMES = Object.keys(PRESETS) as readonly ProfileName[];
 
+/**
+ * Values that decide how soon SWIM declares a member dead. The ring of the fast profile would overrule them.
+ */
+const DETECTION: readonly TuningName[] = [
+  'probeIntervalMs',
+  'probeTimeoutMs',
+  'suspicionMult',
+  'suspicionMaxTimeoutMult',
+  'phiThreshold',
+];
+const RING: readonly TuningName[] = ['ringIntervalMs', 'ringTimeoutMs', 'fastSuspicionMs', 'urgentNews'];
+
+/** The profile of a node that names none: the default, unless its tuning takes effect only with `lan`. */
+export function profileFor(tuning: unknown): ProfileName {
+  const has = (name: TuningName): boolean => (tuning as Partial<TuningValues> | null | undefined)?.[name] !== undefined;
+  return DETECTION.some(has) && !RING.some(has) ? 'lan' : DEFAULT_PROFILE;
+}
+
 /** All values of a profile. */
 export function tuningOf(profile: ProfileName): TuningValues {
   return { ...DEFAULTS, ...PRESETS[profile] };

@@ -23,7 +23,12 @@ export interface MemberInfo {
   readonly vsn: readonly number[];
   /** When the status last changed, ms on the engine's clock. */
   readonly statusSinceMs: number;
+  /** When its process started, ms since 1970 by its own clock; 0 when it does not say. */
+  readonly startedMs: number;
 }
+
+/** How the others reach this member: normally, over TCP alone, or not at all although it reaches them. */
+export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
   | MemberEvent
@@ -37,6 +42,7 @@ export type GossipEvent =
       /** 'packet' and 'stream' messages were sent to us, a 'broadcast' was spread by gossip. */
       readonly via: 'packet' | 'stream' | 'broadcast';
     }
+  | { readonly type: 'reachability'; readonly state: ReachabilityState }
   | { readonly type: 'probe'; readonly member: MemberInfo; readonly rttMs: number }
   /** An event from the layer of this name. `from` is the member that caused it, '' when there is none. */
   | { readonly type: 'layer'; readonly layer: string; readonly from: string; readonly payload: Uint8Array }

@@ -22,7 +22,9 @@ interface Zone {
 
 /** What we last read about the member in a slot. */
 interface Place {
-  readonly nameId: number;
+  readonly generation: number;
+  /** Ids of profiles are reused, but a member changes its profile at most once per incarnation. */
+  readonly incarnation: number;
   readonly profileId: number;
   /** undefined for a member without a zone. */
   readonly zone: Zone | undefined;
@@ -149,13 +151,14 @@ export class Zones implements Scope {
 
   onMemberChange(slot: number): void {
     const known = this.#places[slot];
-    const nameId = this.#roster.nameId(slot);
-    if (known?.nameId === nameId && known.profileId === this.#roster.profileId(slot)) {
+    const generation = this.#roster.generation(slot);
+    const isSame = known?.generation === generation && known.incarnation === this.#roster.incarnation(slot);
+    if (isSame && known.profileId === this.#roster.profileId(slot)) {
       this.#updateRelays(known.zone, slot);
       return;
     }
     if (known !== undefined) this.#remove(slot, known);
-    if (nameId !== 0) this.#add(slot);
+    if (generation !== 0) this.#add(slot);
     if (this.#roster.selfSlot === slot && this.#places[slot]?.zone !== this.#own) this.reset();
   }
 
@@ -197,17 +200,18 @@ export class Zones implements Scope {
   }
 
   #read(slot: number): Place {
-    const nameId = this.#roster.nameId(slot);
+    const generation = this.#roster.generation(slot);
+    const incarnation = this.#roster.incarnation(slot);
     const profileId = this.#roster.profileId(slot);
     const hasLayer = (this.#roster.layers(slot) & this.#layerBit) !== 0;
     const found = hasLayer ? zoneOf(this.#roster.meta(slot)) : undefined;
-    if (found === undefined) return { nameId, profileId, zone: undefined, startedS: 0 };
+    if (found === undefined) return { generation, incarnation, profileId, zone: undefined, startedS: 0 };
     let zone = this.#zones.get(found.name);
     if (zone === undefined) {
       zone = { name: found.name, slots: new Set(), relays: undefined };
       this.#zones.set(found.name, zone);
     }
-    return { nameId, profileId, zone, startedS: found.startedS };
+    return { generation, incarnation, profileId, zone, startedS: found.startedS };
   }
 
   /** Forgets the relays of a zone if a change of this member can concern them. */

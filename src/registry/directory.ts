@@ -10,6 +10,8 @@ export interface RegistryMember {
   readonly status: Status;
   readonly stalled: boolean;
   readonly meta: Uint8Array;
+  /** The start of its process; 0 when it is unknown. */
+  readonly startedMs?: number;
 }
 
 /** Reads the name of a zone from the metadata of a member. */
@@ -92,6 +94,11 @@ export class Directory {
     if (this.#members.delete(name)) this.#touchOwner(name);
   }
 
+  /** True while the instances of this member are offered. */
+  hasMember(name: string): boolean {
+    return this.#members.has(name);
+  }
+
   /** A zone cannot be reached, or can be reached again. */
   setZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);
@@ -126,7 +133,7 @@ export class Directory {
     const instances: Instance[] = [];
     for (const [id, entry] of this.#services.get(name)?.entries ?? []) {
       const member = this.#members.get(entry.owner);
-      if (!member) continue;
+      if (!member || isOfOtherLife(entry.record, member)) continue;
       entry.instance ??= toInstance(id, entry.record, member, this.#isStale(member));
       instances.push(entry.instance);
     }
@@ -160,6 +167,11 @@ export class Directory {
 }
 
 const LISTS_MAX = 100;
+
+/** The records of a crashed process stay in the map until its successor opens the map, or for two minutes. */
+function isOfOtherLife({ life }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
+  return life !== undefined && startedMs !== 0 && life !== startedMs;
+}
 
 function toInstance(
   id: string,

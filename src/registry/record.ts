@@ -34,6 +34,8 @@ export interface ServiceRecord {
   readonly meta: Meta;
   readonly weight: number;
   readonly since: number;
+  /** The start of the member's process that wrote it; absent in records of older releases. */
+  readonly life?: number;
 }
 
 export function worse(a: ServiceStatus, b: ServiceStatus): ServiceStatus {
@@ -72,17 +74,20 @@ export function keyOf({ name, port, id }: Pick<ServiceRecord, 'name' | 'port' | 
  * Usual values are left out, so a simple instance takes about 20 bytes. Throws ERR_ARGUMENT_INVALID when the
  * record is too large.
  */
-export function encodeRecord({ host, status, tags, meta, weight, since }: ServiceRecord): string {
-  const text = JSON.stringify({
+export function encodeRecord({ host, status, tags, meta, weight, since, life }: ServiceRecord): string {
+  const fields = {
     b: since,
     h: host || undefined,
     s: STATUSES.indexOf(status) || undefined,
     t: tags.length > 0 ? tags : undefined,
     m: Object.keys(meta).length > 0 ? meta : undefined,
     w: weight === 1 ? undefined : weight,
-  });
+  };
+  const text = JSON.stringify(fields);
   const { length } = bytesOf(text);
-  if (length <= RECORD_BYTES_MAX) return text;
+  // The difference is shorter than the time itself. A record that has no room for it goes without.
+  const tied = JSON.stringify({ ...fields, l: life ? since - life : undefined });
+  if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
   throw new HearsayError(
     'ERR_ARGUMENT_INVALID',
     `tags and meta: expected at most ${RECORD_BYTES_MAX} bytes as JSON, with ${length - bytesOf(JSON.stringify(meta)).length} for the rest, got ${length}; every member keeps them, so store larger data elsewhere and announce its address`,
@@ -102,12 +107,13 @@ export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | un
     return undefined;
   }
   if (!isObject(fields)) return undefined;
-  const { b: since, h: host = '', s = 0, t: tags = [], m: meta = {}, w: weight = 1 } = fields;
+  const { b: since, h: host = '', s = 0, t: tags = [], m: meta = {}, w: weight = 1, l: age } = fields;
   const status = isIntegerWithin(s, 0, STATUSES.length - 1) ? STATUSES[s] : undefined;
   if (!status || !isIntegerWithin(since, 0, Number.MAX_SAFE_INTEGER) || !isIntegerWithin(weight, 1, WEIGHT_MAX))
     return undefined;
   if (!isObject(meta) || !areTexts(tags) || !isHost(host)) return undefined;
-  return { name, id, host, port, status, tags: Object.freeze(tags), meta: Object.freeze(meta), weight, since };
+  const life = Number.isSafeInteger(age) ? { life: since - (age as number) } : {};
+  return { name, id, host, port, status, tags: Object.freeze(tags), meta: Object.freeze(meta), weight, since, ...life };
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

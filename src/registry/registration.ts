@@ -167,7 +167,7 @@ export class Registration implements AsyncDisposable {
 
   #write(): void {
     this.#isTold = true;
-    this.#host.map.own.set(this.key, encodeRecord(this.#record));
+    this.#host.map.own.set(this.key, encodeRecord({ ...this.#record, life: this.#host.startedMs }));
   }
 }
 

@@ -2,6 +2,7 @@ import type { MapChange, Namespace, ReplicatedMap } from '../state/replicated-ma
 import type { Clock } from '../util/clock.ts';
 import { HearsayError, type WarningCode } from '../util/errors.ts';
 import { STATUS } from '../wire/constants.ts';
+import { CallSignals } from './call-signals.ts';
 import { differences } from './changes.ts';
 import type { Check } from './check.ts';
 import { Directory, type RegistryMember, type ZoneReader } from './directory.ts';
@@ -25,6 +26,8 @@ export interface ServiceMap {
 /** What a registry needs from its node. */
 export interface RegistryHost {
   readonly node: string;
+  /** The start of this node's process; 0 when it announces none. */
+  readonly startedMs: number;
   readonly clock: Clock;
   readonly map: ServiceMap;
   /** All members that the node knows. */
@@ -75,6 +78,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
+  readonly #signals = new CallSignals((member) => this.#directory.hasMember(member));
   #forgetGuard: () => void = () => {};
   readonly #own = new Map<string, Registration>();
   /** Callbacks that wait for a change, by service. */
@@ -242,7 +246,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   upstream<N extends keyof S & string>(name: N, options: UpstreamOptions = {}): Upstream<S[N]> {
     const { tag } = options;
     const instances = () => this.#directory.list(name, tag) as readonly Instance<S[N]>[];
-    return new Upstream(checkName(name), options, this.#host, this.#distances, instances);
+    return new Upstream(checkName(name), options, this.#host, this.#distances, instances, this.#signals);
   }
 
   /**
@@ -273,7 +277,11 @@ export class Registry<S extends ServicesOf<S> = Services> {
     if (status === STATUS.left) this.#guard?.noteLeft(name);
     else if (this.#guard?.noteDead(this.#host.clock.now(), member)) this.#beginMassLoss(this.#guard);
     if (status === STATUS.dead && this.#guard?.isActive) this.#directory.setMember(member);
-    else this.#directory.removeMember(name);
+    else {
+      this.#directory.removeMember(name);
+      // A member that has left may still finish its calls.
+      if (status === STATUS.dead) this.#signals.abort(name);
+    }
   }
 
   /** For the cluster: a zone cannot be reached, or can be reached again. */
@@ -304,7 +312,10 @@ export class Registry<S extends ServicesOf<S> = Services> {
     const lost = this.#guard?.lost ?? [];
     this.#forgetGuard();
     this.#guard?.end();
-    for (const { name } of lost) this.#directory.removeMember(name);
+    for (const { name } of lost) {
+      this.#directory.removeMember(name);
+      this.#signals.abort(name);
+    }
   }
 
   #nearestFirst<T extends Pick<Instance, 'member'>>(all: readonly T[]): T[] {

@@ -2,6 +2,7 @@ import { formatHostPort } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
+import { CallSignals } from './call-signals.ts';
 import type { Distances } from './distances.ts';
 import type { InstanceFilter, RegistryHost } from './registry.ts';
 import type { Instance, Meta } from './types.ts';
@@ -43,6 +44,11 @@ export interface Call<M = Meta> {
   readonly instance: Instance<M>;
   /** `http://host:port/path`. */
   url(path?: string): string;
+  /**
+   * Aborts when the instance's member is declared dead before ok() or failed(). Pass it to fetch(): a host
+   * that has vanished closes no connection.
+   */
+  readonly signal: AbortSignal;
   ok(): void;
   /** The instance did not answer. It is avoided for ten seconds. */
   failed(): void;
@@ -65,6 +71,7 @@ export class Upstream<M = Meta> {
   readonly #host: RegistryHost;
   readonly #distances: Distances;
   readonly #instances: () => readonly Instance<M>[];
+  readonly #signals: CallSignals;
   readonly #prng: Prng;
   /** Failed instances, the earliest failure first, and until when they are avoided. */
   readonly #ejected = new Map<string, number>();
@@ -80,6 +87,7 @@ export class Upstream<M = Meta> {
     host: RegistryHost,
     distances: Distances,
     instances: () => readonly Instance<M>[],
+    signals = new CallSignals(() => true),
   ) {
     if (!PICKS.includes(pick))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `pick: expected one of ${PICKS.join(', ')}, got ${String(pick)}`);
@@ -88,6 +96,7 @@ export class Upstream<M = Meta> {
     this.#host = host;
     this.#distances = distances;
     this.#instances = instances;
+    this.#signals = signals;
     // So callers start with different instances, but a simulation always runs the same way.
     this.#prng = new Prng(hashOf(`${host.node}/${name}`));
   }
@@ -105,10 +114,14 @@ export class Upstream<M = Meta> {
     const instance = this.#choose(options);
     const { id } = instance;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
+    const signals = this.#signals;
     let isOver = false;
+    // Made at first use, so that a caller that never reports the end of a call leaves nothing behind.
+    let watch: ReturnType<CallSignals['open']> | undefined;
     const finish = (): void => {
       if (isOver) return;
       isOver = true;
+      watch?.release();
       const left = (this.#calls.get(id) ?? 1) - 1;
       if (left > 0) this.#calls.set(id, left);
       else this.#calls.delete(id);
@@ -116,6 +129,11 @@ export class Upstream<M = Meta> {
     return {
       instance,
       url: (path = '/') => urlOf(instance, path),
+      get signal(): AbortSignal {
+        watch ??= signals.open(instance.member);
+        if (isOver) watch.release();
+        return watch.signal;
+      },
       ok: finish,
       failed: () => {
         finish();

@@ -79,6 +79,7 @@ export class EngineMaker {
     const nonces = new Prng(rngSeed ^ life);
     const settings: EngineOptions = {
       stopwatch: { nowUs: () => Math.round(1000 * node.clockMs(this.#nowMs())), workedUs: () => 0 },
+      startedMs: node.startedMs,
       ...this.#tuning,
       ...own,
       // Coordinates change with each probe, which makes a calm cluster much slower to simulate. So they run

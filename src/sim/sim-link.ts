@@ -1,17 +1,16 @@
 import { ATTACH } from '../cluster/attachment.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import { CommandRunner, type ResolvedSeeds } from '../cluster/command-runner.ts';
+import { CommandRunner } from '../cluster/command-runner.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from '../cluster/link.ts';
-import { parseHostPort } from '../cluster/resolve.ts';
 import { type ClusterStats, statsOfEngine } from '../cluster/stats.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { MemberList } from '../protocol/member-list.ts';
 import type { GossipEvent, MemberInfo } from '../protocol/types.ts';
-import { type Address, parseIp, sameEndpoint } from '../util/address.ts';
 import { STATUS } from '../wire/constants.ts';
 import { Keyring } from '../wire/keyring.ts';
 import type { SimNode } from './sim-node.ts';
+import { resolveSeeds } from './sim-seeds.ts';
 import type { Surroundings } from './surroundings.ts';
 
 /** Creates the Cluster for the present life of a node. */
@@ -58,11 +57,9 @@ export class SimLink implements HostLink {
       keyring: node.engine.config.keyring ?? Keyring.create([], new Uint8Array(0)),
       clock: surroundings.clock,
       turn: (step) => surroundings.turn(step),
-      resolve: async (seeds) => this.#resolve(seeds),
+      resolve: async (seeds) => resolveSeeds(seeds, node.address, surroundings.addressOf),
       stats: () => this.#stats(),
-      leaving: () => {
-        node.isLeaving = true;
-      },
+      leaving: () => node.rejoiner.stop(),
       stop: async () => this.#stop(),
     });
     // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
@@ -98,6 +95,12 @@ export class SimLink implements HostLink {
     }
     // These events are for the maps, which get them from the node.
     if (event.type === 'layer' && event.layer === 'maps') return;
+    if (event.type === 'conflict')
+      void this.#commands.isConflictReal(event).then((isReal) => isReal && this.#add(event));
+    else this.#add(event);
+  }
+
+  #add(event: GossipEvent): void {
     this.#events.push(event);
     this.#wake();
   }
@@ -123,20 +126,6 @@ export class SimLink implements HostLink {
       // Continue even when a listener has thrown, because the others still need their events.
       if (this.#events.length > 0) this.#wake();
     }
-  }
-
-  /** Seeds are names or addresses of nodes. A simulation has no other host names. */
-  #resolve(seeds: readonly string[]): ResolvedSeeds {
-    const problems: string[] = [];
-    const addresses: Address[] = [];
-    for (const seed of seeds) {
-      const { host, port } = parseHostPort(seed, this.#node.address.port, 'seeds');
-      const ip = this.#surroundings.addressOf(host)?.ip ?? parseIp(host);
-      if (ip) addresses.push({ ip, port });
-      else problems.push(`seeds: no node of the simulation has the name ${JSON.stringify(host)}`);
-    }
-    const others = addresses.filter((address) => !sameEndpoint(address, this.#node.address));
-    return { others, found: addresses.length, problems };
   }
 
   #stop(): void {

@@ -2,9 +2,9 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { HostHello } from '../cluster/link.ts';
 import type { ClusterStats } from '../cluster/stats.ts';
 import type { NodeDriver } from '../driver/node-driver.ts';
+import type { Rejoiner } from '../driver/rejoiner.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import { FailedMembers } from '../protocol/failed-members.ts';
 import type { GossipEvent, MemberInfo } from '../protocol/types.ts';
 import type { Address } from '../util/address.ts';
 import { textOf } from '../util/bytes.ts';
@@ -22,6 +22,7 @@ export interface Body {
   readonly driver: NodeDriver;
   readonly kernels: EngineKernels;
   readonly backend: HostHello['backend'];
+  readonly rejoiner: Rejoiner;
 }
 
 /** A simulated process: an engine, its own clock, and the events that it has received. */
@@ -33,6 +34,8 @@ export class SimNode {
   isUp = false;
   /** Incremented with each start, to recognize steps of an earlier life. */
   life = 0;
+  /** When the present life began, by the node's wall clock. */
+  startedMs = 0;
   /** Until this time, everything that arrives has to wait. */
   pausedUntilMs = 0;
   /** Processor time for each step, ms. */
@@ -41,11 +44,8 @@ export class SimNode {
   dueMs = -1;
   /** Used by Agreement: the node knows the right number of alive members. */
   hasRightCount = false;
-  /** Failed members that it would try to reach again. */
-  failed = new FailedMembers();
-  isRejoining = false;
-  /** True when it is leaving and no longer tries to reach anybody. */
-  isLeaving = false;
+  /** Looks for its seeds and for failed members in the present life. */
+  rejoiner!: Rejoiner;
   /**
    * How far its wall clock is ahead of the right time, ms. It may be changed at any moment. Only replicated
    * maps read this clock.
@@ -83,7 +83,11 @@ export class SimNode {
   /** Starts a life with a new engine. */
   boot(nowMs: number): void {
     this.life++;
-    const { driver, kernels, backend } = this.#make();
+    // A real process needs time to start, so two lives never begin in the same ms.
+    const wallMs = this.wallMs(nowMs);
+    this.startedMs = wallMs === this.startedMs ? wallMs + 1 : wallMs;
+    const { driver, kernels, backend, rejoiner } = this.#make();
+    this.rejoiner = rejoiner;
     this.driver = driver;
     this.engine = driver.engine;
     this.kernels = kernels;
@@ -92,11 +96,8 @@ export class SimNode {
     this.isUp = true;
     this.pausedUntilMs = 0;
     this.events = [];
-    this.failed = new FailedMembers();
-    this.isRejoining = false;
     this.maps = undefined;
     this.traffic = noTraffic();
-    this.isLeaving = false;
   }
 
   /** Ends the present life. */

@@ -1,14 +1,15 @@
 import type { Cluster } from '../cluster/cluster.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
 import { NodeDriver } from '../driver/node-driver.ts';
+import { Rejoiner } from '../driver/rejoiner.ts';
+import type { Seeds } from '../driver/seed-watch.ts';
 import { acquaint } from '../kernels/arenas/acquaint.ts';
 import type { BackendName } from '../kernels/contract.ts';
 import { TABLE } from '../kernels/layout.ts';
 import type { EngineConfig, ProfileName } from '../protocol/config.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import { rejoinPauseMs } from '../protocol/failed-members.ts';
 import type { LayerSetup } from '../protocol/layer.ts';
-import { DEFAULT_PROFILE } from '../protocol/tuning.ts';
+import { profileFor } from '../protocol/tuning.ts';
 import type { GossipEvent } from '../protocol/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
@@ -28,6 +29,7 @@ import { type SimLeaf, SimLeaves } from './sim-leaf.ts';
 import { openCluster } from './sim-link.ts';
 import { SimMaps } from './sim-maps.ts';
 import { SimNode } from './sim-node.ts';
+import { resolveSeeds } from './sim-seeds.ts';
 import { type Outside, SimWorld } from './sim-world.ts';
 import { StreamCourier } from './streams.ts';
 import { clockOf, type Surroundings } from './surroundings.ts';
@@ -39,7 +41,7 @@ export interface SimulationOptions {
    * same, with either backend. Default 1.
    */
   readonly seed?: number;
-  /** Settings of all nodes. Default 'fast', as in production. */
+  /** Settings of all nodes. The default is that of a Cluster. */
   readonly profile?: ProfileName;
   /** Changes of the profile for all nodes. */
   readonly tuning?: Partial<EngineConfig>;
@@ -58,7 +60,10 @@ export interface SimulationOptions {
    * Default 10,000. Use 0 for clusters of thousands.
    */
   readonly history?: number;
-  /** How often a node tries to reach a failed member, as in a Cluster, ms; 0 = never. Default 30,000. */
+  /**
+   * How often a node looks for failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
+   * 30,000.
+   */
   readonly rejoinIntervalMs?: number;
   /** Called with one line per event of a node, in fixed columns: time, node, event, member. */
   readonly trace?: (line: string) => void;
@@ -77,6 +82,8 @@ export interface NodeOptions {
   readonly tags?: Tags;
   /** Its zone, as in the options of a Cluster. */
   readonly zone?: string;
+  /** Names or addresses of nodes. Each of its lives joins through them, as a Cluster does. Default none. */
+  readonly seeds?: readonly string[];
   /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
   readonly lacks?: readonly string[];
   /** Speed of its clock; 1.01 runs 1 % fast. Default 1. */
@@ -163,7 +170,7 @@ export class Simulation {
     this.#seed = seed;
     this.#timeline = new Timeline(seed);
     this.#flow = new Flow(this.#timeline, options.tick);
-    const { backend, profile = DEFAULT_PROFILE, tuning, layers } = options;
+    const { backend, tuning, profile = profileFor(tuning), layers } = options;
     this.#engines = new EngineMaker(seed, backend, profile, tuning, layers, () => this.nowMs);
     // The network has its own random numbers, so that an additional draw of an engine does not change them.
     this.network = new Network({ ...NETWORK_DEFAULTS, ...options.network }, seed ^ 0x9e3779b9);
@@ -209,7 +216,9 @@ export class Simulation {
       const meta = options.meta ?? (zoned && encodeTags(zoned));
       const own = { ...tuning, ...(meta && { meta }) };
       const { engine, kernels, backend } = this.#engines.make(node, index, own, { lacks, hasZone: zone !== undefined });
-      return { driver: new NodeDriver(engine, new SimWorld(node, this.#outside, kernels.codec)), kernels, backend };
+      const world = new SimWorld(node, this.#outside, kernels.codec);
+      const driver = new NodeDriver(engine, world);
+      return { driver, kernels, backend, rejoiner: this.#rejoinerOf(node, driver, world, options.seeds) };
     });
     this.nodes.set(name, node);
     this.#assignAddress(node);
@@ -479,14 +488,14 @@ export class Simulation {
     node.kernels.table.u32[TABLE.incarnation >>> 2] = incarnation;
     this.#agreement.reset();
     node.driver.turn((nowMs) => node.engine.start(nowMs));
+    node.rejoiner.seeds?.start(() => {});
   }
 
   #onEvent(node: SimNode, event: GossipEvent): void {
     node.addEvent(event);
     node.maps?.onEvent(event);
     node.link?.onEvent(event);
-    node.failed.onEvent(event, this.nowMs);
-    if (node.failed.mayHaveSome && !node.isRejoining && !node.isLeaving) this.#scheduleRejoin(node);
+    node.rejoiner.onEvent(event);
     const { nowMs } = this;
     for (const checker of this.#eventCheckers) checker.event(node, event, nowMs);
     const { trace } = this.#options;
@@ -498,23 +507,14 @@ export class Simulation {
     trace(traceLine(this.#tracedText, node.name, event));
   }
 
-  /**
-   * Does the same as the driver of production (src/cluster/rejoiner.ts). Without it, the two sides of a long
-   * partition would never find each other again.
-   */
-  #scheduleRejoin(node: SimNode): void {
+  #rejoinerOf(node: SimNode, driver: NodeDriver, clock: SimWorld, names: readonly string[] = []): Rejoiner {
     const intervalMs = this.#options.rejoinIntervalMs ?? REJOIN_INTERVAL_MS;
-    if (intervalMs === 0) return;
-    node.isRejoining = true;
-    this.#timeline.at(rejoinPauseMs(intervalMs, node.luck), node, () => {
-      node.isRejoining = false;
-      if (node.isLeaving) return;
-      const address = node.failed.pick(node.luck, this.nowMs, node.engine.aliveCount);
-      if (address !== undefined) {
-        node.driver.turn((nowMs) => node.engine.join(nowMs, [address]));
-      }
-      if (node.failed.size > 0) this.#scheduleRejoin(node);
-    });
+    const resolve: Seeds['resolve'] = (seed, done) =>
+      done(resolveSeeds([seed], node.address, (name) => this.nodes.get(name)?.address));
+    return new Rejoiner(
+      { engine: driver.engine, clock, turn: (step) => driver.turn(step), prng: node.luck, intervalMs },
+      names.length > 0 ? { names, resolve } : undefined,
+    );
   }
 
   #send(from: SimNode, to: Address, bytes: Uint8Array): void {

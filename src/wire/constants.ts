@@ -57,7 +57,7 @@ export const EXT = {
   packed: 8,
   /** Runs the fast profile: may be suspected and declared dead on its terms. */
   fast: 16,
-  /** Runs the fast profile: others may suspect it and declare it dead by the fast rules. */
+  /** Has opened a replicated map. */
   state: 32,
   /** Bits 6 and 7: how long its process stands still at times (protocol §24.7). */
   pauseShift: 6,
@@ -73,6 +73,17 @@ export const EXT_KEY = 'Hs';
  * (docs/internals/wire.md §4). In alive messages and node states, always together with the extension word.
  */
 export const LAYERS_KEY = 'Hl';
+/**
+ * Map key of the time at which a member's process started: START_BYTES bytes, big-endian ms since 1970. It
+ * tells the lives of one name apart. It counts only when the member's layers contain START_BIT.
+ */
+export const START_KEY = 'Hb';
+export const START_BYTES = 6;
+/**
+ * The bit among a member's layers that says: it announces its start, reads sync messages of version 2, and
+ * reads the sender's tag in packets of layers. Older members relay this bit, though not the start itself.
+ */
+export const START_BIT = 0x8000;
 /** Map key in the answer to a join: many others join too, and a list of them follows (protocol §24.5). */
 export const CROWD_KEY = 'Hc';
 

@@ -17,7 +17,7 @@ export type Message =
   | { readonly type: 'nack'; readonly seqNo: number }
   | ({ readonly type: 'suspect' } & Accusation)
   | ({ readonly type: 'dead' } & Accusation)
-  | ({ readonly type: 'alive' } & Required<Alive>)
+  | ({ readonly type: 'alive' } & Required<Omit<Alive, 'startedMs'>>)
   | { readonly type: 'error'; readonly text: Uint8Array }
   | { readonly type: 'compress'; readonly algorithm: number; readonly data: Uint8Array }
   | { readonly type: 'user' | 'layer'; readonly payload: Uint8Array }
@@ -176,7 +176,7 @@ function readAlive(reader: MsgpackReader): Message {
 }
 
 /** Reads a node state; check reader.ok afterwards. */
-export function readNodeState(reader: MsgpackReader): Required<NodeState> {
+export function readNodeState(reader: MsgpackReader): Required<Omit<NodeState, 'startedMs'>> {
   let name = EMPTY;
   let addr: Uint8Array | null = null;
   let port = 0;

@@ -1,5 +1,5 @@
 import { bytesOf } from '../util/bytes.ts';
-import { CROWD_KEY, EXT_KEY, LAYERS_KEY, MESSAGE } from './constants.ts';
+import { CROWD_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
 import { MsgpackWriter } from './msgpack.ts';
 
 /**
@@ -9,7 +9,8 @@ import { MsgpackWriter } from './msgpack.ts';
  *
  * A byte field that is null is written as nil, an empty one as an empty raw. Readers treat both alike;
  * memberlist sends nil for "none". `ext` is hearsay's extension word, and `layers` the set of layers that a
- * member runs (docs/internals/wire.md §4). Both are written only when they are not 0.
+ * member runs (docs/internals/wire.md §4). `startedMs` is when its process started. All three are written
+ * only when they are not 0.
  */
 
 export interface Ping {
@@ -66,6 +67,7 @@ export interface Alive {
   readonly vsn: Uint8Array | null;
   readonly ext?: number;
   readonly layers?: number;
+  readonly startedMs?: number;
 }
 
 export interface NodeState {
@@ -79,6 +81,7 @@ export interface NodeState {
   readonly vsn: Uint8Array | null;
   readonly ext?: number;
   readonly layers?: number;
+  readonly startedMs?: number;
 }
 
 export interface PushPullHeader {
@@ -100,6 +103,7 @@ const KEY = {
   incarnation: key('Incarnation'),
   join: key('Join'),
   layers: key(LAYERS_KEY),
+  start: key(START_KEY),
   meta: key('Meta'),
   nack: key('Nack'),
   name: key('Name'),
@@ -191,8 +195,9 @@ export function encodeAlive(out: Uint8Array, at: number, alive: Alive): number {
   const ext = alive.ext ?? 0;
   const layers = alive.layers ?? 0;
   const w = writer.reset(out, at).byte(MESSAGE.alive);
-  w.mapHeader(6 + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
+  w.mapHeader(6 + (alive.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   bytesField(w, KEY.addr, alive.addr);
+  startField(w, alive.startedMs);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(alive.incarnation);
@@ -214,6 +219,8 @@ export interface AliveParts {
   readonly nodeLength: number;
   readonly vsnAt: number;
   readonly vsnLength: number;
+  /** -1 when it has no start. */
+  readonly startAt: number;
 }
 
 /**
@@ -229,10 +236,11 @@ export function encodeAliveAgain(
   ext: number,
   layers: number,
 ): number {
-  const { bytes, metaLength, vsnLength } = parts;
+  const { bytes, metaLength, startAt, vsnLength } = parts;
   const w = writer.reset(out, at).byte(MESSAGE.alive);
-  w.mapHeader(6 + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
+  w.mapHeader(6 + (startAt < 0 ? 0 : 1) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   w.verbatim(KEY.addr).rawFrom(bytes, parts.addrAt, parts.addrLength);
+  if (startAt >= 0) w.verbatim(KEY.start).rawFrom(bytes, startAt, START_BYTES);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(incarnation).verbatim(KEY.meta);
@@ -267,8 +275,11 @@ export function encodePushPullHeader(out: Uint8Array, at: number, header: PushPu
 export function encodeNodeState(out: Uint8Array, at: number, node: NodeState): number {
   const ext = node.ext ?? 0;
   const layers = node.layers ?? 0;
-  const w = writer.reset(out, at).mapHeader(7 + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
+  const w = writer
+    .reset(out, at)
+    .mapHeader(7 + (node.startedMs ? 1 : 0) + (layers === 0 ? 0 : 1) + (ext === 0 ? 0 : 1));
   bytesField(w, KEY.addr, node.addr);
+  startField(w, node.startedMs);
   if (layers !== 0) w.verbatim(KEY.layers).uint(layers);
   extWord(w, ext);
   w.verbatim(KEY.incarnation).uint(node.incarnation);
@@ -354,6 +365,12 @@ function bytesField(w: MsgpackWriter, name: Uint8Array, bytes: Uint8Array | null
   w.verbatim(name);
   if (bytes === null) w.nil();
   else w.raw(bytes);
+}
+
+function startField(w: MsgpackWriter, startedMs = 0): void {
+  if (startedMs === 0) return;
+  const bytes = Uint8Array.from({ length: START_BYTES }, (_, i) => (startedMs / 256 ** (START_BYTES - 1 - i)) % 256);
+  w.verbatim(KEY.start).raw(bytes);
 }
 
 function extWord(w: MsgpackWriter, ext: number): void {

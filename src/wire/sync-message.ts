@@ -10,7 +10,8 @@ import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
  *   parts in the order of their bits
  */
 
-export const SYNC_VERSION = 1;
+/** In version 2 rows may contain the start of their member. An answer has the version of its question. */
+export const SYNC_VERSION = { plain: 1, withStarts: 2 } as const;
 export const SYNC_HEADER_BYTES = 5;
 /** At most this many bytes follow the header. */
 export const SYNC_BYTES_MAX = 20 * 1048576;
@@ -39,6 +40,7 @@ export const SYNC_PART = {
 
 /** A decoded message. Its parts are views of the received bytes. */
 export interface SyncMessage {
+  readonly version: number;
   readonly step: number;
   readonly parts: number;
   /** SipHash key, four words. */
@@ -57,8 +59,9 @@ export interface SyncMessage {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** The values of the parts that a sender omits. */
+/** The values of a message in the first version without any parts. */
 export const EMPTY_PARTS = {
+  version: SYNC_VERSION.plain,
   cells: 0,
   sketch: NO_BYTES,
   rangeBits: 0,
@@ -96,7 +99,7 @@ export function* encodeSyncInTurns(message: SyncMessage): Turns<Uint8Array> {
     at += 4;
   };
   out[0] = MESSAGE.sync;
-  out[at++] = SYNC_VERSION;
+  out[at++] = message.version;
   out[at++] = message.step;
   out[at++] = parts;
   for (let i = 0; i < 4; i++) word(message.key[i] as number);
@@ -205,7 +208,8 @@ class Cursor {
 export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: number): SyncMessage | number {
   if (message[0] !== MESSAGE.sync) return -REJECT.unknownType;
   const cursor = new Cursor(message, SYNC_HEADER_BYTES);
-  if (cursor.byte() !== SYNC_VERSION) cursor.fail(REJECT.fieldInvalid);
+  const version = cursor.byte();
+  if (version !== SYNC_VERSION.plain && version !== SYNC_VERSION.withStarts) cursor.fail(REJECT.fieldInvalid);
   const step = cursor.byte();
   const parts = cursor.byte();
   const key = cursor.words(4);
@@ -233,7 +237,23 @@ export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: numbe
   if (step < 1 || step > 4) cursor.fail(REJECT.fieldInvalid);
   if (cursor.status !== REJECT.none) return -cursor.status;
   const wants = wantBytes.words(wantBytes.bytes.length >>> 2);
-  return { step, parts, key, salt, items, sumLow, sumHigh, cells, sketch, rangeBits, ranges, blocks, wants, userState };
+  return {
+    version,
+    step,
+    parts,
+    key,
+    salt,
+    items,
+    sumLow,
+    sumHigh,
+    cells,
+    sketch,
+    rangeBits,
+    ranges,
+    blocks,
+    wants,
+    userState,
+  };
 }
 
 /** The number of rows that these blocks announce, or -REJECT. */

@@ -29,6 +29,7 @@ function about(type: 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' 
     unpacks: false,
     vsn: [1, 5, 2, 0, 0, 0],
     statusSinceMs: 0,
+    startedMs: 0,
   };
   return { type, member } as const;
 }

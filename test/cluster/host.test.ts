@@ -1,5 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { CONFLICT_CHECKS_MAX } from '../../src/cluster/command-runner.ts';
+import { Complaints } from '../../src/cluster/complaints.ts';
 import { streamTimeoutMs } from '../../src/cluster/engine-config.ts';
 import { ClusterHost } from '../../src/cluster/host.ts';
 import type { HostSink } from '../../src/cluster/link.ts';
@@ -298,7 +300,7 @@ describe('the host of an engine', () => {
     expect(lines).toEqual([expect.stringContaining('net.core.rmem_max')]);
   });
 
-  it('a limited number of name conflicts is reported, however many somebody invents', async () => {
+  it('name conflicts that somebody invents are not reported, and cause a limited number of pings', async () => {
     const conflicts: GossipEvent[] = [];
     const lines: string[] = [];
     const { made, transport } = host(
@@ -318,8 +320,18 @@ describe('the host of an engine', () => {
         transport.handlers?.turn();
       }
     }
-    expect(conflicts).toHaveLength(256);
+    const pinged = () => transport.sentTo.filter((to) => to.includes('.2:'));
+    await vi.waitFor(() => expect(pinged()).toHaveLength(CONFLICT_CHECKS_MAX));
+    expect(conflicts).toEqual([]);
     expect(lines).toEqual([]);
+  });
+
+  it('a limited number of name conflicts is reported, however many there are', () => {
+    const complaints = new Complaints({ log() {} } as unknown as HostSink, resolveOptions({}).settings, SELF);
+    const conflict = (i: number) => ({ type: 'conflict', member: { name: `m${i}` }, other: SELF }) as GossipEvent;
+    expect(Array.from({ length: 1000 }, (_, i) => conflict(i)).filter((one) => complaints.isNews(one))).toHaveLength(
+      256,
+    );
   });
 
   it('start() rejects when the transport breaks before the seeds have answered', async () => {

@@ -74,7 +74,7 @@ describe('options that are refused', () => {
     [
       'a setting that does not go with the profile',
       { tuning: { probeIntervalMs: 400 } },
-      "tuning.probeTimeoutMs: expected less than probeIntervalMs (400), got 500 (profile 'fast')",
+      "tuning.probeTimeoutMs: expected less than probeIntervalMs (400), got 500 (profile 'lan')",
     ],
     [
       'versions out of range',

@@ -21,6 +21,7 @@ import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { TAGGED } from '../../src/wire/sender-tag.ts';
 
 const LAYER = 5;
 
@@ -62,7 +63,7 @@ function firstId(sim: Simulation): () => string {
   sim.check({
     name: 'id',
     packet: (_, bytes) => {
-      if (bytes[0] === MESSAGE.layer && bytes[1] === LAYER && bytes[2] === KIND.message)
+      if (bytes[0] === MESSAGE.layer && bytes[1] === (LAYER | TAGGED) && bytes[2] === KIND.message)
         id ||= String.fromCharCode(...bytes.subarray(3, 11));
     },
   });
@@ -169,7 +170,7 @@ describe('a malicious member', () => {
         send(sim, 'n0', message(idOf(1, i), 'a lie', { level: ALONE, avoided: positions.slice(i, i + AVOIDED_MAX) }));
       let copies = 0;
       const isCopy = (bytes: Uint8Array): boolean =>
-        bytes[0] === MESSAGE.layer && bytes[1] === LAYER && bytes[2] === KIND.message;
+        bytes[0] === MESSAGE.layer && bytes[1] === (LAYER | TAGGED) && bytes[2] === KIND.message;
       sim.check({ name: 'copies', packet: ({ name }, bytes) => void (name === 'n0' && isCopy(bytes) && copies++) });
       await sim.cluster('n0').broadcast('news');
       return copies;

@@ -468,6 +468,7 @@ test('a member with a large table opens an exchange in several turns, also when 
 
 function opening(): Uint8Array {
   return encodeSync({
+    version: 1,
     step: 1,
     parts: 0,
     key: Uint32Array.of(1, 2, 3, 4),

@@ -17,16 +17,15 @@ describe('the failed members that a node tries to reach again', () => {
     failed.onEvent(event('join', 1), 4);
     failed.onEvent(event('leave', 2), 5);
     expect(failed.size).toBe(1);
-    expect(failed.pick(new Prng(1), 6, 1)?.port).toBe(3);
-    expect(failed.pick(new Prng(1), 7, 1, (name) => name === 'n3')).toBeUndefined();
+    expect(failed.due(new Prng(1), 6, 1).map(({ address }) => address.port)).toEqual([3]);
+    expect(failed.due(new Prng(1), 7, 1, (name) => name === 'n3')).toEqual([]);
   });
 
   it('are at most 1,024, the latest ones', () => {
     const failed = new FailedMembers();
     for (let port = 1; port <= 3000; port++) failed.onEvent(event('dead', port), port);
     expect(failed.size).toBe(1024);
-    const names = new Set<string>();
-    failed.pick(new Prng(1), 3000, 1, (name) => names.add(name) === undefined);
+    const names = new Set(failed.due(new Prng(1), 3000, 1).map(({ name }) => name));
     expect(names.has('n1976')).toBe(false);
     expect(names.has('n1977')).toBe(true);
   });

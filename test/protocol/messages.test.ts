@@ -110,26 +110,23 @@ describe('state of a map on a stream in the name of a member', () => {
     node.events.flatMap((event) => (event.type === 'layer' ? [`${event.from}: ${textOf(event.payload)}`] : []));
 
   it.each([
-    ['is taken from the address of that member alone', undefined, ['a: from here']],
-    [
-      'is taken from any address when the cluster is encrypted',
-      [new Uint8Array(16).fill(1)],
-      ['a: from here', 'a: from elsewhere'],
-    ],
-  ])('state of a map in the name of a member %s', (_name, keys, taken) => {
+    ['without keys', undefined],
+    ['with keys', [new Uint8Array(16).fill(1)]],
+  ])('state of a map is taken from any address in the name of a member, and in no other name, %s', (_name, keys) => {
     const group = new Group();
     const keyring = keys && Keyring.create([], keys[0] as Uint8Array);
     const [, b] = ['a', 'b'].map((name) => group.add(name, { keyring })) as [TestNode, TestNode];
     group.joinAll();
     group.act(b, (engine, now) => engine.commandLayer(now, 'maps', 'open'));
-    const send = (from: Address, said: string): void =>
+    const send = (from: Address, said: string, name = 'a'): void =>
       void group.act(b, (engine, now) =>
-        engine.handleStream(now, from, userStream(`\u0001${said}`, 'a', MESSAGE.layer)),
+        engine.handleStream(now, from, userStream(`\u0001${said}`, name, MESSAGE.layer)),
       );
     send(HERE, 'from here');
     send(ELSEWHERE, 'from elsewhere');
-    expect(states(b)).toEqual(taken);
-    expect(b.engine.stats.streamsRejected).toBe(2 - taken.length);
+    send(HERE, 'from the next process at that address', 'c');
+    expect(states(b)).toEqual(['a: from here', 'a: from elsewhere']);
+    expect(b.engine.stats.streamsRejected).toBe(1);
   });
 });
 

@@ -102,7 +102,7 @@ describe('a suspicion with two witnesses', () => {
 describe('a suspicion without witnesses', () => {
   it('a suspicion without witnesses goes to the slice leaders, who tell only the accused', () => {
     // With some seeds two answers reach the ill member. Then it has witnesses.
-    const sim = cluster(200, { seed: 210 });
+    const sim = cluster(200, { seed: 210, tuning: { disableTcpPings: true } });
     const leaders = leadersOf(sim);
     const ill = sim.up.find(({ name }) => !leaders.includes(name))?.name as string;
     const around = sim.up.map(({ name }) => name).sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));

@@ -9,7 +9,7 @@ import { Roster } from '../../src/protocol/roster.ts';
 import { Strangers } from '../../src/protocol/strangers.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
-import { STATUS } from '../../src/wire/constants.ts';
+import { START_BIT, STATUS } from '../../src/wire/constants.ts';
 
 const MEMBERLIST = { tuning: { extensions: false } };
 
@@ -23,7 +23,7 @@ function layer(id: number): LayerSetup {
 const withOwn = (id: number): number =>
   OWN_LAYERS.filter(({ kind }) => kind !== coordinates).reduce(
     (bits, { kind }) => (bits | (1 << kind.id)) >>> 0,
-    (1 << id) >>> 0,
+    ((1 << id) | START_BIT) >>> 0,
   );
 
 /** The layers of a member as a node knows them. */

@@ -35,9 +35,9 @@ export interface InternerSections {
 
 /**
  * The sizes of blocks. A free block serves only its own size, so there are few sizes. The longest name and
- * the longest profile fit into 544 bytes.
+ * the longest profile fit into 560 bytes. Each size is a multiple of 16.
  */
-export const BLOCK_SIZES = [16, 32, 64, 128, 256, 544, BLOCK_BYTES_MAX] as const;
+export const BLOCK_SIZES = [16, 32, 64, 128, 256, 560, BLOCK_BYTES_MAX] as const;
 
 const CAPACITY_MAX = 1 << 24;
 const HEAP_BYTES_MAX = 0x7ffffff0;

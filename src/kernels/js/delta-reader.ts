@@ -1,4 +1,4 @@
-import { MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, REJECT, STATUS } from '../../wire/constants.ts';
+import { MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, REJECT, START_BYTES, STATUS } from '../../wire/constants.ts';
 import type { DeltaSections } from '../arenas/delta.ts';
 import { packetCodecSections } from '../arenas/packet-codec.ts';
 import { type PacketCodec, PROFILE } from '../contract.ts';
@@ -139,7 +139,8 @@ export class DeltaReader {
   #row(u32: Uint32Array, record: number): void {
     const u8 = this.#u8;
     const flags = this.#byte(COLUMN.flags);
-    const status = flags & FLAG.status;
+    const hasStart = (flags & (FLAG.status | FLAG.ext)) === (FLAG.start | FLAG.ext);
+    const status = hasStart ? STATUS.alive : flags & FLAG.status;
     this.#readName();
     const incarnation = this.#varint(COLUMN.numbers);
     u8[record + RECORD.kind] = MESSAGE.pushPull;
@@ -152,6 +153,10 @@ export class DeltaReader {
       return;
     }
     if ((flags & FLAG.ext) !== 0) u32[(record + RECORD.ext) >>> 2] = this.#varint(COLUMN.numbers);
+    if (hasStart) {
+      u32[(record + RECORD.fromOffset) >>> 2] = this.#take(COLUMN.numbers, START_BYTES);
+      u32[(record + RECORD.fromLength) >>> 2] = START_BYTES;
+    }
     this.#readAddress(flags);
     if ((flags & FLAG.sameAbilities) === 0) {
       this.#readString();
@@ -247,12 +252,17 @@ export class DeltaReader {
     return at;
   }
 
-  #copy(column: number, to: number, length: number): void {
+  /** Passes over the next bytes of a column, and returns their offset. */
+  #take(column: number, length: number): number {
     const at = this.#at[column] as number;
     if (this.#failed === 0 && length > (this.#ends[column] as number) - at) this.#fail(REJECT.truncated);
-    if (this.#failed !== 0) return;
-    this.#u8.copyWithin(to, at, at + length);
-    this.#at[column] = at + length;
+    if (this.#failed === 0) this.#at[column] = at + length;
+    return at;
+  }
+
+  #copy(column: number, to: number, length: number): void {
+    const at = this.#take(column, length);
+    if (this.#failed === 0) this.#u8.copyWithin(to, at, at + length);
   }
 
   #byte(column: number): number {

@@ -1,7 +1,8 @@
 import { HearsayError } from '../../util/errors.ts';
-import { STATUS } from '../../wire/constants.ts';
+import { START_BYTES, STATUS } from '../../wire/constants.ts';
 import { type DeltaSections, deltaSections } from '../arenas/delta.ts';
 import { checkCount } from '../arenas/header.ts';
+import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
 import { type Arena, type Delta, type MemberTable, type PacketCodec, PROFILE } from '../contract.ts';
 import {
   DELTA_COLUMN as COLUMN,
@@ -138,9 +139,14 @@ export class JsDelta implements Delta {
     const bytes = profiles.u8;
     const known = this.#profile;
     const ipLength = bytes[profile + PROFILE.ipLength] as number;
-    const metaLength = profiles.lengthOf(profileId) - PROFILE.ip - ipLength;
+    const length = profiles.lengthOf(profileId);
+    const metaLength = metaEnd(bytes, profile, length) - metaAt(bytes, profile);
     let flags: number = ipLength === 16 ? FLAG.ip16 : 0;
     if (ext !== 0) flags |= FLAG.ext;
+    if (ext !== 0 && this.u32[DELTA.writesStarts >>> 2] !== 0 && startOf(bytes, profile, length) !== 0) {
+      flags |= FLAG.start;
+      this.#putBytes(COLUMN.numbers, bytes, profile + length - START_BYTES, START_BYTES);
+    }
 
     const hasSameFamily = known >= 0 && bytes[known + PROFILE.ipLength] === ipLength;
     if (hasSameFamily && sameBytes(bytes, profile + PROFILE.ip, bytes, known + PROFILE.ip, ipLength)) {

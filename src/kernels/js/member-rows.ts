@@ -105,10 +105,7 @@ export class MemberRows {
     u32[(at + ROW.incarnation) >>> 2] = 0;
     this.u8[at + ROW.status] = STATUS.dead;
     this.u8[at + ROW.flags] = 0;
-    const generation =
-      (((this.u8[at + ROW.generation + 1] as number) << 8) | (this.u8[at + ROW.generation] as number)) + 1;
-    this.u8[at + ROW.generation] = generation & 255;
-    this.u8[at + ROW.generation + 1] = (generation >>> 8) & 255;
+    this.nextGeneration(slot);
     this.f64[(at + ROW.statusSinceMs) >>> 3] = -1;
     u32[(at + ROW.ext) >>> 2] = 0;
     u32[this.#slotOf + nameId] = slot + 1;
@@ -120,6 +117,14 @@ export class MemberRows {
     this.#place(position, slot);
     this.markChanged();
     return slot;
+  }
+
+  /** The row gets another member, or another life of its member. */
+  nextGeneration(slot: number): void {
+    const at = this.at(slot) + ROW.generation;
+    const generation = (((this.u8[at + 1] as number) << 8) | (this.u8[at] as number)) + 1;
+    this.u8[at] = generation & 255;
+    this.u8[at + 1] = (generation >>> 8) & 255;
   }
 
   /**

@@ -1,5 +1,13 @@
 import { HearsayError } from '../../util/errors.ts';
-import { EXT, LEAP_PAUSE_MS, MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, STATUS } from '../../wire/constants.ts';
+import {
+  EXT,
+  LEAP_PAUSE_MS,
+  MESSAGE,
+  META_BYTES_MAX,
+  NAME_BYTES_MAX,
+  START_BIT,
+  STATUS,
+} from '../../wire/constants.ts';
 import {
   type Arena,
   CHANGE_FLAG,
@@ -15,6 +23,7 @@ import { isOlder, MemberOrder } from './member-order.ts';
 import { MemberRows } from './member-rows.ts';
 import { nodeStateSize, writeAccusation, writeAlive, writeNodeState } from './node-state.ts';
 import {
+  areOtherLives,
   countedIncarnation,
   extContradicts,
   extSupersedes,
@@ -25,7 +34,16 @@ import {
   supersedes,
   VERDICT,
 } from './precedence.ts';
-import { hasMeta, isRecordAt, layersOf, ProfileDraft, sameBytes } from './profile-draft.ts';
+import {
+  hasMeta,
+  isRecordAt,
+  knownStart,
+  layersIn,
+  layersOf,
+  ProfileDraft,
+  sameBytes,
+  startIn,
+} from './profile-draft.ts';
 
 /** More than the keys and numbers of a message need. */
 const NEWS_FIXED_BYTES = 128;
@@ -325,13 +343,16 @@ export class JsMemberTable implements MemberTable {
       const knownProfile = rows.u32[profileWord] as number;
       if (!isSelf && this.#draft.hasVersions && !this.#canTalkToUs()) return NEED.none;
       this.#draft.keepVersions(knownProfile);
-      if (ext === 0 && !isBack) this.#draft.keepLayers(knownProfile);
+      if (!isBack) this.#draft.keepDetails(knownProfile, ext !== 0);
+      if (areOtherLives(knownStart(this.profiles, knownProfile), this.#draft.startMs))
+        changeFlags |= CHANGE_FLAG.newLife;
       if (!this.#draft.isSameMeta(knownProfile)) changeFlags |= CHANGE_FLAG.metaChanged;
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }
     // 8. From here on the record is applied.
     if (isLeap) this.#noteLeap(nowMs);
+    if ((changeFlags & CHANGE_FLAG.newLife) !== 0) rows.nextGeneration(slot);
     changeFlags |= rows.endSuspicion(slot);
     rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) & ~ROW_FLAG.disputed;
     rows.u32[word + (ROW.incarnation >>> 2)] = incarnation;
@@ -359,15 +380,16 @@ export class JsMemberTable implements MemberTable {
     const profileId = u32[(row + ROW.profileId) >>> 2] as number;
     return (
       !this.#draft.isSameContent(profileId) ||
+      areOtherLives(knownStart(this.profiles, profileId), this.#draft.startMs) ||
       extContradicts(ownExt, codec.u32[(at + RECORD.ext) >>> 2] as number) ||
       layersContradict(ownExt, layersOf(this.profiles, profileId), codec.u32[(at + RECORD.layers) >>> 2] as number)
     );
   }
 
   /**
-   * Adds details from an alive message at a known incarnation: a newer extension word, or the layers if we do
-   * not know them yet (we may have heard of the member through one that does not pass them on). Layers alone
-   * are not passed on as news. Returns NEED.none, or what is missing.
+   * Adds details from an alive message at a known incarnation: a newer extension word, or the layers and the
+   * start if we do not know them yet (we may have heard of the member through one that does not pass them
+   * on). These two alone are not passed on as news. Returns NEED.none, or what is missing.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;
@@ -378,18 +400,22 @@ export class JsMemberTable implements MemberTable {
     const known = rows.u32[(row + ROW.incarnation) >>> 2] as number;
     const incarnation = codec.u32[(at + RECORD.number) >>> 2] as number;
     const ext = codec.u32[(at + RECORD.ext) >>> 2] as number;
-    const layers = codec.u32[(at + RECORD.layers) >>> 2] as number;
-    if (incarnation === known && !hasMeta(codec, at, this.profiles, profileId))
+    const layers = layersIn(codec, at);
+    const startMs = startIn(codec, at);
+    const knownLayers = layersOf(this.profiles, profileId);
+    const knownMs = knownStart(this.profiles, profileId);
+    if (incarnation === known && (!hasMeta(codec, at, this.profiles, profileId) || areOtherLives(knownMs, startMs)))
       rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.disputed;
-    const isNewer = layers !== 0 && ext !== 0 && incarnation === known && status <= STATUS.suspect;
-    const bringsLayers = isNewer && layersOf(this.profiles, profileId) === 0;
-    if (bringsLayers) {
-      this.#draft.composeFrom(profileId, layers);
+    const isNewer = layers !== 0 && incarnation === known && status <= STATUS.suspect;
+    const bringsStart = (knownLayers & START_BIT) !== 0 && knownMs === 0 && startMs !== 0;
+    const bringsDetails = isNewer && (knownLayers === 0 || bringsStart);
+    if (bringsDetails) {
+      this.#draft.composeFrom(profileId, layers, startMs);
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }
     const isTold = this.#updateExt(slot, ext, incarnation, record, CHANGE_FLAG.rebroadcast);
-    if (bringsLayers && !isTold) rows.listChange(CHANGE_KIND.ext, slot, status, known, record, 0);
+    if (bringsDetails && !isTold) rows.listChange(CHANGE_KIND.ext, slot, status, known, record, 0);
     return NEED.none;
   }
 

@@ -1,4 +1,5 @@
-import { EXT_KEY, LAYERS_KEY, MESSAGE } from '../../wire/constants.ts';
+import { EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from '../../wire/constants.ts';
+import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
 import { PROFILE } from '../contract.ts';
 import { ROW } from '../layout.ts';
 import type { JsInterner } from './interner.ts';
@@ -6,6 +7,7 @@ import type { MemberRows } from './member-rows.ts';
 
 /** Keys as msgpack raw strings, in the byte order that the wire requires (protocol §3.1, §4.2). */
 const KEY_ADDR = rawKey('Addr');
+const KEY_START = rawKey(START_KEY);
 const KEY_LAYERS = rawKey(LAYERS_KEY);
 const KEY_EXT = rawKey(EXT_KEY);
 const KEY_FROM = rawKey('From');
@@ -45,12 +47,14 @@ export function nodeStateSize(rows: MemberRows, names: JsInterner, profiles: JsI
   const profileId = rows.u32[word + (ROW.profileId >>> 2)] as number;
   const profile = profiles.offsetOf(profileId);
   const ipLength = profiles.u8[profile + PROFILE.ipLength] as number;
-  const metaLength = profiles.lengthOf(profileId) - PROFILE.ip - ipLength;
+  const length = profiles.lengthOf(profileId);
+  const metaLength = metaEnd(profiles.u8, profile, length) - metaAt(profiles.u8, profile);
   const ext = rows.u32[word + (ROW.ext >>> 2)] as number;
   const layers = ext === 0 ? 0 : (profiles.u32[(profile + PROFILE.layers) >>> 2] as number);
   return (
     FIXED_BYTES +
     rawSize(ipLength) +
+    (ext !== 0 && startOf(profiles.u8, profile, length) !== 0 ? KEY_START.length + rawSize(START_BYTES) : 0) +
     (layers !== 0 ? KEY_LAYERS.length + unsignedSize(layers) : 0) +
     (ext !== 0 ? KEY_EXT.length + unsignedSize(ext) : 0) +
     unsignedSize(rows.u32[word + (ROW.incarnation >>> 2)] as number) +
@@ -129,12 +133,18 @@ function writeMember(
   const profile = profiles.offsetOf(profileId);
   const source = profiles.u8;
   const ipLength = source[profile + PROFILE.ipLength] as number;
-  const metaLength = profiles.lengthOf(profileId) - PROFILE.ip - ipLength;
+  const length = profiles.lengthOf(profileId);
+  const metaLength = metaEnd(profiles.u8, profile, length) - metaAt(profiles.u8, profile);
   const ext = rows.u32[word + (ROW.ext >>> 2)] as number;
   const layers = ext === 0 ? 0 : (profiles.u32[(profile + PROFILE.layers) >>> 2] as number);
+  const hasStart = ext !== 0 && startOf(source, profile, length) !== 0;
   let to = at;
-  out[to++] = (isAlive ? 0x86 : 0x87) + (layers !== 0 ? 1 : 0) + (ext !== 0 ? 1 : 0);
+  out[to++] = (isAlive ? 0x86 : 0x87) + (hasStart ? 1 : 0) + (layers !== 0 ? 1 : 0) + (ext !== 0 ? 1 : 0);
   to = writeRaw(out, writeBytes(out, to, KEY_ADDR, 0, KEY_ADDR.length), source, profile + PROFILE.ip, ipLength);
+  if (hasStart) {
+    to = writeBytes(out, to, KEY_START, 0, KEY_START.length);
+    to = writeRaw(out, to, source, profile + length - START_BYTES, START_BYTES);
+  }
   if (layers !== 0) to = writeUnsigned(out, writeBytes(out, to, KEY_LAYERS, 0, KEY_LAYERS.length), layers);
   if (ext !== 0) to = writeUnsigned(out, writeBytes(out, to, KEY_EXT, 0, KEY_EXT.length), ext);
   to = writeBytes(out, to, KEY_INCARNATION, 0, KEY_INCARNATION.length);

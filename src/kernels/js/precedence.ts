@@ -148,3 +148,10 @@ export function extContradicts(ownExt: number, claimedExt: number): boolean {
 export function layersContradict(ownExt: number, ownLayers: number, claimedLayers: number): boolean {
   return ownExt !== 0 && claimedLayers !== 0 && claimedLayers !== ownLayers;
 }
+
+/**
+ * True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
+ */
+export function areOtherLives(startMs: number, otherMs: number): boolean {
+  return startMs !== 0 && otherMs !== 0 && startMs !== otherMs;
+}

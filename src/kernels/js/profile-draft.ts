@@ -1,4 +1,5 @@
-import { META_BYTES_MAX } from '../../wire/constants.ts';
+import { META_BYTES_MAX, START_BIT, START_BYTES } from '../../wire/constants.ts';
+import { metaAt, metaEnd, readStart, startOf } from '../arenas/profile.ts';
 import { type PacketCodec, PROFILE } from '../contract.ts';
 import { RECORD } from '../layout.ts';
 import type { JsInterner } from './interner.ts';
@@ -8,8 +9,10 @@ const VSN_BYTES = 6;
 /** The profile (PROFILE) in an alive record, for comparison with the known one. */
 export class ProfileDraft {
   readonly #profiles: JsInterner;
-  readonly #bytes = new Uint8Array(PROFILE.ip + 16 + META_BYTES_MAX);
+  readonly #bytes = new Uint8Array(PROFILE.ip + 16 + META_BYTES_MAX + START_BYTES);
+  #metaEnd = 0;
   #length = 0;
+  #layers = 0;
   #vsnLength = 0;
 
   constructor(profiles: JsInterner) {
@@ -27,7 +30,6 @@ export class ProfileDraft {
     const bytes = this.#bytes;
     this.#vsnLength = u8[at + RECORD.vsnLength] as number;
     const isFull = this.#vsnLength >= VSN_BYTES;
-    this.#setLayers(u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number));
     for (let i = 0; i < VSN_BYTES; i++) bytes[PROFILE.vsn + i] = isFull ? (u8[at + RECORD.vsn + i] as number) : 0;
     let port = (u8[at + RECORD.port] as number) | ((u8[at + RECORD.port + 1] as number) << 8);
     if (port === 0) port = defaultPort;
@@ -41,22 +43,35 @@ export class ProfileDraft {
     const meta = u32[(at + RECORD.dataOffset) >>> 2] as number;
     const to = PROFILE.ip + ipLength;
     for (let i = 0; i < metaLength; i++) bytes[to + i] = u8[meta + i] as number;
-    this.#length = to + metaLength;
+    this.#metaEnd = to + metaLength;
+    this.#setDetails(layersIn(codec, at), startIn(codec, at));
   }
 
-  /** Makes a copy of a known profile with other layers. */
-  composeFrom(profileId: number, layers: number): void {
+  /** Makes a copy of a known profile with other layers and another start. */
+  composeFrom(profileId: number, layers: number, startMs: number): void {
+    const { u8 } = this.#profiles;
     const from = this.#profiles.offsetOf(profileId);
-    this.#length = Math.min(this.#profiles.lengthOf(profileId), this.#bytes.length);
-    for (let i = 0; i < this.#length; i++) this.#bytes[i] = this.#profiles.u8[from + i] as number;
-    this.#setLayers(layers);
+    const end = metaEnd(u8, from, this.#profiles.lengthOf(profileId));
+    this.#metaEnd = Math.min(end - from, this.#bytes.length - START_BYTES);
+    for (let i = 0; i < this.#metaEnd; i++) this.#bytes[i] = u8[from + i] as number;
+    this.#setDetails(layers, startMs);
   }
 
-  #setLayers(layers: number): void {
-    this.#bytes[PROFILE.layers] = layers;
-    this.#bytes[PROFILE.layers + 1] = layers >>> 8;
-    this.#bytes[PROFILE.layers + 2] = layers >>> 16;
-    this.#bytes[PROFILE.layers + 3] = layers >>> 24;
+  #setDetails(layers: number, startMs: number): void {
+    const bytes = this.#bytes;
+    this.#layers = layers;
+    bytes[PROFILE.layers] = layers;
+    bytes[PROFILE.layers + 1] = layers >>> 8;
+    bytes[PROFILE.layers + 2] = layers >>> 16;
+    bytes[PROFILE.layers + 3] = layers >>> 24;
+    this.#length = this.#metaEnd + ((layers & START_BIT) === 0 ? 0 : START_BYTES);
+    for (let i = this.#length - 1, rest = startMs; i >= this.#metaEnd; i--, rest = Math.floor(rest / 256))
+      bytes[i] = rest % 256;
+  }
+
+  /** The start in the draft; 0 when it has none. */
+  get startMs(): number {
+    return startOf(this.#bytes, 0, this.#length);
   }
 
   /** True when the record contained all six version bytes. */
@@ -85,10 +100,17 @@ export class ProfileDraft {
     for (let i = 0; i < VSN_BYTES; i++) this.#bytes[PROFILE.vsn + i] = this.#profiles.u8[from + i] as number;
   }
 
-  /** Uses the layers of a known profile when the record contained none. */
-  keepLayers(profileId: number): void {
-    const layers = layersOf(this.#profiles, profileId);
-    if (layers !== 0) this.#setLayers(layers);
+  /**
+   * Keeps what a relay has left out: memberlist passes on no layers (`hasExt` is false), and older releases
+   * of hearsay pass on no start.
+   */
+  keepDetails(profileId: number, hasExt: boolean): void {
+    const isStartLost = (this.#layers & START_BIT) !== 0 && this.startMs === 0;
+    if (hasExt && !isStartLost) return;
+    this.#setDetails(
+      hasExt ? this.#layers : layersOf(this.#profiles, profileId),
+      knownStart(this.#profiles, profileId),
+    );
   }
 
   /** Returns the id of this profile and adds a reference; 0 when the interner is full. */
@@ -104,12 +126,8 @@ export class ProfileDraft {
   }
 
   isSameMeta(profileId: number): boolean {
-    const known = this.#profiles.offsetOf(profileId);
-    const knownStart = PROFILE.ip + (this.#profiles.u8[known + PROFILE.ipLength] as number);
-    const start = PROFILE.ip + (this.#bytes[PROFILE.ipLength] as number);
-    const length = this.#length - start;
-    if (this.#profiles.lengthOf(profileId) - knownStart !== length) return false;
-    return sameBytes(this.#profiles.u8, known + knownStart, this.#bytes, start, length);
+    const start = metaAt(this.#bytes, 0);
+    return isMeta(this.#profiles, profileId, this.#bytes, start, this.#metaEnd - start);
   }
 
   /**
@@ -151,11 +169,33 @@ export function isRecordAt(
 /** True when the record at `at` has the same metadata as a profile. Its length has been checked. */
 export function hasMeta(codec: PacketCodec, at: number, profiles: JsInterner, profileId: number): boolean {
   const { u8, u32 } = codec;
-  const profile = profiles.offsetOf(profileId);
-  const start = PROFILE.ip + (profiles.u8[profile + PROFILE.ipLength] as number);
   const length = u32[(at + RECORD.dataLength) >>> 2] as number;
-  if (profiles.lengthOf(profileId) - start !== length) return false;
-  return sameBytes(profiles.u8, profile + start, u8, u32[(at + RECORD.dataOffset) >>> 2] as number, length);
+  return isMeta(profiles, profileId, u8, u32[(at + RECORD.dataOffset) >>> 2] as number, length);
+}
+
+function isMeta(profiles: JsInterner, profileId: number, bytes: Uint8Array, at: number, length: number): boolean {
+  const profile = profiles.offsetOf(profileId);
+  const start = metaAt(profiles.u8, profile);
+  const end = metaEnd(profiles.u8, profile, profiles.lengthOf(profileId));
+  return end - start === length && sameBytes(profiles.u8, start, bytes, at, length);
+}
+
+/** The layers in the record at `at`. They count only together with an extension word. */
+export function layersIn({ u32 }: PacketCodec, at: number): number {
+  return u32[(at + RECORD.ext) >>> 2] === 0 ? 0 : (u32[(at + RECORD.layers) >>> 2] as number);
+}
+
+/** The start in the record at `at`; 0 when it has none that counts. */
+export function startIn(codec: PacketCodec, at: number): number {
+  const { u8, u32 } = codec;
+  const offset = u32[(at + RECORD.fromOffset) >>> 2] as number;
+  const isThere = u32[(at + RECORD.fromLength) >>> 2] === START_BYTES && offset + START_BYTES <= u8.length;
+  return isThere && (layersIn(codec, at) & START_BIT) !== 0 ? readStart(u8, offset) : 0;
+}
+
+/** The start in a profile; 0 when it is unknown. */
+export function knownStart(profiles: JsInterner, profileId: number): number {
+  return startOf(profiles.u8, profiles.offsetOf(profileId), profiles.lengthOf(profileId));
 }
 
 /** The layers of a profile. Blocks of an interner are aligned to 8 bytes. */

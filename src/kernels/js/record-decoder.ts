@@ -1,5 +1,14 @@
 import { bytesOf } from '../../util/bytes.ts';
-import { EXT_KEY, LAYERS_KEY, MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, REJECT, STATUS } from '../../wire/constants.ts';
+import {
+  EXT_KEY,
+  LAYERS_KEY,
+  MESSAGE,
+  META_BYTES_MAX,
+  NAME_BYTES_MAX,
+  REJECT,
+  START_KEY,
+  STATUS,
+} from '../../wire/constants.ts';
 import { MsgpackReader, STRUCT } from '../../wire/msgpack.ts';
 import { STATUS_UNKNOWN } from '../contract.ts';
 import { RECORD, RECORD_FLAG } from '../layout.ts';
@@ -31,6 +40,7 @@ const FIELD = {
   algo: 18,
   buf: 19,
   layers: 20,
+  start: 21,
 } as const;
 
 /** The fields of each kind in declaration order, which is the order of the list form (§3.2). */
@@ -59,14 +69,14 @@ ORDER[MESSAGE.nack] = [FIELD.seqNo];
 const KINDS = MESSAGE.nack + 1;
 /**
  * Bit f of FIELDS_OF[kind]: this kind has field f. All kinds but compress have the extension word. Only the
- * two kinds that describe a member have layers.
+ * two kinds that describe a member have layers and a start.
  */
 const FIELDS_OF = new Uint32Array(KINDS);
 for (let kind = 0; kind < KINDS; kind++) {
   const order = ORDER[kind];
   if (!order) continue;
   let mask = kind === MESSAGE.compress ? 0 : 1 << FIELD.ext;
-  if (kind === MESSAGE.alive || kind === MESSAGE.pushPull) mask |= 1 << FIELD.layers;
+  if (kind === MESSAGE.alive || kind === MESSAGE.pushPull) mask |= (1 << FIELD.layers) | (1 << FIELD.start);
   for (const field of order) mask |= 1 << field;
   FIELDS_OF[kind] = mask;
 }
@@ -88,6 +98,7 @@ const NACK = word('Nack');
 const ALGO = word('Algo');
 const KEY_EXT = bytesOf(EXT_KEY);
 const KEY_LAYERS = bytesOf(LAYERS_KEY);
+const KEY_START = bytesOf(START_KEY);
 const KEY_VSN = bytesOf('Vsn');
 const KEY_BUF = bytesOf('Buf');
 const KEY_SEQ_NO = bytesOf('SeqNo');
@@ -177,6 +188,7 @@ export class RecordDecoder {
     const { u8 } = this;
     switch (length) {
       case 2:
+        if (u8[at + 1] === KEY_START[1]) return this.keyIs(KEY_START, at, FIELD.start);
         return u8[at + 1] === KEY_EXT[1]
           ? this.keyIs(KEY_EXT, at, FIELD.ext)
           : this.keyIs(KEY_LAYERS, at, FIELD.layers);
@@ -244,6 +256,7 @@ export class RecordDecoder {
         break;
       case FIELD.from:
       case FIELD.sourceNode:
+      case FIELD.start:
         this.readText(record + RECORD.fromOffset);
         break;
       case FIELD.seqNo:

@@ -1,0 +1,14 @@
+import type { GossipEngine } from '../protocol/engine.ts';
+import type { Clock } from '../util/clock.ts';
+import type { Prng } from '../util/prng.ts';
+
+/** What the parts of a Rejoiner need from their driver. */
+export interface RejoinPort {
+  readonly engine: GossipEngine;
+  readonly clock: Pick<Clock, 'now' | 'soon' | 'after'>;
+  /** Calls the engine, then does what it asks for. */
+  turn<T>(step: (nowMs: number) => T): T;
+  readonly prng: Prng;
+  /** The rejoin interval, ms; 0 = never look for seeds or failed members again. */
+  readonly intervalMs: number;
+}

@@ -1,0 +1,80 @@
+import { type FailedMember, FailedMembers, REMEMBER_COUNT_MAX, rejoinPauseMs } from '../protocol/failed-members.ts';
+import type { GossipEvent } from '../protocol/types.ts';
+import type { RejoinPort } from './rejoin-port.ts';
+import { ReturnNotices } from './return-notices.ts';
+import { type Seeds, SeedWatch } from './seed-watch.ts';
+
+/**
+ * Failed members that are pinged at a time. Packets to addresses without a host fill the send buffer until
+ * ARP gives up, and heartbeats need that buffer too.
+ */
+export const SOUGHT_AT_ONCE = 32;
+/** The longest list of failed members takes this share of an interval, which is the shortest pause. */
+const ROUND_SHARE = 0.75;
+
+/**
+ * Finds the way back into the cluster, and brings others back: asks seeds that are no living members, looks
+ * for failed members, and tells those that return that they were declared dead. It has no timer while there
+ * is nothing to do.
+ */
+export class Rejoiner {
+  /** undefined for a node without seeds. */
+  readonly seeds: SeedWatch | undefined;
+  readonly #port: RejoinPort;
+  readonly #failed = new FailedMembers();
+  readonly #notices: ReturnNotices;
+  #cancelRound: (() => void) | undefined;
+  #cancelStep: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(port: RejoinPort, seeds?: Seeds) {
+    this.#port = port;
+    this.#notices = new ReturnNotices(port);
+    this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
+  }
+
+  /** Call this with every event of the engine. */
+  onEvent(event: GossipEvent): void {
+    if (this.#isStopped) return;
+    this.seeds?.onEvent(event);
+    if (event.type === 'join' && this.#failed.has(event.member)) this.#notices.add(event.member.name);
+    this.#failed.onEvent(event, this.#port.clock.now());
+    if (this.#cancelRound === undefined && this.#failed.mayHaveSome) this.#planRound();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.seeds?.stop();
+    this.#notices.stop();
+    this.#cancelRound?.();
+    this.#cancelStep?.();
+  }
+
+  /** We were alone, and have found a cluster. If we had lost one, nobody there may remember us to say so. */
+  #onSeedFound(): void {
+    if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
+  }
+
+  #planRound(): void {
+    const { clock, engine, intervalMs, prng } = this.#port;
+    if (intervalMs === 0) return;
+    this.#cancelRound = clock.after(rejoinPauseMs(intervalMs, prng), () => {
+      this.#cancelRound = undefined;
+      const due = this.#failed.due(prng, clock.now(), engine.aliveCount);
+      if (this.#failed.size > 0) this.#planRound();
+      this.#cancelStep?.();
+      this.#seek(due);
+    });
+  }
+
+  #seek(due: FailedMember[]): void {
+    const { clock, engine, intervalMs, turn } = this.#port;
+    const some = due.splice(0, SOUGHT_AT_ONCE);
+    const pauseMs = (ROUND_SHARE * intervalMs * SOUGHT_AT_ONCE) / REMEMBER_COUNT_MAX;
+    this.#cancelStep = due.length > 0 ? clock.after(pauseMs, () => this.#seek(due)) : undefined;
+    if (some.length === 0) return;
+    turn((nowMs) => {
+      for (const { name, address } of some) engine.reconnect(nowMs, name, address);
+    });
+  }
+}

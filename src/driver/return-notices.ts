@@ -1,0 +1,43 @@
+import type { RejoinPort } from './rejoin-port.ts';
+
+/** Members that return within this time are told together, ms. By then the others have them back too. */
+const HOLD_MS = 1000;
+/** About this many members tell each one, so that one notice arrives whatever the size of the cluster. */
+const TELLERS = 8;
+
+/**
+ * Tells a member that is back that we had declared it dead, so that its program gets the event 'rejoined'.
+ * The member cannot know this itself: it was paused or cut off when the others decided.
+ */
+export class ReturnNotices {
+  readonly #port: RejoinPort;
+  readonly #returned = new Set<string>();
+  #cancel: (() => void) | undefined;
+
+  constructor(port: RejoinPort) {
+    this.#port = port;
+  }
+
+  add(name: string): void {
+    this.#returned.add(name);
+    this.#cancel ??= this.#port.clock.after(HOLD_MS, () => this.#tell());
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  #tell(): void {
+    const { engine, prng, turn } = this.#port;
+    const { name, extensions, layers } = engine.config;
+    const isSelfBack = this.#returned.delete(name);
+    const stayed = engine.aliveCount - this.#returned.size;
+    // The smaller side of a partition has declared the larger one dead too, but it is the one that was away.
+    const to = this.#returned.size > stayed ? [] : [...this.#returned].filter(() => prng.unit() * stayed < TELLERS);
+    if (isSelfBack) to.push(name);
+    this.#returned.clear();
+    this.#cancel = undefined;
+    if (to.length === 0 || !extensions || !layers.some(({ kind }) => kind.name === 'messages')) return;
+    turn((nowMs) => engine.commandLayer(nowMs, 'messages', 'declaredDead', to));
+  }
+}

@@ -1,0 +1,306 @@
+import { rejoinPauseMs } from '../protocol/failed-members.ts';
+import type { GossipEvent } from '../protocol/types.ts';
+import { type Address, formatAddress, sameHost } from '../util/address.ts';
+import type { RejoinPort } from './rejoin-port.ts';
+
+/** Pause between two quick rounds, ms, and before the first one, which doubles up to that. */
+export const SEED_WATCH_MS = 1000;
+const RETRY_FIRST_MS = 250;
+/**
+ * About this many members of a cluster take part in a quick round, and each asks at most so many addresses of
+ * a seed.
+ */
+export const SEED_WATCHERS = 3;
+/**
+ * About this many take part in the round of each interval, so that a seed that few members name is asked too.
+ */
+export const SEED_ASKERS = 256;
+/** Most addresses that a round asks at the same time. A quick round asks no more in all. */
+const JOINS_AT_A_TIME = 8;
+/**
+ * An address that has answered this often in a row without becoming a member's is another way to one: a load
+ * balancer, or a second interface. One answer is too few, because a member that we list as dead refutes
+ * later.
+ */
+const ALIAS_ANSWERS = 3;
+const ALIASES_MAX = 1024;
+/** After the first answer, the first join waits this long for the other seeds, ms. */
+const OTHERS_MS = 200;
+
+/** The addresses behind seeds. */
+export interface ResolvedSeeds {
+  /** Without our own addresses: an exchange with ourselves would succeed but bring nothing. */
+  readonly others: readonly Address[];
+  /** Other ports at which a seed without a port may listen. It is no problem when nobody answers there. */
+  readonly neighbours?: readonly Address[];
+  /** Number of addresses, with our own. */
+  readonly found: number;
+  /** The problems, one line each. */
+  readonly problems: string[];
+}
+
+/** Why a join through a seed failed. */
+export interface JoinProblem {
+  /** Address of the seed; undefined when it has none. */
+  readonly at?: string;
+  readonly why: string;
+}
+
+/** The result of an attempt to join. */
+export interface JoinOutcome {
+  /** Number of addresses that answered. */
+  readonly joined: number;
+  /** Why the other addresses did not. */
+  readonly problems: readonly JoinProblem[];
+  /** True when all seeds are this node itself. This is normal for the first node of a cluster. */
+  readonly onlySelf: boolean;
+}
+
+export interface Seeds {
+  readonly names: readonly string[];
+  /** Finds the present addresses of one seed. */
+  resolve(seed: string, done: (resolved: ResolvedSeeds) => void): void;
+  /** Gets the outcome of each round in which all seeds were tried. */
+  report?(outcome: JoinOutcome): void;
+}
+
+/** One attempt with all seeds. */
+interface Round {
+  /** False for a quick round, which asks few addresses. */
+  readonly isThorough: boolean;
+  /** Resolutions and joins that have not ended. */
+  open: number;
+  /** Addresses that wait for their turn. Silence at an optional one is no problem. */
+  readonly queue: { readonly to: Address; readonly isOptional: boolean }[];
+  /** Further joins that it may start now. */
+  credit: number;
+  readonly answered: Address[];
+  found: number;
+  others: number;
+  readonly problems: JoinProblem[];
+  readonly onJoined: () => void;
+  readonly onEnd: () => void;
+}
+
+/**
+ * Asks the seeds whenever one of them is no living member: a seed that has restarted, or that is on the other
+ * side of a partition, is the way to the rest of the cluster. There is a round in each rejoin interval. For
+ * an interval after a member has gone or a seed was missing, there is also a quick round each second.
+ */
+export class SeedWatch {
+  readonly #port: RejoinPort;
+  readonly #seeds: Seeds;
+  readonly #onFound: () => void;
+  /** Seeds whose names are being resolved. A silent name server must not delay the others. */
+  readonly #resolving = new Set<string>();
+  /** Callbacks of running joins, by the engine's request id. */
+  readonly #joins = new Map<number, (problem: string | undefined) => void>();
+  /** Answers in a row by addresses that are no member's. */
+  readonly #answers = new Map<string, number>();
+  #hasJoined = false;
+  #hasLoss = false;
+  #watchUntilMs = 0;
+  #quickPauseMs = RETRY_FIRST_MS;
+  #cancelQuick: (() => void) | undefined;
+  #cancelSlow: (() => void) | undefined;
+  #endStart: () => void = () => {};
+  #isStopped = false;
+
+  /** `onFound` is called when a seed has answered while this node was alone. */
+  constructor(port: RejoinPort, seeds: Seeds, onFound: () => void) {
+    this.#port = port;
+    this.#seeds = seeds;
+    this.#onFound = onFound;
+  }
+
+  /** The first join. Calls `done` when one seed has answered, when all have failed, or at stop(). */
+  start(done: (outcome: JoinOutcome, answered: readonly Address[]) => void): void {
+    let cancel: (() => void) | undefined;
+    const round = newRound(
+      true,
+      () => {
+        cancel ??= this.#port.clock.after(OTHERS_MS, () => this.#endStart());
+      },
+      () => {
+        this.#seeds.report?.(outcomeOf(round));
+        this.#endStart();
+      },
+    );
+    this.#endStart = () => {
+      this.#endStart = () => {};
+      cancel?.();
+      done(outcomeOf(round), [...round.answered]);
+    };
+    this.#planSlow();
+    this.#run(round);
+  }
+
+  onEvent(event: GossipEvent): void {
+    if (event.type === 'done') {
+      const report = this.#joins.get(event.request);
+      this.#joins.delete(event.request);
+      // The engine is still reporting events, and the report may start the next join.
+      if (report) this.#port.clock.soon(() => report(event.ok ? undefined : event.detail));
+    } else if (event.type === 'dead' || event.type === 'leave') {
+      this.#hasLoss = true;
+      this.#watch();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelQuick?.();
+    this.#cancelSlow?.();
+    this.#endStart();
+  }
+
+  /** True for about `members` of all members. */
+  #isAmong(members: number): boolean {
+    return this.#port.prng.unit() * this.#port.engine.aliveCount < members;
+  }
+
+  #planSlow(): void {
+    const { clock, intervalMs, prng } = this.#port;
+    if (intervalMs === 0) return;
+    this.#cancelSlow = clock.after(rejoinPauseMs(intervalMs, prng), () => {
+      this.#planSlow();
+      if (this.#isAmong(SEED_ASKERS)) this.#again(true);
+    });
+  }
+
+  /** Has quick rounds for the next interval. */
+  #watch(): void {
+    const { clock, intervalMs } = this.#port;
+    this.#watchUntilMs = clock.now() + intervalMs;
+    if (this.#cancelQuick === undefined && intervalMs > 0 && !this.#isStopped) this.#planQuick();
+  }
+
+  #planQuick(): void {
+    const { clock, intervalMs, prng } = this.#port;
+    const pauseMs = Math.min(this.#hasJoined ? SEED_WATCH_MS : this.#quickPauseMs, intervalMs);
+    this.#quickPauseMs = Math.min(2 * this.#quickPauseMs, SEED_WATCH_MS);
+    this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
+      this.#cancelQuick = undefined;
+      if (clock.now() < this.#watchUntilMs) this.#planQuick();
+      if (this.#isAmong(SEED_WATCHERS)) this.#again(false);
+    });
+  }
+
+  #again(isThorough: boolean): void {
+    if (this.#hasLoss) {
+      // The member behind an alias may be the one that has gone, so each is asked once more.
+      for (const [address, count] of this.#answers) this.#answers.set(address, Math.min(count, ALIAS_ANSWERS - 1));
+      this.#hasLoss = false;
+    }
+    const isComplete = this.#resolving.size === 0;
+    const round = newRound(
+      isThorough,
+      () => {},
+      () => {
+        if (isComplete && (round.answered.length > 0 || round.problems.length > 0 || round.others === 0))
+          this.#seeds.report?.(outcomeOf(round));
+      },
+    );
+    this.#run(round);
+  }
+
+  #run(round: Round): void {
+    round.open++;
+    const seeds = [...new Set(this.#seeds.names)];
+    // Quick rounds begin at different seeds, so that dead ones do not use up each round.
+    if (!round.isThorough) seeds.push(...seeds.splice(0, this.#port.prng.below(seeds.length)));
+    for (const seed of seeds) {
+      if (this.#resolving.has(seed)) continue;
+      this.#resolving.add(seed);
+      round.open++;
+      this.#seeds.resolve(seed, (resolved) => {
+        this.#resolving.delete(seed);
+        if (!this.#isStopped) this.#onResolved(round, resolved);
+        this.#close(round);
+      });
+    }
+    this.#close(round);
+  }
+
+  #onResolved(round: Round, { others, neighbours = [], found, problems }: ResolvedSeeds): void {
+    const { engine, prng } = this.#port;
+    round.found += found;
+    round.others += others.length;
+    round.problems.push(...problems.map((why) => ({ why })));
+    // A seed without a port may listen at the default port or at ours.
+    const twins = neighbours.filter(({ port }) => port === engine.config.address.port);
+    const twinsOf = ({ ip }: Address): Address[] => twins.filter((twin) => sameHost(twin.ip, ip));
+    const absent = others.filter((address) => ![address, ...twinsOf(address)].some((one) => engine.isLiveAt(one)));
+    const missing = absent.filter((address) => (this.#answers.get(formatAddress(address)) ?? 0) < ALIAS_ANSWERS);
+    if (problems.length > 0 || missing.length > 0) this.#watch();
+    const asked = round.isThorough && this.#isAmong(SEED_WATCHERS) ? absent : missing;
+    while (!round.isThorough && asked.length > SEED_WATCHERS) asked.splice(prng.below(asked.length), 1);
+    const searchesMachine = engine.aliveCount === 1 && (round.isThorough || !this.#hasJoined);
+    const optional = searchesMachine ? neighbours : asked.flatMap(twinsOf);
+    round.queue.push(...asked.map((to) => ({ to, isOptional: false })));
+    round.queue.push(...optional.map((to) => ({ to, isOptional: true })));
+    this.#ask(round);
+  }
+
+  /** Joins through the waiting addresses, a few at a time, unless they belong to living members by then. */
+  #ask(round: Round): void {
+    const { engine, turn } = this.#port;
+    while (round.credit > 0 && !this.#isStopped) {
+      const next = round.queue.shift();
+      if (next === undefined) return;
+      const { to, isOptional } = next;
+      if (engine.isLiveAt(to)) continue;
+      const wasAlone = engine.aliveCount === 1;
+      round.open++;
+      round.credit--;
+      const report = (problem: string | undefined): void => {
+        if (this.#isStopped) return;
+        this.#noteAnswer(to, problem === undefined);
+        if (problem === undefined) {
+          round.answered.push(to);
+          round.onJoined();
+          if (wasAlone && engine.aliveCount > 1) this.#onFound();
+        } else if (!isOptional) round.problems.push({ at: formatAddress(to), why: problem });
+        // The search of this machine's ports is always completed: closed ports refuse at once.
+        if (round.isThorough || isOptional) round.credit++;
+        this.#ask(round);
+        this.#close(round);
+      };
+      turn((nowMs) => this.#joins.set(engine.join(nowMs, [to]), report));
+    }
+  }
+
+  #noteAnswer(address: Address, isAnswered: boolean): void {
+    const key = formatAddress(address);
+    const count = (this.#answers.get(key) ?? 0) + 1;
+    this.#hasJoined ||= isAnswered;
+    this.#answers.delete(key);
+    if (!isAnswered || this.#port.engine.isLiveAt(address)) return;
+    if (this.#answers.size >= ALIASES_MAX) this.#answers.clear();
+    this.#answers.set(key, count);
+  }
+
+  #close(round: Round): void {
+    if (--round.open === 0 && !this.#isStopped) round.onEnd();
+  }
+}
+
+function newRound(isThorough: boolean, onJoined: () => void, onEnd: () => void): Round {
+  return {
+    isThorough,
+    open: 0,
+    queue: [],
+    credit: JOINS_AT_A_TIME,
+    answered: [],
+    found: 0,
+    others: 0,
+    problems: [],
+    onJoined,
+    onEnd,
+  };
+}
+
+function outcomeOf({ answered, problems, others, found }: Round): JoinOutcome {
+  const joined = answered.length;
+  return { joined, problems: [...problems], onlySelf: joined === 0 && others === 0 && found > 0 };
+}

@@ -1,0 +1,31 @@
+import { START_BIT, START_BYTES } from '../../wire/constants.ts';
+import { PROFILE } from '../contract.ts';
+
+/** Reads the parts of a profile (PROFILE) that have no fixed offset. It lies at [at, at + length) of `u8`. */
+
+/** True when the profile ends with a start, known or not. */
+export function hasStartField(u8: Uint8Array, at: number): boolean {
+  return ((u8[at + PROFILE.layers + 1] as number) & (START_BIT >>> 8)) !== 0;
+}
+
+/** Offset of the first byte of the metadata. */
+export function metaAt(u8: Uint8Array, at: number): number {
+  return at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
+}
+
+/** Offset behind the metadata, which is that of the start. */
+export function metaEnd(u8: Uint8Array, at: number, length: number): number {
+  return at + length - (hasStartField(u8, at) ? START_BYTES : 0);
+}
+
+/** When the member's process started, ms since 1970; 0 when that is unknown. */
+export function startOf(u8: Uint8Array, at: number, length: number): number {
+  return hasStartField(u8, at) ? readStart(u8, at + length - START_BYTES) : 0;
+}
+
+/** Reads the START_BYTES bytes at `at`. */
+export function readStart(u8: Uint8Array, at: number): number {
+  let ms = 0;
+  for (let i = 0; i < START_BYTES; i++) ms = 256 * ms + (u8[at + i] as number);
+  return ms;
+}

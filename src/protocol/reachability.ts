@@ -1,0 +1,67 @@
+import type { EngineConfig } from './config.ts';
+import type { Timers } from './timers.ts';
+import type { GossipEvent, ReachabilityState } from './types.ts';
+
+/**
+ * Probes in a row that only TCP answered before we conclude that UDP is blocked. Packet loss causes single
+ * ones.
+ */
+const STREAM_ACKS = 5;
+/** Protocol periods in which a reachable member is probed at least once, but for one case in 3,000. */
+const UNPROBED_PERIODS = 8;
+/** The least such time, ms. The others may have longer periods than we. */
+const UNPROBED_MS_MIN = 8000;
+
+/**
+ * Finds out whether the others reach this member. Acks go to the advertised address, while a ping over TCP is
+ * answered on its own connection. So when only TCP answers our probes, either UDP is blocked, or, if nobody
+ * probes us at all, the advertised address is wrong.
+ */
+export class Reachability {
+  readonly #unprobedMs: number;
+  readonly #timers: Timers;
+  readonly #emit: (event: GossipEvent) => void;
+  #state: ReachabilityState = 'reachable';
+  /** Probes since the last ack by packet that TCP answered. */
+  #streamAcks = 0;
+  /** When the first of them was answered, or when somebody last probed us since then. */
+  #quietSinceMs = 0;
+  #isProbed = false;
+
+  constructor({ probeIntervalMs }: EngineConfig, timers: Timers, emit: (event: GossipEvent) => void) {
+    this.#unprobedMs = Math.max(UNPROBED_MS_MIN, UNPROBED_PERIODS * probeIntervalMs);
+    this.#timers = timers;
+    this.#emit = emit;
+  }
+
+  /** A ping or a heartbeat for us has arrived, by packet or by stream. */
+  onPinged(): void {
+    if (this.#streamAcks === 0 && this.#state === 'reachable') return;
+    this.#quietSinceMs = this.#timers.nowMs;
+    this.#isProbed = true;
+    if (this.#state === 'unreachable') this.#set('reachable');
+  }
+
+  /** A probe of ours was answered by packet. Members that have forgotten us answer to the source address. */
+  onPacketAck(): void {
+    this.#streamAcks = 0;
+    if (this.#state === 'tcpOnly') this.#set('reachable');
+  }
+
+  /** A probe of ours was answered only over TCP. */
+  onStreamAck(): void {
+    const { nowMs } = this.#timers;
+    if (this.#streamAcks++ === 0) {
+      this.#quietSinceMs = nowMs;
+      this.#isProbed = false;
+    }
+    if (nowMs - this.#quietSinceMs >= this.#unprobedMs) this.#set('unreachable');
+    else if (this.#streamAcks >= STREAM_ACKS && this.#isProbed) this.#set('tcpOnly');
+  }
+
+  #set(state: ReachabilityState): void {
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#emit({ type: 'reachability', state });
+  }
+}
