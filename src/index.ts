@@ -33,7 +33,7 @@ export type { LeafOptions } from './cluster/leaf/options.ts';
 export type { LeafService } from './cluster/leaf/question.ts';
 export type { LeafRegistry } from './cluster/leaf/registry.ts';
 export type { Logger } from './cluster/logger.ts';
-export { ClusterMap, type ClusterMapEvents, type SubscribeOptions } from './cluster/map.ts';
+export { ClusterMap, type ClusterMapEvents, type RestoreResult, type SubscribeOptions } from './cluster/map.ts';
 export type { Member, MemberStatus } from './cluster/member.ts';
 export { type MemberHandle, MemberReader } from './cluster/member-reader.ts';
 export type { NearestOptions } from './cluster/nearest.ts';

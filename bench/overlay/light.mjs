@@ -113,7 +113,10 @@ export class LightCluster {
     return {
       self,
       random: () => random.unit(),
-      send: (to, body) => this.#send(self, to, body),
+      send: (to, body, options) => {
+        const isLost = this.#send(self, to, body);
+        options?.done?.(isLost ? 'lost' : undefined);
+      },
       has: (member) => member !== self,
       refuse: () => void this.refused++,
       emit: () => {},
@@ -160,6 +163,7 @@ export class LightCluster {
     return trips.timeoutMs(1);
   }
 
+  /** Returns true when the message is lost. */
   #send(from, to, body) {
     // A message to a member that is not in the list of the sender is never sent, and nobody waits for it.
     // Answers go to members that are not known, too.
@@ -171,7 +175,7 @@ export class LightCluster {
       return;
     }
     if (body[0] === 0) this.copies++;
-    if (this.#random.unit() < this.loss) return;
+    if (this.#random.unit() < this.loss) return true;
     this.#events.push(this.nowMs + this.latency(this.#random.unit(), from, to), { to, from, body });
   }
 }

@@ -118,7 +118,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
           this.name,
           clock,
           () => this.#require(),
-          (fields, message) => warn(logger, 'HEARSAY_CLOCK_AHEAD', { cluster: this.name, ...fields }, message),
+          (code, fields, message) => warn(logger, code, { cluster: this.name, ...fields }, message),
         ));
   }
 

@@ -12,15 +12,25 @@ import type {
   ReplicatedMap,
   SetOptions,
 } from '../state/replicated-map.ts';
-import type { RestoredSnapshot } from '../state/snapshot.ts';
+import { MAGIC_BYTES_MAX, newerVersionProblem, type RestoredSnapshot } from '../state/snapshot.ts';
 import type { Clock } from '../util/clock.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EventBuffer } from '../util/event-buffer.ts';
-import { writeWhole } from './whole-file.ts';
+import { readStart, writeWhole } from './whole-file.ts';
 
 const BUFFER_DEFAULT = 1024;
 /** An exchange is given up after this time, ms. Normally the conversation itself ends earlier. */
 const EXCHANGE_TIMEOUT_MS = 60_000;
+/** How long restore() waits for the comparison with other members, ms. */
+const VERIFY_MS = 5000;
+
+export interface RestoreResult extends RestoredSnapshot {
+  /**
+   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when that cannot
+   * be known: no member with a memory of that time has answered, so deleted keys may be back.
+   */
+  readonly isVerified: boolean;
+}
 
 export interface SubscribeOptions {
   /** Only changes of keys with this beginning. Default all. */
@@ -291,11 +301,14 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   /**
    * Writes the whole map to a file. An existing file is replaced only when everything is on disk, so a crash
    * or a full disk leaves the old one. Only the user of this process may read the file. The map may be
-   * changed in the meantime. Resolves with the number of bytes. Rejects with ERR_SNAPSHOT_FAILED.
+   * changed in the meantime. Resolves with the number of bytes. Rejects with ERR_SNAPSHOT_FAILED, also when
+   * the file is a snapshot from a newer version.
    */
   snapshot(file: string): Promise<number> {
     return this.#queue(async () => {
       try {
+        const problem = newerVersionProblem(await readStart(file, MAGIC_BYTES_MAX));
+        if (problem !== undefined) throw new Error(problem);
         return await writeWhole(file, this.#map.snapshot());
       } catch (cause) {
         throw failed('write', file, cause);
@@ -304,25 +317,38 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /**
-   * Adds the content of a snapshot; newer records stay. Best called right after map(), before the node has
-   * written anything. Rejects with ERR_SNAPSHOT_INVALID when the file is damaged or belongs to another map,
-   * and then changes nothing. Rejects with ERR_SNAPSHOT_FAILED when it cannot be read.
+   * Adds the content of a snapshot; newer records stay, and deleted ones stay deleted. Best called right
+   * after map(), before the node has written anything. Then it compares the map with other members, for at
+   * most 5 s. Rejects with ERR_SNAPSHOT_INVALID when the file is damaged, belongs to another map or is from a
+   * newer version, and with ERR_MAP_LIMIT; then it changes nothing. Rejects with ERR_SNAPSHOT_FAILED when the
+   * file cannot be read.
    */
-  restore(file: string): Promise<RestoredSnapshot> {
-    return this.#queue(async () => {
-      let bytes: Uint8Array;
-      try {
-        bytes = await readFile(file);
-      } catch (cause) {
-        throw failed('read', file, cause);
-      }
-      try {
-        return this.#map.restore(bytes);
-      } catch (error) {
-        if (error instanceof HearsayError) throw new HearsayError(error.code, `${file}: ${error.message}`);
-        throw error;
-      }
-    });
+  async restore(file: string): Promise<RestoreResult> {
+    const release = this.#map.hold();
+    const restored = await this.#queue(() => this.#read(file)).finally(release);
+    const limit = new AbortController();
+    const cancel = this.#clock.after(VERIFY_MS, () => limit.abort());
+    const isCompared = await this.synced({ signal: limit.signal }).then(
+      () => true,
+      () => false,
+    );
+    cancel();
+    return { ...restored, isVerified: isCompared && this.#map.knowsDeletionsSinceSnapshot };
+  }
+
+  async #read(file: string): Promise<RestoredSnapshot> {
+    let bytes: Uint8Array;
+    try {
+      bytes = await readFile(file);
+    } catch (cause) {
+      throw failed('read', file, cause);
+    }
+    try {
+      return this.#map.restore(bytes);
+    } catch (error) {
+      if (error instanceof HearsayError) throw new HearsayError(error.code, `${file}: ${error.message}`);
+      throw error;
+    }
   }
 
   /** Stops replication. The content can still be read. */

@@ -35,6 +35,20 @@ export async function writeWhole(file: string, chunks: Iterable<Uint8Array>): Pr
   }
 }
 
+/** The first bytes of a regular file; none when there is no such file, or it may not be read. */
+export async function readStart(file: string, length: number): Promise<Uint8Array> {
+  const bytes = new Uint8Array(length);
+  let handle: FileHandle | undefined;
+  try {
+    if ((await stat(file)).isFile()) handle = await open(file, 'r');
+    return bytes.subarray(0, (await handle?.read(bytes, 0, length, 0))?.bytesRead ?? 0);
+  } catch {
+    return bytes.subarray(0, 0);
+  } finally {
+    await handle?.close();
+  }
+}
+
 /**
  * When the disk gets full, the system may write only a part of the bytes without an error. The next call then
  * reports it.

@@ -13,7 +13,8 @@ const TICK_MS_MIN = 5;
 const READ_PAUSE = { slowMs: 20, factor: 9, msMax: 3000 } as const;
 
 /** What the maps of a node need from it. */
-export interface MapHost extends Pick<ReplicatorOptions, 'node' | 'seed' | 'clockRefused'> {
+export interface MapHost
+  extends Pick<ReplicatorOptions, 'node' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
   readonly clock: Clock;
   /** All known members. Returns the same array until something changes. */
   members(): readonly MemberLike[];
@@ -55,7 +56,9 @@ export class MapDriver {
 
   /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
   open(name: string, options?: MapOptions): ReplicatedMap {
+    const isNew = !this.#replicator.isOpen(name);
     const map = this.#replicator.open(name, options);
+    if (!isNew) return map;
     if (!this.#isAnnounced) {
       this.#isAnnounced = true;
       this.#host.announce();

@@ -1,5 +1,8 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
 
+/** Tells our maps that a member announces maps in the form of the first version, without this layer. */
+const NO_LAYER = Uint8Array.of(0, 0);
+
 /** Argument of the command `send`. */
 export interface MapMail {
   readonly to: string;
@@ -44,6 +47,7 @@ class Maps implements Layer {
     // It is no error when the member has left in the meantime: the next exchange uses another member.
     if (member === undefined) answer(new Error('not a member'));
     else {
+      if (!this.#port.has(member)) this.#port.emit(NO_LAYER, member);
       this.#port.send(member, data, {
         isReliable,
         isDense,

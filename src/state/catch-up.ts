@@ -3,18 +3,28 @@ import type { ExchangeReport } from './exchanges.ts';
 
 /** Number of members to compare with. One is not enough, because it may have started a moment ago too. */
 const MEMBERS = 3;
+/** When an exchange makes no progress for this long, ms, another member is asked beside it. */
+const STALLED_MS = 1000;
+
+export interface CatchUpPort {
+  exchange(nowMs: number, peer: string, report: (report: ExchangeReport) => void): void;
+  /** When the exchange with this member last made progress. */
+  activeMs(peer: string): number;
+  /** True while something else that belongs to an up-to-date copy is still awaited. */
+  isWaiting(): boolean;
+}
 
 /** Compares a newly opened map with some members, so that a program knows when its copy is up to date. */
 export class CatchUp {
-  readonly #compared = new Set<string>();
+  #compared = new Set<string>();
   readonly #asked = new Set<string>();
-  #waiting: ((compared: number) => void)[] = [];
+  readonly #waiting: ((compared: number) => void)[] = [];
   readonly #prng: Prng;
-  readonly #exchange: (nowMs: number, peer: string, report: (report: ExchangeReport) => void) => void;
+  readonly #port: CatchUpPort;
 
-  constructor(prng: Prng, exchange: (nowMs: number, peer: string, report: (report: ExchangeReport) => void) => void) {
+  constructor(prng: Prng, port: CatchUpPort) {
     this.#prng = prng;
-    this.#exchange = exchange;
+    this.#port = port;
   }
 
   /**
@@ -25,28 +35,35 @@ export class CatchUp {
     this.#waiting.push(done);
   }
 
+  /** Discards all comparisons, also the running ones: they were made with a wrong time. */
+  reset(): void {
+    this.#compared = new Set();
+  }
+
   /**
    * Continues the work. `peers` are the live members that may share the map. Returns false when there was
    * nothing to do.
    */
   advance(nowMs: number, peers: readonly string[]): boolean {
     if (this.#waiting.length === 0) return false;
-    const missing = peers.filter((peer) => !this.#compared.has(peer));
-    if (this.#compared.size >= MEMBERS || missing.length === 0) {
-      for (const done of this.#waiting.splice(0)) done(this.#compared.size);
+    const compared = this.#compared;
+    const missing = peers.filter((peer) => !compared.has(peer));
+    if (compared.size >= MEMBERS || missing.length === 0) {
+      if (this.#port.isWaiting()) return false;
+      for (const done of this.#waiting.splice(0)) done(Math.min(MEMBERS, compared.size));
       return true;
     }
     const free = missing.filter((peer) => !this.#asked.has(peer));
-    let isBusy = false;
-    while (free.length > 0 && this.#compared.size + this.#asked.size < MEMBERS) {
-      isBusy = true;
+    const running = [...this.#asked].filter((peer) => nowMs - this.#port.activeMs(peer) < STALLED_MS).length;
+    const count = Math.min(free.length, MEMBERS - compared.size - running);
+    for (let i = 0; i < count; i++) {
       const [peer] = free.splice(this.#prng.below(free.length), 1) as [string];
       this.#asked.add(peer);
-      this.#exchange(nowMs, peer, ({ isComplete, needsFull }) => {
+      this.#port.exchange(nowMs, peer, ({ isComplete, needsFull }) => {
         this.#asked.delete(peer);
-        if (isComplete && !needsFull) this.#compared.add(peer);
+        if (isComplete && !needsFull) compared.add(peer);
       });
     }
-    return isBusy;
+    return count > 0;
   }
 }

@@ -1,5 +1,6 @@
 import { bytesOf, concatBytes, latin1, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { readSums, writeSums } from './counter-folds.ts';
 import { checkLength } from './limits.ts';
 import type { MapStore } from './map-store.ts';
 import { MessageReader, MessageWriter } from './reconcile/codec.ts';
@@ -12,7 +13,7 @@ import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, S
  * snapshots need no special code for them.
  */
 
-const COUNT_MAX = Number.MAX_SAFE_INTEGER;
+const NO_BYTES = new Uint8Array(0);
 
 /** Common parts: the store of the map, the name in it, and a check that the map is open. */
 class Part {
@@ -28,14 +29,14 @@ class Part {
 }
 
 /**
- * A counter to which all nodes add (PN-counter). Each node has its own pair of sums, and the value is the
- * total of all.
+ * A counter to which all nodes add (PN-counter). Each process has its own pair of sums, and the value is
+ * the total of all. CounterFolds bounds their number.
  */
 export class Counter extends Part {
   get value(): number {
     let value = 0;
     for (const slot of this.store.group(SPACE.counter, this.name)) {
-      const { up, down } = this.#sums(slot);
+      const { up, down } = readSums(this.store.valueAt(slot)?.payload ?? NO_BYTES);
       value += up - down;
     }
     return value;
@@ -48,21 +49,9 @@ export class Counter extends Part {
       throw new HearsayError('ERR_ARGUMENT_INVALID', `amount: expected a whole number, got ${String(amount)}`);
     }
     const { store } = this;
-    const key = recordKey(SPACE.counter, this.name, bytesOf(store.nextWrite(SPACE.counter).writer));
-    const slot = store.table.find(key);
-    const { up, down } = slot < 0 ? { up: 0, down: 0 } : this.#sums(slot);
-    const out = new MessageWriter(20);
-    out.varint(Math.min(COUNT_MAX, up + Math.max(0, amount)));
-    out.varint(Math.min(COUNT_MAX, down + Math.max(0, -amount)));
-    store.write(key, out.toBytes());
-  }
-
-  #sums(slot: number): { readonly up: number; readonly down: number } {
-    const value = this.store.valueAt(slot);
-    const input = new MessageReader(value?.payload ?? new Uint8Array(0));
-    const up = input.varint();
-    const down = input.varint();
-    return input.refused === undefined ? { up, down } : { up: 0, down: 0 };
+    const key = store.folds.ownKey(this.name);
+    const { up, down } = readSums(store.get(key)?.payload ?? NO_BYTES);
+    store.write(key, writeSums({ up: up + Math.max(0, amount), down: down + Math.max(0, -amount) }));
   }
 }
 
@@ -79,7 +68,7 @@ export class MapSet extends Part {
     const { writer, sequence } = this.store.nextWrite(SPACE.set);
     const seen = this.#slotsOf(bytes);
     const key = recordKey(SPACE.set, this.name, elementKey(bytes, tagOf(writer, sequence)));
-    this.store.write(key, new Uint8Array(0));
+    this.store.write(key, NO_BYTES);
     // One tag is enough, so remove those that we have seen. Do this after the write, so that no reader finds
     // the element missing.
     this.#end(seen);
@@ -127,11 +116,7 @@ export class MapSet extends Part {
   }
 
   #slotsOf(element: Uint8Array): number[] {
-    const wanted = latin1(element);
-    return [...this.store.group(SPACE.set, this.name)].filter((slot) => {
-      const found = this.#elementAt(slot);
-      return found !== undefined && found.length === element.length && latin1(found) === wanted;
-    });
+    return [...this.store.versions(SPACE.set, this.name, element)];
   }
 
   #end(slots: readonly number[]): void {
@@ -198,7 +183,7 @@ export class MultiRegister extends Part {
 
   #siblings(): Sibling[] {
     const found: Sibling[] = [];
-    for (const slot of this.store.group(SPACE.register, this.name)) {
+    for (const slot of this.store.versions(SPACE.register, this.name)) {
       const payload = this.store.valueAt(slot)?.payload;
       const sibling = payload && decodeSibling(payload);
       if (!sibling) continue;

@@ -1,4 +1,6 @@
 import { latin1 } from '../util/bytes.ts';
+import { compareStamps } from './clock.ts';
+import type { StateEntry } from './reconcile/port.ts';
 import type { Dormant } from './store-types.ts';
 
 /**
@@ -39,6 +41,14 @@ export class Dormants {
       if (keptMs >= beforeMs) break;
       this.#byKey.delete(key);
     }
+  }
+
+  /** True when the tombstone of the entry's key is later than the entry. */
+  ends({ key, writer, timeMs, counter }: StateEntry): boolean {
+    const dormant = this.#byKey.size === 0 ? undefined : this.#byKey.get(latin1(key));
+    if (dormant === undefined) return false;
+    const order = compareStamps(dormant, { timeMs, counter });
+    return order > 0 || (order === 0 && dormant.writer > writer);
   }
 
   /** Removes and returns the tombstone of this key. */

@@ -8,6 +8,7 @@ import {
   WINDOW_MAX,
 } from './reconcile/port.ts';
 import { STRATEGIES } from './reconcile/strategies.ts';
+import { Retransmission } from './retransmission.ts';
 
 /** Most conversations that others may have open with one map. Further ones are asked to try again later. */
 const ACCEPTED_MAX = 8;
@@ -15,12 +16,18 @@ const ACCEPTED_MAX = 8;
 const BATCH_BYTES = 256 * 1024;
 /** A conversation without any activity ends after this time, ms. */
 const SILENCE_MS = 15_000;
+/** Finished conversations whose last packet is kept, in case it was lost. */
+const FINISHED_MAX = 64;
 
 /**
  * First byte of a message's head. `last`: the sender expects no answer. `over`: the conversation has ended,
  * which is said in case the other side still waits for an answer.
  */
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
+/** The upper three bits of that byte are the number of a packet. */
+const NUMBER_SHIFT = 5;
+/** Most bytes in front of the message in a packet: id, flags and length. */
+const PACKET_HEAD_BYTES = 9;
 
 /** Direction of the records: 'pull' = to the opener, 'push' = from it. */
 export type ExchangeMode = 'pushPull' | 'push' | 'pull';
@@ -48,6 +55,7 @@ interface Talk {
   readonly isOpener: boolean;
   readonly strategy: Strategy;
   readonly conversation: Conversation;
+  readonly retransmission: Retransmission;
   readonly beganMs: number;
   readonly report: ((report: ExchangeReport) => void) | undefined;
   touchedMs: number;
@@ -73,7 +81,9 @@ export interface ExchangeOptions {
    * compressed already.
    */
   readonly send: (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
-  readonly finished: (report: ExchangeReport) => void;
+  /** Sends a packet again, in a form that older versions ignore. */
+  readonly repeat?: (to: string, body: Uint8Array) => void;
+  readonly finished: (report: ExchangeReport, nowMs: number) => void;
   /** True for a member that reads packed messages. */
   readonly doesUnpack: (peer: string) => boolean;
 }
@@ -88,6 +98,8 @@ export class Exchanges {
   readonly #talks = new Map<string, Talk>();
   readonly #tickets = new Map<number, Talk>();
   readonly #ready: Talk[] = [];
+  /** The last packet of finished conversations, by their keys. The oldest first. */
+  readonly #lastPackets = new Map<string, Uint8Array>();
   #lastTicket = 0;
   #accepted = 0;
 
@@ -98,6 +110,20 @@ export class Exchanges {
   isTalkingTo(peer: string): boolean {
     for (const talk of this.#talks.values()) if (talk.isOpener && talk.peer === peer) return true;
     return false;
+  }
+
+  /** When tick() is due for a retransmission. */
+  get dueMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { retransmission } of this.#talks.values()) dueMs = Math.min(dueMs, retransmission.dueMs);
+    return dueMs;
+  }
+
+  /** When a conversation that we have opened with this member last made progress. */
+  activeMs(peer: string): number {
+    let ms = Number.NEGATIVE_INFINITY;
+    for (const talk of this.#talks.values()) if (talk.isOpener && talk.peer === peer) ms = Math.max(ms, talk.touchedMs);
+    return ms;
   }
 
   /** Opens a conversation. */
@@ -114,16 +140,23 @@ export class Exchanges {
     this.#reply(nowMs, talk, talk.conversation.begin(nowMs), mode === 'pull');
   }
 
-  /** Receives a message of a conversation. */
-  receive(nowMs: number, peer: string, body: Uint8Array): void {
+  /** Receives a message of a conversation. `isRepeated`: its sender has had no answer to it. */
+  receive(nowMs: number, peer: string, body: Uint8Array, isRepeated = false): void {
     const input = new MessageReader(body);
     const id = input.word();
     const flags = input.byte();
     if (input.refused !== undefined) return;
     const isOpener = (flags & FLAG.fromOpener) === 0;
-    const talk =
-      this.#talks.get(keyOf(peer, id, isOpener)) ?? (isOpener ? undefined : this.#accept(nowMs, peer, id, flags, body));
-    if (!talk) return;
+    const key = keyOf(peer, id, isOpener);
+    const number = flags >>> NUMBER_SHIFT;
+    const isOpening = !isOpener && number === 0 && input.left > 0 && !this.#lastPackets.has(key);
+    const talk = this.#talks.get(key) ?? (isOpening ? this.#accept(nowMs, peer, id, flags, body) : undefined);
+    if (!talk) {
+      if (!isRepeated || isOpening) return;
+      const gone = head(id, FLAG.busy | (isOpener ? FLAG.fromOpener : 0)).toBytes();
+      this.#options.send(peer, this.#lastPackets.get(key) ?? gone, false, 0, false);
+      return;
+    }
     if (flags & FLAG.busy) {
       this.#end(nowMs, talk, 'busy');
       return;
@@ -132,6 +165,7 @@ export class Exchanges {
       if (talk.inbox.length === 0) this.#end(nowMs, talk, undefined);
       return;
     }
+    if ((isRepeated && input.left === 0) || !talk.retransmission.accept(number, isRepeated, body)) return;
     talk.areTheyDone = (flags & FLAG.last) !== 0;
     talk.touchedMs = nowMs;
     while (input.left > 0 && input.refused === undefined) talk.inbox.push(input.bytes(input.varint()));
@@ -154,7 +188,8 @@ export class Exchanges {
     }
     talk.touchedMs = nowMs;
     if (talk.isSending || talk.outbox.length > 0) this.#ready.push(talk);
-    else this.#endIfOver(nowMs, talk);
+    else if (talk.isLast) this.#end(nowMs, talk, undefined);
+    else talk.retransmission.sentStreams(nowMs, this.#head(talk, 0).toBytes());
   }
 
   /** Does a piece of work. Returns false when there is none. */
@@ -169,11 +204,17 @@ export class Exchanges {
     return this.#ready.length > 0;
   }
 
-  /** Ends conversations without activity, and those with members that are gone. */
+  /**
+   * Repeats unanswered packets. Ends conversations without activity, and those with members that are gone.
+   */
   tick(nowMs: number, isLive: (peer: string) => boolean): void {
     for (const talk of [...this.#talks.values()]) {
       if (!isLive(talk.peer)) this.#end(nowMs, talk, 'the other side has gone');
       else if (nowMs - talk.touchedMs > SILENCE_MS) this.#end(nowMs, talk, 'no answer');
+      else {
+        const packet = talk.retransmission.poll(nowMs);
+        if (packet) this.#options.repeat?.(talk.peer, packet);
+      }
     }
   }
 
@@ -212,6 +253,7 @@ export class Exchanges {
       isOpener,
       strategy,
       conversation,
+      retransmission: new Retransmission(),
       report,
       beganMs: nowMs,
       touchedMs: nowMs,
@@ -247,24 +289,30 @@ export class Exchanges {
     }
     talk.isLast = turn.isDone;
     if (turn.reply) this.#reply(nowMs, talk, turn.reply, false);
-    else if (turn.isDone) {
-      if (!talk.areTheyDone) this.#options.send(talk.peer, this.#head(talk, FLAG.over).toBytes(), false, 0, false);
-      this.#end(nowMs, talk, undefined);
-    }
+    else if (turn.isDone && talk.areTheyDone) this.#end(nowMs, talk, undefined);
+    else if (turn.isDone) this.#endWith(nowMs, talk, this.#head(talk, FLAG.over).toBytes());
   }
 
   /** Sends the first message of a turn. A small message that is the only one goes as a packet. */
   #reply(nowMs: number, talk: Talk, message: Uint8Array, isOneWay: boolean): void {
     talk.turns++;
     const second = talk.conversation.next(nowMs);
-    const out = this.#head(talk, (isOneWay ? FLAG.isOneWay : 0) | (talk.isLast ? FLAG.last : 0));
-    if (!second && message.length + out.length + 4 <= this.#options.packetBytes) {
+    const { retransmission } = talk;
+    if (!second && message.length + PACKET_HEAD_BYTES <= this.#options.packetBytes) {
+      const number = talk.isOpener && talk.turns === 1 ? 0 : retransmission.nextNumber();
+      const flags = (isOneWay ? FLAG.isOneWay : 0) | (talk.isLast ? FLAG.last : 0);
+      const out = this.#head(talk, flags | (number << NUMBER_SHIFT));
       out.varint(message.length);
       out.bytes(message);
-      this.#options.send(talk.peer, out.toBytes(), false, 0, false);
-      this.#endIfOver(nowMs, talk);
+      const packet = out.toBytes();
+      if (talk.isLast) this.#endWith(nowMs, talk, packet);
+      else {
+        retransmission.sentPacket(nowMs, packet);
+        this.#options.send(talk.peer, packet, false, 0, false);
+      }
       return;
     }
+    retransmission.beginStreams();
     this.#queue(talk, message);
     if (second) this.#queue(talk, second);
     talk.isSending = second !== undefined;
@@ -307,8 +355,13 @@ export class Exchanges {
     return head(talk.id, flags | (talk.isOpener ? FLAG.fromOpener : 0));
   }
 
-  #endIfOver(nowMs: number, talk: Talk): void {
-    if (talk.isLast) this.#end(nowMs, talk, undefined);
+  /** Sends the last packet of a conversation. The other side asks for it again if it is lost. */
+  #endWith(nowMs: number, talk: Talk, packet: Uint8Array): void {
+    if (this.#lastPackets.size >= FINISHED_MAX)
+      this.#lastPackets.delete(this.#lastPackets.keys().next().value as string);
+    this.#lastPackets.set(keyOf(talk.peer, talk.id, talk.isOpener), packet);
+    this.#options.send(talk.peer, packet, false, 0, false);
+    this.#end(nowMs, talk, undefined);
   }
 
   #end(nowMs: number, talk: Talk, problem: string | undefined): void {
@@ -327,7 +380,7 @@ export class Exchanges {
       needsFull: talk.conversation.needsFull,
     };
     talk.report?.(report);
-    this.#options.finished(report);
+    this.#options.finished(report, nowMs);
   }
 }
 

@@ -1,3 +1,6 @@
+import { mixBits } from '../util/hash.ts';
+import type { MessageReader, MessageWriter } from './reconcile/codec.ts';
+
 /** Number of places for keys, as a power of two. */
 const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
@@ -23,13 +26,36 @@ export class Graves {
     return timeMs <= (this.#deletedMs[position >>> (32 - PLACE_BITS)] ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** The places with their times, for snapshots. */
+  /** Equal for equal graves, u32. */
+  get checksum(): number {
+    let sum = 0;
+    for (const [place, timeMs] of this) sum = mixBits(mixBits(sum ^ place) ^ timeMs);
+    return sum >>> 0;
+  }
+
+  /** The places with their times. */
   *[Symbol.iterator](): IterableIterator<[place: number, timeMs: number]> {
     for (const [place, timeMs] of this.#deletedMs.entries()) if (timeMs > 0) yield [place, timeMs];
   }
 
-  /** Restores the content of a snapshot. Invalid places are ignored. */
+  /** Adds the graves of a snapshot or of another member. Invalid places are ignored. */
   restore(graves: Iterable<readonly [place: number, timeMs: number]>): void {
     for (const [place, timeMs] of graves) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
   }
+}
+
+export function writeGraves(out: MessageWriter, graves: Iterable<readonly [place: number, timeMs: number]>): void {
+  const all = [...graves];
+  out.varint(all.length);
+  for (const [place, timeMs] of all) {
+    out.varint(place);
+    out.varint(timeMs);
+  }
+}
+
+export function readGraves(input: MessageReader): [place: number, timeMs: number][] {
+  const graves: [number, number][] = [];
+  for (let left = input.count(2); left > 0 && input.refused === undefined; left--)
+    graves.push([input.varint(), input.varint()]);
+  return graves;
 }

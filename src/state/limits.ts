@@ -70,3 +70,22 @@ export function checkLength(what: string, length: number, max: number): void {
 
 /** Most bytes of a record's key: two parts and a tag. */
 export const RECORD_KEY_BYTES_MAX = Math.min(KEY_BYTES_MAX, 3 * 1024);
+
+/** Throws ERR_MAP_LIMIT. */
+export function checkValue({ valueBytes }: MapLimits, length: number): void {
+  if (length > valueBytes)
+    throw new HearsayError('ERR_MAP_LIMIT', `value: expected at most ${valueBytes} bytes, got ${length}`);
+}
+
+/** Throws ERR_MAP_LIMIT when a map may not grow to this size. */
+export function checkRoom(limits: MapLimits, size: Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>): void {
+  for (const name of ['ownRecords', 'records'] as const) {
+    if (size[name] > limits[name])
+      throw new HearsayError('ERR_MAP_LIMIT', `${name}: expected at most ${limits[name]}, tombstones included`);
+  }
+  if (size.totalBytes <= limits.totalBytes) return;
+  throw new HearsayError(
+    'ERR_MAP_LIMIT',
+    `totalBytes: expected at most ${limits.totalBytes} bytes of keys and values, got ${size.totalBytes}`,
+  );
+}

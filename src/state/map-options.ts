@@ -16,7 +16,10 @@ const STRATEGY_NAMES = {
 } as const satisfies Record<string, Strategy>;
 export type StrategyName = keyof typeof STRATEGY_NAMES;
 
-/** How a map is replicated. Limits, `secret` and `certificateIntervalMs` should be the same on all nodes. */
+/**
+ * How a map is replicated. Limits, `secret`, `certificateIntervalMs` and `retentionMs` should be the same on
+ * all nodes.
+ */
 export interface MapOptions {
   readonly limits?: Partial<MapLimits>;
   /**
@@ -50,7 +53,8 @@ export interface MapOptions {
   readonly certificateIntervalMs?: number;
   /**
    * After all members have seen a tombstone, some still keep it: how many, for how long (ms), and how many
-   * tombstones each keeps at most. Default 4, seven days, 100,000.
+   * tombstones each keeps at most. Default 4, seven days, 100,000. The parts of a counter are kept apart for
+   * `retentionMs` too.
    */
   readonly retentionSites?: number;
   readonly retentionMs?: number;

@@ -1,11 +1,11 @@
 import { bytesOf, latin1, textOf } from '../util/bytes.ts';
-import { HearsayError } from '../util/errors.ts';
-import { compareStamps, HybridClock, type Stamp } from './clock.ts';
+import { HybridClock, type Stamp } from './clock.ts';
+import { CounterFolds, writerOfPart } from './counter-folds.ts';
 import { Dormants } from './dormants.ts';
 import { Graves } from './graves.ts';
-import { type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
+import { checkRoom, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
 import { OwnWriters } from './own-writers.ts';
-import { isAhead, replaces } from './precedence.ts';
+import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
 import type {
   ApplyResult,
   Cover,
@@ -34,6 +34,7 @@ import {
 } from './record.ts';
 import { KIND, RecordTable } from './record-table.ts';
 import { Refusals } from './refusals.ts';
+import { Restamper } from './restamper.ts';
 import { SlotSets } from './slot-sets.ts';
 import type { StoreChange, StoreOptions, StoreStats } from './store-types.ts';
 
@@ -44,7 +45,7 @@ const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD 
 
 /**
  * The records of one map on one node, with their rules. It does no I/O. Stamps and times to live use the
- * machine's clock, `wallMs`. `nowMs` is a clock that never jumps, for pauses.
+ * cluster's time, `wallMs`. `nowMs` is a clock that never jumps, for pauses.
  *
  * - The last writer wins: the later stamp of the hybrid logical clock, then the writer's name.
  * - A deleted record is a tombstone until every live member has seen it (certificates.ts decides). Then some
@@ -73,6 +74,8 @@ export class MapStore implements ReconcileStore {
   readonly table: RecordTable;
   readonly dormants: Dormants;
   readonly graves = new Graves();
+  readonly restamper: Restamper;
+  readonly folds: CounterFolds;
   /** Which collected tombstones this node keeps as dormant. Set by Certificates. */
   isKeptHere: (key: Uint8Array) => boolean = () => false;
   readonly #options: StoreOptions;
@@ -90,6 +93,8 @@ export class MapStore implements ReconcileStore {
     this.log = this.table.log;
     this.#writers = new OwnWriters(options.node, options.generation, this.log);
     this.recent = this.table.recent;
+    this.restamper = new Restamper(this, this.#writers);
+    this.folds = new CounterFolds(this, options.retentionMs ?? Number.POSITIVE_INFINITY);
   }
 
   get node(): string {
@@ -100,9 +105,14 @@ export class MapStore implements ReconcileStore {
     return this.#options.limits;
   }
 
-  /** The machine's clock, ms since 1970. */
+  /** The time of the cluster, ms since 1970. */
   get wallMs(): number {
     return this.#options.wallMs();
+  }
+
+  /** A later stamp comes from a clock that is too far ahead. */
+  get limitMs(): number {
+    return this.#limitMs(this.wallMs);
   }
 
   get #isWatched(): boolean {
@@ -127,14 +137,16 @@ export class MapStore implements ReconcileStore {
   /** Writes a value. Throws ERR_MAP_LIMIT and then changes nothing. */
   write(key: Uint8Array, payload: Uint8Array, expiresMs = 0): void {
     const { limits } = this.#options;
-    if (payload.length > limits.valueBytes) {
-      throw new HearsayError(
-        'ERR_MAP_LIMIT',
-        `value: expected at most ${limits.valueBytes} bytes, got ${payload.length}`,
-      );
-    }
+    checkValue(limits, payload.length);
     const slot = this.table.find(key);
-    if (slot < 0) this.#checkRoom(parseKey(key) as RecordKey, key.length + payload.length + VALUE_HEAD_BYTES);
+    if (slot < 0) {
+      const { space, group } = parseKey(key) as RecordKey;
+      checkRoom(limits, {
+        ownRecords: space === SPACE.own ? this.group(space, group).size + 1 : 0,
+        records: this.table.size + 1,
+        totalBytes: this.table.bytes + key.length + payload.length + VALUE_HEAD_BYTES,
+      });
+    }
     this.#write(key, slot, KIND.value, payload, expiresMs);
   }
 
@@ -146,34 +158,36 @@ export class MapStore implements ReconcileStore {
     return true;
   }
 
-  #write(key: Uint8Array, slot: number, kind: number, payload: Uint8Array, expiresMs: number): void {
+  /** Writes a record that replaces more than it adds, so no limit applies. */
+  overwrite(key: Uint8Array, payload: Uint8Array): void {
+    this.#write(key, this.table.find(key), KIND.value, payload, 0);
+  }
+
+  /**
+   * Writes a record again as ours, with this stamp or the next one. Its time to live moves with the stamp.
+   */
+  rewrite(slot: number, stamp?: Stamp): void {
+    const { key, kind, timeMs, value } = copyEntry(this.read(slot));
+    const { payload, expiresMs } = decodeValue(value) as RecordValue;
+    const isLimited = kind === KIND.value && expiresMs > 0;
+    this.#write(key, slot, kind, payload, isLimited ? expiresMs + (stamp?.timeMs ?? timeMs) - timeMs : 0, stamp);
+  }
+
+  #write(key: Uint8Array, slot: number, kind: number, payload: Uint8Array, expiresMs: number, stamp?: Stamp): void {
     const { wallMs } = this;
-    this.#checkClock(wallMs);
+    if (!stamp) this.#repair(wallMs);
     const held = slot < 0 ? undefined : this.read(slot);
-    if (held && !isAhead(held, this.#limitMs(wallMs))) this.clock.observe(held);
-    this.clock.tick(wallMs);
-    const { timeMs, counter } = this.clock;
+    if (stamp) this.clock.observe(stamp);
+    else {
+      if (held && !isAhead(held, this.#limitMs(wallMs))) this.clock.observe(held);
+      this.clock.tick(wallMs);
+    }
+    const { timeMs, counter } = stamp ?? this.clock;
     const { writer, sequence } = this.nextWrite((key[0] ?? SPACE.shared) as Space);
-    const base = held ? { timeMs: held.timeMs, counter: held.counter } : NO_BASE;
-    const value = encodeValue({ expiresMs, base, payload });
+    const value = encodeValue({ expiresMs, base: held ? latestSeen(held) : NO_BASE, payload });
     const entry = { key, writer, sequence, timeMs, counter, kind, value };
     this.stats.written++;
     this.#store(entry, parseKey(key) as RecordKey, slot, held, true);
-  }
-
-  #checkRoom(key: RecordKey, bytes: number): void {
-    const { limits } = this.#options;
-    if (this.#ownsTooMuch(key))
-      throw new HearsayError('ERR_MAP_LIMIT', `ownRecords: expected at most ${limits.ownRecords}, tombstones included`);
-    if (this.table.size + 1 > limits.records) {
-      throw new HearsayError('ERR_MAP_LIMIT', `records: expected at most ${limits.records}, tombstones included`);
-    }
-    if (this.table.bytes + bytes > limits.totalBytes) {
-      throw new HearsayError(
-        'ERR_MAP_LIMIT',
-        `totalBytes: expected at most ${limits.totalBytes} bytes of keys and values, got ${this.table.bytes + bytes}`,
-      );
-    }
   }
 
   /** True when the owner of a new record already has as many as one may have. */
@@ -201,6 +215,16 @@ export class MapStore implements ReconcileStore {
     return this.#sets.group(space, group);
   }
 
+  /** Slots of the values of a register, or of one element of a set. Do not write while iterating. */
+  versions(space: Space, group: Uint8Array, element?: Uint8Array): ReadonlySet<number> {
+    return this.#sets.versions(space, group, element);
+  }
+
+  /** The groups of a space that have records. */
+  groupsOf(space: Space): Uint8Array[] {
+    return [...this.#sets.groups.keys()].flatMap((id) => (id.charCodeAt(0) === space ? [unlatin1(id.slice(3))] : []));
+  }
+
   /** All slots. Do not write while iterating. */
   *all(): IterableIterator<number> {
     for (let slot = 0; slot < this.table.slots; slot++) if (this.table.has(slot)) yield slot;
@@ -211,6 +235,7 @@ export class MapStore implements ReconcileStore {
   apply(nowMs: number, entries: readonly StateEntry[], covers: readonly Cover[]): ApplyResult {
     const result = { applied: 0, stale: 0, refused: 0, obsolete: [] as number[] };
     const { wallMs } = this;
+    this.#repair(wallMs);
     for (let i = 0; i < entries.length; i++) {
       const outcome = this.#apply(wallMs, entries[i] as StateEntry);
       if (outcome === 'obsolete') result.obsolete.push(i);
@@ -229,22 +254,26 @@ export class MapStore implements ReconcileStore {
   #apply(wallMs: number, entry: StateEntry): 'applied' | 'stale' | 'refused' | 'obsolete' {
     const key = parseKey(entry.key);
     if (key === undefined || !this.#isAllowed(wallMs, entry, key)) return 'refused';
+    if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
     const slot = this.table.find(entry.key);
     const held = slot < 0 ? undefined : this.read(slot);
     if (!held) {
-      const isDeleted = this.graves.has(this.table.hash.position, entry.timeMs);
-      if (isDeleted && this.table.log.isCovered(entry.writer, entry.sequence)) return 'obsolete';
-      if (this.#awaken(entry)) {
-        this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
-        return 'stale';
-      }
+      if (this.#isObsolete(entry)) return 'obsolete';
+      if (this.#awaken(entry)) return this.#cover(entry);
       const { limits } = this.#options;
       const bytes = this.table.bytes + entry.key.length + entry.value.length;
       if (this.table.size >= limits.records || bytes > limits.totalBytes || this.#ownsTooMuch(key)) return 'refused';
     } else {
-      if (!replaces(entry, held, this.#limitMs(wallMs))) {
-        this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
+      const limitMs = this.#limitMs(wallMs);
+      if (!replaces(entry, held, limitMs)) {
         this.#noteConflict(held, entry, key);
+        return this.#cover(entry);
+      }
+      // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
+      if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
+      if (this.restamper.isReplacedBy(entry, held) && this.restamper.isOurs(held)) {
+        this.clock.observe(entry);
+        this.rewrite(slot);
         return 'stale';
       }
       this.#noteConflict(entry, held, key);
@@ -255,11 +284,23 @@ export class MapStore implements ReconcileStore {
     return 'applied';
   }
 
+  /**
+   * True when we have seen this write, and the deletion of its key. Call it after table.find() of the key.
+   */
+  #isObsolete({ writer, sequence, timeMs }: StateEntry): boolean {
+    return this.graves.has(this.table.hash.position, timeMs) && this.table.log.isCovered(writer, sequence);
+  }
+
+  #cover({ writer, sequence }: StateEntry): 'stale' {
+    this.table.log.cover(writer, sequence - 1, sequence);
+    return 'stale';
+  }
+
   /** True when only this node may write this record: one that it owns, or its part of a counter. */
   #isOursAlone({ space, group, rest }: RecordKey): boolean {
     if (space === SPACE.own) return textOf(group) === this.node;
     if (space === SPACE.horizon) return textOf(rest) === this.node;
-    return space === SPACE.counter && this.#writers.has(textOf(rest));
+    return space === SPACE.counter && this.#writers.has(writerOfPart(rest));
   }
 
   /**
@@ -290,43 +331,12 @@ export class MapStore implements ReconcileStore {
     return false;
   }
 
-  /** A later stamp comes from a clock that is too far ahead. */
   #limitMs(wallMs: number): number {
     return wallMs + this.#options.driftMaxMs;
   }
 
-  /**
-   * The clock of this machine was ahead and has been set back. Others refuse our records from the future.
-   * They would refuse the next ones too, because a new stamp must be later than the old ones. So our stamps
-   * start again at the right time, and the records from the future are written again.
-   */
-  #checkClock(wallMs: number): void {
-    const limitMs = this.#limitMs(wallMs);
-    if (this.clock.timeMs <= limitMs) return;
-    this.clock.reset();
-    const ours: number[] = [];
-    for (const slot of this.all()) {
-      const entry = this.read(slot);
-      if (entry.timeMs <= limitMs) this.clock.observe(entry);
-      else if (this.#isOurs(entry)) ours.push(slot);
-    }
-    for (const slot of ours) this.#rewrite(wallMs, slot);
-  }
-
-  /** True when we wrote this record, in this life or an earlier one, and may write it again. */
-  #isOurs({ key, writer, kind }: StateEntry): boolean {
-    const parsed = parseKey(key) as RecordKey;
-    return (
-      nodeOf(writer) === this.node && mayWrite(parsed, this.nextWrite(parsed.space).writer, kind === KIND.tombstone)
-    );
-  }
-
-  /** Writes one of our records again with the present time. Its remaining time to live stays the same. */
-  #rewrite(wallMs: number, slot: number): void {
-    const { key, kind, timeMs, value } = copyEntry(this.read(slot));
-    const { payload, expiresMs } = decodeValue(value) as RecordValue;
-    const isLimited = kind === KIND.value && expiresMs > 0;
-    this.#write(key, slot, kind, payload, isLimited ? expiresMs - timeMs + wallMs : 0);
+  #repair(wallMs: number): void {
+    this.restamper.repair(wallMs, this.#limitMs(wallMs));
   }
 
   /** Stores a record that is newer than the present one, `held`. */
@@ -337,6 +347,7 @@ export class MapStore implements ReconcileStore {
     this.table.log.cover(entry.writer, entry.sequence - 1, entry.sequence);
     if (isLocal) this.#writers.note(entry.writer, entry.sequence);
     this.#sets.add(put, key, entry);
+    if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
     this.#options.fresh?.(put);
     this.#options.taken?.(entry, isLocal);
     this.#reportChange(key, entry.kind === KIND.value ? 'set' : 'delete', put, previous, entry.writer, isLocal);
@@ -364,17 +375,11 @@ export class MapStore implements ReconcileStore {
     this.#reportChange(parseKey(key) as RecordKey, 'expire', -1, previous, writer, false);
   }
 
-  #noteConflict(winner: StateEntry, loser: StateEntry, { space, rest }: RecordKey): void {
-    const { conflicted } = this.#options;
-    // Two deletions are no conflict.
-    if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return;
-    if (winner.writer === loser.writer) return;
-    const base = decodeValue(winner.value)?.base ?? NO_BASE;
-    // The writer of the winner had seen the loser, or something newer. So there is no conflict.
-    if (compareStamps(base, loser) >= 0) return;
+  #noteConflict(winner: StateEntry, loser: StateEntry, key: RecordKey): void {
+    if (!isConflict(winner, loser, key)) return;
     this.stats.conflicts++;
-    conflicted?.({
-      key: rest.slice(),
+    this.#options.conflicted?.({
+      key: key.rest.slice(),
       winner: { payload: payloadOf(winner), node: nodeOf(winner.writer) },
       loser: { payload: payloadOf(loser), node: nodeOf(loser.writer) },
       isOurs: nodeOf(loser.writer) === this.node,
@@ -383,10 +388,10 @@ export class MapStore implements ReconcileStore {
 
   // Expiry
 
-  /** Removes expired values, and corrects our stamps when this machine's clock was set back. */
+  /** Removes expired values, and corrects our stamps when the time has jumped. */
   sweep(): void {
     const { wallMs } = this;
-    this.#checkClock(wallMs);
+    this.#repair(wallMs);
     for (const slot of this.#sets.ended(wallMs)) this.#expire(slot, copyEntry(this.read(slot)));
   }
 
@@ -446,13 +451,8 @@ export class MapStore implements ReconcileStore {
 
   /** Names of the nodes that own records. */
   owners(): Set<string> {
-    const names = new Set<string>();
-    for (const [id, slots] of this.#sets.groups) {
-      if (id.charCodeAt(0) === SPACE.own) names.add(textOf(unlatin1(id.slice(3))));
-      else if (id.charCodeAt(0) === SPACE.horizon) {
-        for (const slot of slots) names.add(nodeOf(this.read(slot).writer));
-      }
-    }
+    const names = new Set(this.groupsOf(SPACE.own).map(textOf));
+    for (const slot of this.group(SPACE.horizon, NO_PAYLOAD)) names.add(nodeOf(this.read(slot).writer));
     return names;
   }
 
@@ -496,11 +496,11 @@ export class MapStore implements ReconcileStore {
    * the time of the deletion and a new sequence of our own (Demers et al. 1987, §2.3). Its stamp is one step
    * later, because the writer is now another one, and the writer decides between equal stamps.
    */
-  #awaken({ key, writer: other, timeMs: atMs, counter: step }: StateEntry): boolean {
+  #awaken(entry: StateEntry): boolean {
+    const { key } = entry;
+    const isEnded = this.dormants.ends(entry);
     const dormant = this.dormants.remove(key);
-    if (dormant === undefined) return false;
-    const order = compareStamps(dormant, { timeMs: atMs, counter: step });
-    if (order < 0 || (order === 0 && dormant.writer <= other)) return false;
+    if (dormant === undefined || !isEnded) return false;
     const stamp = new HybridClock();
     stamp.observe(dormant);
     stamp.tick(0);
@@ -519,21 +519,25 @@ export class MapStore implements ReconcileStore {
 
   // For snapshots
 
-  /** Restores a record of a snapshot. Its coverage is restored separately. */
-  restore(entry: StateEntry): void {
-    const key = parseKey(entry.key);
+  /** True when a record of a snapshot is news here: it was neither replaced nor deleted. */
+  lacks(entry: StateEntry, key: RecordKey): boolean {
+    if (key.space === SPACE.counter && this.folds.contains(entry, key)) return false;
     const slot = this.table.find(entry.key);
-    if (key === undefined || (slot >= 0 && !replaces(entry, this.read(slot), this.#limitMs(this.wallMs)))) return;
-    this.clock.observe(entry);
+    if (slot >= 0) return replaces(entry, this.read(slot), this.limitMs);
+    return !this.#isObsolete(entry) && !this.dormants.ends(entry);
+  }
+
+  /** Restores a record of a snapshot. Its coverage is restored separately. */
+  restore(entry: StateEntry, key: RecordKey): void {
+    if (!this.lacks(entry, key)) return;
+    if (entry.timeMs > this.limitMs) this.restamper.noteRestoredAhead();
+    else this.clock.observe(entry);
+    const slot = this.table.find(entry.key);
     this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), false);
   }
 
-  /**
-   * Our own records from a snapshot belong to this life from now on. Those from a clock that was ahead are
-   * written again.
-   */
+  /** Our own records from a snapshot belong to this life from now on. */
   adopt(): void {
-    this.#checkClock(this.wallMs);
     for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);
       if (held.kind !== KIND.value || this.#writers.has(held.writer)) continue;

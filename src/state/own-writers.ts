@@ -32,6 +32,11 @@ export class OwnWriters {
     this.#sequences.set(writer, sequence);
   }
 
+  /** The last sequence of each writer name, as a copy. */
+  sequences(): ReadonlyMap<string, number> {
+    return new Map(this.#sequences);
+  }
+
   /** True when this node has used this writer name in its present life. */
   has(writer: string): boolean {
     return this.#sequences.has(writer);

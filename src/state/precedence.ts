@@ -1,6 +1,7 @@
 import { bytesEqual, compareBytes } from '../util/bytes.ts';
+import { compareStamps, type Stamp } from './clock.ts';
 import type { StateEntry } from './reconcile/port.ts';
-import { expiryOf } from './record.ts';
+import { decodeValue, expiryOf, type RecordKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /**
@@ -31,4 +32,22 @@ export function isAhead({ timeMs, kind, value }: StateEntry, limitMs: number): b
 export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): boolean {
   const isHeldAhead = isAhead(held, limitMs);
   return isHeldAhead === isAhead(entry, limitMs) ? supersedes(entry, held) : isHeldAhead;
+}
+
+/**
+ * The latest stamp that the writer of a record has seen for its key. That is the record's own, unless the
+ * time has gone back.
+ */
+export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
+  const base = decodeValue(value)?.base;
+  return base && compareStamps(base, { timeMs, counter }) > 0 ? base : { timeMs, counter };
+}
+
+/** True when two nodes have written a shared key, and the winner's had not seen the loser. */
+export function isConflict(winner: StateEntry, loser: StateEntry, { space }: RecordKey): boolean {
+  // Two deletions are no conflict.
+  if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
+  if (winner.writer === loser.writer) return false;
+  const base = decodeValue(winner.value)?.base;
+  return base === undefined || compareStamps(base, loser) < 0;
 }

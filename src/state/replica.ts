@@ -2,6 +2,8 @@ import { concatBytes } from '../util/bytes.ts';
 import type { Prng } from '../util/prng.ts';
 import { CatchUp } from './catch-up.ts';
 import { Certificates } from './certificates.ts';
+import type { ClusterClock } from './cluster-clock.ts';
+import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import type { MapStore } from './map-store.ts';
 import { MessageReader, MessageWriter } from './reconcile/codec.ts';
@@ -12,7 +14,7 @@ import { copyEntry, nodeOf } from './record.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
 
 /** First byte of a message about one map, after its name (docs/internals/wire.md §11). */
-const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4 } as const;
+const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, gravesWanted: 6, graves: 7 } as const;
 
 /** Most packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -34,6 +36,8 @@ const COPIES_ABROAD = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
+/** Most messages that wait while a snapshot is read. */
+const HELD_MAX = 256;
 
 /** A member, as maps see it. */
 export interface Peer {
@@ -114,6 +118,8 @@ export class Replica {
   readonly #exchanges: Exchanges;
   readonly #certificates: Certificates;
   readonly #catchUp: CatchUp;
+  readonly #history: DeletionHistory;
+  readonly #clock: ClusterClock;
   /** Live members, without those that do not have this map. */
   #live: string[] = [];
   #others: string[] = [];
@@ -141,9 +147,15 @@ export class Replica {
   #wantsFull = false;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
+  /** The latest stamp in a restored snapshot; 0 without one. */
+  restoredMs = 0;
+  /** Number of calls of hold() that are not released, and the messages that wait for that. */
+  #holds = 0;
+  readonly #held: [from: string, message: Uint8Array][] = [];
 
-  constructor(nowMs: number, store: MapStore, options: ReplicaOptions, prng: Prng, send: Send) {
+  constructor(nowMs: number, store: MapStore, clock: ClusterClock, options: ReplicaOptions, prng: Prng, send: Send) {
     this.store = store;
+    this.#clock = clock;
     this.#options = options;
     this.#prng = prng;
     this.#send = (to, body, isReliable, ticket, isDense) => {
@@ -162,10 +174,16 @@ export class Replica {
       packetBytes: options.packetBytes,
       doesUnpack: (peer) => this.#unpacking.has(peer),
       send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
-      finished: (report) => this.#finished(report),
+      repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
+      finished: (report, atMs) => this.#finished(atMs, report),
     });
     this.#certificates = new Certificates(store, options.certificates);
-    this.#catchUp = new CatchUp(prng, (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'));
+    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.gravesWanted, body, false, 0));
+    this.#catchUp = new CatchUp(prng, {
+      exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
+      activeMs: (peer) => this.#exchanges.activeMs(peer),
+      isWaiting: () => clock.isVoting || Number.isFinite(this.#history.dueMs),
+    });
     // A random start, so that nodes that start together do not send at the same moments.
     this.#gossipAtMs = nowMs + Math.floor(prng.unit() * options.gossipMs);
     this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
@@ -204,6 +222,7 @@ export class Replica {
     this.#divide();
     const hadNobody = this.#liveSet.size <= 1;
     this.#liveSet = new Set(this.#live);
+    if (this.#gone.some(({ name }) => this.#liveSet.has(name)) || hadNobody) this.#history.noteReunion();
     this.#gone = peers.filter(({ isLive }) => !isLive);
     this.#unpacking = new Set(peers.flatMap(({ name, unpacks }) => (unpacks ? [name] : [])));
     for (const name of this.store.goneOwners) if (this.#liveSet.has(name)) this.store.setOwnerGone(name, false);
@@ -228,6 +247,27 @@ export class Replica {
 
   /** A message about this map from another member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
+    this.#held.push([from, message]);
+    if (this.#holds === 0 || this.#held.length > HELD_MAX) this.#handleHeld(nowMs);
+  }
+
+  /**
+   * Defers the messages of other members until release(). While a snapshot is being read, we would end the
+   * records of our earlier life that they send.
+   */
+  hold(): void {
+    this.#holds++;
+  }
+
+  release(nowMs: number): void {
+    if (--this.#holds === 0) this.#handleHeld(nowMs);
+  }
+
+  #handleHeld(nowMs: number): void {
+    for (const [from, message] of this.#held.splice(0)) this.#handle(nowMs, from, message);
+  }
+
+  #handle(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#strangers.has(from)) return;
     const body = message.subarray(1);
     // A member that sends messages about this map has it.
@@ -245,7 +285,14 @@ export class Replica {
         this.#sendWanted(from, body);
         break;
       case BODY.exchange:
-        this.#exchanges.receive(nowMs, from, body);
+      case BODY.repeated:
+        this.#exchanges.receive(nowMs, from, body, message[0] === BODY.repeated);
+        break;
+      case BODY.gravesWanted:
+        this.#sendGraves(nowMs, from, body);
+        break;
+      case BODY.graves:
+        if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
         break;
       case BODY.unknown:
         this.#unknownUntil.set(from, nowMs + UNKNOWN_MS);
@@ -273,7 +320,7 @@ export class Replica {
   /** When tick() is due. */
   get dueMs(): number {
     const gossipMs = this.#hasNews() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
-    return Math.min(gossipMs, this.#exchangeAtMs, this.#certificatesAtMs);
+    return Math.min(gossipMs, this.#exchangeAtMs, this.#certificatesAtMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
   /** Does everything that is due. */
@@ -281,6 +328,7 @@ export class Replica {
     const { gossipMs, intervalMs, certificates } = this.#options;
     this.store.sweep();
     this.#exchanges.tick(nowMs, (peer) => this.#liveSet.has(peer));
+    this.#history.tick(nowMs);
     this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others);
     if (nowMs >= this.#gossipAtMs) {
       this.#gossipAtMs = nowMs + gossipMs;
@@ -292,6 +340,7 @@ export class Replica {
       this.#expireOwners(nowMs);
       this.#certificates.tick(this.#live);
       this.#askMissing(nowMs);
+      this.#foldCounters(nowMs);
     }
     if (intervalMs > 0 && nowMs >= this.#exchangeAtMs) {
       // A random time between 0.75 and 1.25 intervals, so that nodes do not act at the same moments.
@@ -323,6 +372,18 @@ export class Replica {
     this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
   }
 
+  /** Our time has jumped, so we may have refused or expired records wrongly. */
+  timeStepped(nowMs: number): void {
+    this.#catchUp.reset();
+    this.#wantsFull = true;
+    if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
+  }
+
+  /** Since when we know of every deletion, ms since 1970. */
+  historyMs(nowMs: number): number {
+    return this.store.wallMs - (nowMs - this.#history.sinceMs);
+  }
+
   close(nowMs: number): void {
     this.#exchanges.close(nowMs);
   }
@@ -340,11 +401,12 @@ export class Replica {
     return peers[choosePartner(this.#prng, peers.length, choice)];
   }
 
-  #finished(report: ExchangeReport): void {
+  #finished(nowMs: number, report: ExchangeReport): void {
     this.stats.entriesByExchange += report.stats.entriesApplied;
     if (report.needsFull) this.#wantsFull = true;
     if (!report.isOpener) return;
     if (!report.isComplete) this.stats.exchangesFailed++;
+    else if (!report.needsFull) this.#history.noteCompared(nowMs, report.peer);
     const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
     const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
     if (!hasFound && !this.#wantsFull) return;
@@ -447,6 +509,22 @@ export class Replica {
     if (entries.length > 0) this.#say(from, BODY.rumors, writeEntries(entries), true, 0);
   }
 
+  #sendGraves(nowMs: number, to: string, request: Uint8Array): void {
+    if (this.#given > GIVEN_BYTES_MAX) return;
+    const answer = this.#history.answer(nowMs, request);
+    this.#given += answer.length;
+    this.#say(to, BODY.graves, answer, answer.length > this.#options.packetBytes, 0);
+  }
+
+  /** One member folds for all, and only when all members understand a fold. */
+  #foldCounters(nowMs: number): void {
+    const { node, folds, wallMs } = this.store;
+    // After a short life, or with an old snapshot, we may lack parts that other members have.
+    const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
+    if (knownMs > 0 && this.#others.every((name) => name > node))
+      folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
+  }
+
   #expireOwners(nowMs: number): void {
     const gone = new Map(this.#gone.map(({ name, goneSinceMs }) => [name, goneSinceMs]));
     for (const owner of this.store.owners()) {
@@ -481,5 +559,12 @@ export class Replica {
  * answer itself.
  */
 export function unknownMap(message: Uint8Array): Uint8Array | undefined {
-  return message[0] === BODY.unknown ? undefined : Uint8Array.of(BODY.unknown);
+  return message[0] === BODY.unknown ? undefined : UNKNOWN_MAP;
+}
+
+export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
+
+/** True for a message that the first versions would count as unreadable. */
+export function isLaterKind(message: Uint8Array): boolean {
+  return (message[0] ?? 0) > BODY.unknown;
 }

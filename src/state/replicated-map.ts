@@ -318,11 +318,33 @@ export class ReplicatedMap {
   }
 
   /**
-   * Adds the content of a snapshot; newer records stay. Throws ERR_SNAPSHOT_INVALID and then changes nothing.
+   * Adds the content of a snapshot; newer records stay. Throws ERR_SNAPSHOT_INVALID or ERR_MAP_LIMIT, and
+   * then changes nothing.
    */
   restore(bytes: Uint8Array): RestoredSnapshot {
     this.#assertOpen();
-    return restoreSnapshot(this.#store, this.name, this.#now(), bytes);
+    const { latestMs, ...restored } = restoreSnapshot(this.#store, this.name, this.#now(), bytes);
+    this.#replica.restoredMs = latestMs;
+    return restored;
+  }
+
+  /**
+   * Takes nothing from other members until the returned function is called. For the time of reading a
+   * snapshot.
+   */
+  hold(): () => void {
+    this.#replica.hold();
+    return () => {
+      if (this.#isClosed) return;
+      this.#replica.release(this.#now());
+      this.#wake();
+    };
+  }
+
+  /** True when this copy knows of all deletions since the last restored snapshot was taken. */
+  get knowsDeletionsSinceSnapshot(): boolean {
+    const { restoredMs } = this.#replica;
+    return restoredMs === 0 || this.#replica.historyMs(this.#now()) <= restoredMs;
   }
 
   get isClosed(): boolean {

@@ -2,16 +2,23 @@ import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
+import { ClusterClock } from './cluster-clock.ts';
 import { checkLimits } from './limits.ts';
 import { type MapOptions, resolveMapOptions } from './map-options.ts';
 import { MapStore } from './map-store.ts';
 import type { StateEntry } from './reconcile/port.ts';
-import { type Peer, Replica, unknownMap } from './replica.ts';
+import { isLaterKind, type Peer, Replica, UNKNOWN_MAP, unknownMap } from './replica.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import type { StoreChange, StoreConflict } from './store-types.ts';
 
 /** Most bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
+
+/**
+ * A message with an empty name is for the node, and this is its second byte. Older versions drop it.
+ * `noLayer` comes from our own engine; behind `map` follows a whole message about a map.
+ */
+const NOTE = { noLayer: 0, clockQuestion: 1, clockAnswer: 2, map: 3 } as const;
 
 /** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */
 export interface StateMessage {
@@ -29,7 +36,7 @@ export interface ReplicatorOptions {
   /** Time for pauses, the `nowMs` of all methods: integer ms on a clock that neither jumps nor goes back. */
   readonly now: () => number;
   /**
-   * Time for stamps and times to live: integer ms since 1970, from the machine's clock. It may be wrong, and
+   * The machine's clock: integer ms since 1970. It may be wrong, and
    * it may jump.
    */
   readonly wallMs: () => number;
@@ -39,6 +46,10 @@ export interface ReplicatorOptions {
   readonly wake: () => void;
   /** Called for each write that was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
+  /** Called while the maps use the other members' time, because this machine's clock is `errorMs` ahead. */
+  readonly clockOutvoted?: (errorMs: number) => void;
+  /** Called when a member has maps, but its version cannot share them with ours. */
+  readonly cannotShare?: (node: string) => void;
 }
 
 interface OpenMap {
@@ -57,6 +68,7 @@ export class Replicator {
   readonly #outgoing: StateMessage[] = [];
   /** Streams whose result is needed, and the replicas that wait for it. */
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
+  readonly #clock: ClusterClock;
   #lastId = 0;
   #peers: readonly Peer[] = [];
   /** Messages about maps that are not open here, and unreadable ones. */
@@ -64,6 +76,31 @@ export class Replicator {
 
   constructor(options: ReplicatorOptions) {
     this.#options = options;
+    this.#clock = new ClusterClock(
+      {
+        ...options,
+        ask: (to, body) => this.#note(to, NOTE.clockQuestion, body),
+        doubted: () => {
+          for (const { replica } of this.#maps.values()) replica.store.restamper.doubt();
+        },
+        stepped: (byMs, isVoted) => {
+          for (const { replica } of this.#maps.values()) {
+            replica.store.restamper.step(byMs, isVoted);
+            replica.timeStepped(options.now());
+          }
+          options.wake();
+        },
+        settled: (isConfirmed, errorMs) => {
+          for (const { replica } of this.#maps.values()) replica.store.restamper.settle(isConfirmed);
+          if (errorMs !== 0) options.clockOutvoted?.(errorMs);
+        },
+      },
+      new Prng(options.seed),
+    );
+  }
+
+  isOpen(name: string): boolean {
+    return this.#maps.has(name);
   }
 
   /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
@@ -85,26 +122,31 @@ export class Replicator {
     const store = new MapStore({
       node,
       generation: wallMs(),
-      wallMs,
+      wallMs: () => this.#clock.wallMs(),
       hashKey: hashKeyOf(name, resolved.secret),
       limits: checkLimits(options.limits),
       driftMaxMs: resolved.driftMaxMs,
       dormantMax: resolved.dormantMax,
+      retentionMs: resolved.certificates.retentionMs,
       isWatched: () => listeners.changed !== undefined && map.isWatched,
       changed: (change) => listeners.changed?.(change),
       conflicted: (conflict) => listeners.conflicted?.(conflict),
       taken: (entry, isLocal) => listeners.taken?.(entry, isLocal),
-      clockRefused: (writer, aheadMs) => clockRefused?.(name, writer, aheadMs),
+      clockRefused: (writer, aheadMs) => {
+        if (this.#clock.doubt(now())) clockRefused?.(name, writer, aheadMs);
+      },
       fresh: (slot) => {
         replica?.spread(slot);
         wake();
       },
     });
+    if (this.#clock.isConfirmed) store.restamper.settle(true);
     const prng = new Prng((seed ^ hash(name)) >>> 0);
     const prefix = concatBytes([Uint8Array.of(nameBytes.length), nameBytes]);
-    replica = new Replica(nowMs, store, resolved, prng, (to, body, isReliable, ticket, isDense) => {
+    replica = new Replica(nowMs, store, this.#clock, resolved, prng, (to, body, isReliable, ticket, isDense) => {
       const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
-      this.#push({ to, bytes: concatBytes([prefix, body]), isReliable, isDense, id });
+      const parts = isLaterKind(body) ? [Uint8Array.of(0, NOTE.map), prefix, body] : [prefix, body];
+      this.#push({ to, bytes: concatBytes(parts), isReliable, isDense, id });
     });
     const map = new ReplicatedMap(name, store, replica, now, wake, () => this.#maps.delete(name));
     listeners.changed = (change) => map.changed(change);
@@ -119,11 +161,26 @@ export class Replicator {
   /** The members have changed. `peers` are all that announced replicated maps, and those that are gone. */
   setPeers(nowMs: number, peers: readonly Peer[]): void {
     this.#peers = peers;
+    this.#clock.setPeers(peers.flatMap(({ name, isLive }) => (isLive && name !== this.#options.node ? [name] : [])));
     for (const { replica } of this.#maps.values()) replica.setPeers(nowMs, peers);
   }
 
   /** A message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
+    const body = message.subarray(2);
+    if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
+    else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
+    else if (message[1] === NOTE.clockAnswer) this.#clock.hear(nowMs, from, body);
+    else if (message[1] === NOTE.clockQuestion) {
+      const answer = this.#clock.answer(nowMs, body);
+      if (answer) this.#note(from, NOTE.clockAnswer, answer);
+    } else if (message[1] === NOTE.noLayer) {
+      for (const { replica } of this.#maps.values()) replica.receive(nowMs, from, UNKNOWN_MAP);
+      this.#options.cannotShare?.(from);
+    } else this.stats.refused++;
+  }
+
+  #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {
       this.stats.refused++;
@@ -153,11 +210,12 @@ export class Replicator {
   /** When to call tick(); undefined without maps. */
   get dueMs(): number | undefined {
     let dueMs: number | undefined;
-    for (const { replica } of this.#maps.values()) dueMs = Math.min(dueMs ?? Number.POSITIVE_INFINITY, replica.dueMs);
+    for (const { replica } of this.#maps.values()) dueMs = Math.min(dueMs ?? this.#clock.dueMs, replica.dueMs);
     return dueMs;
   }
 
   tick(nowMs: number): void {
+    this.#clock.tick(nowMs);
     for (const { replica } of this.#maps.values()) replica.tick(nowMs);
   }
 
@@ -187,6 +245,10 @@ export class Replicator {
   #idOf(replica: Replica, ticket: number): number {
     this.#tickets.set(++this.#lastId, { replica, ticket });
     return this.#lastId;
+  }
+
+  #note(to: string, kind: number, body: Uint8Array): void {
+    this.#push({ to, bytes: concatBytes([Uint8Array.of(0, kind), body]), isReliable: false, isDense: false, id: 0 });
   }
 
   #push(message: StateMessage): void {

@@ -1,5 +1,6 @@
+import { latin1 } from '../util/bytes.ts';
 import type { StateEntry } from './reconcile/port.ts';
-import { expiryOf, groupId, parseKey, type RecordKey, SPACE, type Space } from './record.ts';
+import { expiryOf, groupId, parseElement, parseKey, type RecordKey, SPACE, type Space } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /** Expiry times are grouped by second. */
@@ -12,6 +13,8 @@ const NONE: ReadonlySet<number> = new Set();
 export class SlotSets {
   /** All groups except the shared space, which contains most of a map. */
   readonly #groups = new Map<string, Set<number>>();
+  /** Values without tombstones: of each register, and of each element of a set. By versionsId(). */
+  readonly #versions = new Map<string, Set<number>>();
   readonly #tombstones = new Set<number>();
   readonly #endings = new Map<number, Set<number>>();
   #sweptSecond = 0;
@@ -25,14 +28,20 @@ export class SlotSets {
     return this.#groups.get(groupId(space, group)) ?? NONE;
   }
 
+  /** Slots of the values of a register, or of the tags of one element of a set. */
+  versions(space: Space, group: Uint8Array, element?: Uint8Array): ReadonlySet<number> {
+    return this.#versions.get(groupId(space, group) + (element ? latin1(element) : '')) ?? NONE;
+  }
+
   /** All groups, by groupId(). */
   get groups(): ReadonlyMap<string, ReadonlySet<number>> {
     return this.#groups;
   }
 
   /** A record was stored in a slot. */
-  add(slot: number, { space, group }: RecordKey, { kind, value }: Pick<StateEntry, 'kind' | 'value'>): void {
-    if (space !== SPACE.shared) addTo(this.#groups, groupId(space, group), slot);
+  add(slot: number, key: RecordKey, { kind, value }: Pick<StateEntry, 'kind' | 'value'>): void {
+    if (key.space !== SPACE.shared) addTo(this.#groups, groupId(key.space, key.group), slot);
+    if (kind === KIND.value && hasVersions(key)) addTo(this.#versions, versionsId(key), slot);
     if (kind === KIND.tombstone) this.#tombstones.add(slot);
     else if (expiryOf(value) > 0) addTo(this.#endings, secondOf(value), slot);
   }
@@ -40,8 +49,9 @@ export class SlotSets {
   /** The record in a slot is about to be removed or replaced. */
   remove(slot: number, { key, kind, value }: StateEntry): void {
     if (key[0] !== SPACE.shared) {
-      const { space, group } = parseKey(key) as RecordKey;
-      removeFrom(this.#groups, groupId(space, group), slot);
+      const parsed = parseKey(key) as RecordKey;
+      removeFrom(this.#groups, groupId(parsed.space, parsed.group), slot);
+      if (kind === KIND.value && hasVersions(parsed)) removeFrom(this.#versions, versionsId(parsed), slot);
     }
     if (kind === KIND.tombstone) this.#tombstones.delete(slot);
     else if (expiryOf(value) > 0) removeFrom(this.#endings, secondOf(value), slot);
@@ -56,6 +66,15 @@ export class SlotSets {
     for (const [due, ending] of this.#endings) if (due < second) slots.push(...ending);
     return slots;
   }
+}
+
+function hasVersions({ space }: RecordKey): boolean {
+  return space === SPACE.set || space === SPACE.register;
+}
+
+function versionsId({ space, group, rest }: RecordKey): string {
+  const element = space === SPACE.set ? parseElement(rest)?.element : undefined;
+  return groupId(space, group) + (element ? latin1(element) : '');
 }
 
 function secondOf(value: Uint8Array): number {

@@ -1,9 +1,13 @@
 import { Hash64 } from '../kernels/js/hash64.ts';
 import { bytesOf, concatBytes, latin1, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { readGraves, writeGraves } from './graves.ts';
+import { checkRoom, checkValue } from './limits.ts';
 import type { MapStore } from './map-store.ts';
 import { EntryReader, EntryWriter, MessageReader, MessageWriter } from './reconcile/codec.ts';
 import type { StateEntry, WriterVersion } from './reconcile/port.ts';
+import { decodeValue, parseKey, SPACE } from './record.ts';
+import { KIND } from './record-table.ts';
 import type { Dormant } from './store-types.ts';
 
 /**
@@ -14,7 +18,10 @@ import type { Dormant } from './store-types.ts';
  *   "hearsay map 1\n"
  *   { kind u8 | length u32 LE | body | XXH3 of all bytes of the file before it, u64 LE } ...
  */
-const MAGIC = bytesOf('hearsay map 1\n');
+export const SNAPSHOT_VERSION = 1;
+const MAGIC = bytesOf(`hearsay map ${SNAPSHOT_VERSION}\n`);
+/** The first line of a snapshot of any version is at most this long. */
+export const MAGIC_BYTES_MAX = 32;
 const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, graves: 6 } as const;
 const HEAD_BYTES = 5;
 const HASH_BYTES = 8;
@@ -59,15 +66,30 @@ export function* snapshotChunks(store: MapStore, name: string): IterableIterator
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
   // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
-  yield frames.frame(FRAME.graves, encodeGraves(store.graves));
+  const graves = new MessageWriter();
+  writeGraves(graves, store.graves);
+  // The first readers of this format do not know the frame, so it is left out when it has only its count.
+  if (graves.length > 1) yield frames.frame(FRAME.graves, graves.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }
 
-/** Restores a snapshot completely or not at all. Throws ERR_SNAPSHOT_INVALID. */
-export function restoreSnapshot(store: MapStore, name: string, nowMs: number, bytes: Uint8Array): RestoredSnapshot {
+/**
+ * Restores a snapshot completely or not at all. Throws ERR_SNAPSHOT_INVALID and ERR_MAP_LIMIT. `latestMs` is
+ * the latest stamp in it: the snapshot was taken then, or later.
+ */
+export function restoreSnapshot(
+  store: MapStore,
+  name: string,
+  nowMs: number,
+  bytes: Uint8Array,
+): RestoredSnapshot & { readonly latestMs: number } {
   const { entries, versions, dormant, graves, holder } = read(bytes);
   if (holder !== name) throw invalid(`it belongs to map ${JSON.stringify(holder)}, not ${JSON.stringify(name)}`);
-  for (const entry of entries) store.restore(entry);
+  checkFits(store, entries);
+  for (const entry of entries) {
+    const key = parseKey(entry.key);
+    if (key) store.restore(entry, key);
+  }
   for (const { writer, max, gc, ahead } of versions) {
     store.apply(nowMs, [], [{ writer, from: 0, to: max }]);
     for (let i = 0; i < ahead.length; i += 2) {
@@ -78,7 +100,37 @@ export function restoreSnapshot(store: MapStore, name: string, nowMs: number, by
   for (const [key, value] of dormant) store.dormants.keep(key, value);
   store.graves.restore(graves);
   store.adopt();
-  return { records: entries.length, bytes: bytes.length };
+  const latestMs = entries.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
+  return { records: entries.length, bytes: bytes.length, latestMs };
+}
+
+/**
+ * Checks the values of a snapshot against the limits. Tombstones and `totalBytes` are left out: a map can
+ * outgrow its limits with those, and its own snapshot must still open.
+ */
+function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
+  const size = { records: store.table.size - store.tombstones, ownRecords: 0, totalBytes: 0 };
+  const owned = new Map<string, number>();
+  for (const entry of entries) {
+    const key = parseKey(entry.key);
+    if (!key || entry.kind !== KIND.value || key.space === SPACE.horizon) continue;
+    checkValue(store.limits, decodeValue(entry.value)?.payload.length ?? 0);
+    if (key.space === SPACE.own) {
+      const count = (owned.get(latin1(key.group)) ?? 0) + 1;
+      owned.set(latin1(key.group), count);
+      size.ownRecords = Math.max(size.ownRecords, count);
+    }
+    if (store.table.find(entry.key) < 0 && store.lacks(entry, key)) size.records++;
+  }
+  if (size.records > store.table.size - store.tombstones) checkRoom(store.limits, size);
+}
+
+/** Says why a file that begins with these bytes is left alone; undefined unless it is of a newer version. */
+export function newerVersionProblem(start: Uint8Array): string | undefined {
+  const version = Number(/^hearsay map (\d+)\n/.exec(latin1(start.subarray(0, MAGIC_BYTES_MAX)))?.[1]);
+  return version > SNAPSHOT_VERSION
+    ? `it was written by a newer version of hearsay (format ${version}; this version reads ${SNAPSHOT_VERSION}), so upgrade hearsay or move the file away`
+    : undefined;
 }
 
 interface Contents {
@@ -91,7 +143,8 @@ interface Contents {
 
 function read(bytes: Uint8Array): Contents {
   const contents: Contents = { holder: '', entries: [], versions: [], dormant: [], graves: [] };
-  if (latin1(bytes.subarray(0, MAGIC.length)) !== latin1(MAGIC)) throw invalid('it does not begin like a snapshot');
+  if (latin1(bytes.subarray(0, MAGIC.length)) !== latin1(MAGIC))
+    throw invalid(newerVersionProblem(bytes) ?? 'it does not begin like a snapshot');
   const frames = new Frames();
   frames.feed(MAGIC);
   for (let at = MAGIC.length; ; ) {
@@ -120,7 +173,7 @@ function addPart(contents: Contents, kind: number, body: Uint8Array, at: number)
   if (kind === FRAME.versions) contents.versions.push(...new EntryReader(input).versions());
   else if (kind === FRAME.entries) contents.entries.push(...new EntryReader(input).entries());
   else if (kind === FRAME.dormant) contents.dormant.push(...decodeDormant(input));
-  else if (kind === FRAME.graves) contents.graves.push(...decodeGraves(input));
+  else if (kind === FRAME.graves) contents.graves.push(...readGraves(input));
   else if (kind !== FRAME.end) throw invalid(`the frame at byte ${at} is of an unknown kind`);
   if (!input.isWhole()) throw invalid(`the frame at byte ${at} cannot be read`);
 }
@@ -158,24 +211,6 @@ function decodeDormant(input: MessageReader): [string, Dormant][] {
     dormant.push([key, { writer, timeMs, counter: input.varint(), keptMs: input.varint() }]);
   }
   return dormant;
-}
-
-function encodeGraves(graves: Iterable<readonly [place: number, timeMs: number]>): Uint8Array {
-  const all = [...graves];
-  const out = new MessageWriter();
-  out.varint(all.length);
-  for (const [place, timeMs] of all) {
-    out.varint(place);
-    out.varint(timeMs);
-  }
-  return out.toBytes();
-}
-
-function decodeGraves(input: MessageReader): [place: number, timeMs: number][] {
-  const graves: [number, number][] = [];
-  for (let left = input.count(2); left > 0 && input.refused === undefined; left--)
-    graves.push([input.varint(), input.varint()]);
-  return graves;
 }
 
 function counted(count: number, body: MessageWriter): Uint8Array {

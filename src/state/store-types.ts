@@ -46,6 +46,10 @@ export interface StoreOptions {
   readonly driftMaxMs: number;
   /** Most dormant tombstones. */
   readonly dormantMax: number;
+  /**
+   * How long a member may be away, ms: the parts of counters are kept apart for so long. Default for ever.
+   */
+  readonly retentionMs?: number;
   readonly changed?: (change: StoreChange) => void;
   /** True when somebody listens for changes. Otherwise nothing is copied. */
   readonly isWatched?: () => boolean;

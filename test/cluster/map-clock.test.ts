@@ -2,13 +2,11 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { ClusterMap } from 'hearsay';
-import { afterEach, expect, it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { startNode } from '../helpers/clusters.ts';
 
 const SCRIPT = fileURLToPath(new URL('../helpers/clocked.mjs', import.meta.url));
 const TIMEOUT_MS = 20_000;
-
-afterEach(() => vi.restoreAllMocks());
 
 /**
  * Runs a node with such clocks. It ends after it has read the host's value and the host has its value.
@@ -39,16 +37,12 @@ it('a replicated map works as before after its machine has slept for an hour', a
   expect(map.has('slept')).toBe(true);
 });
 
-it('a node without a logger warns once when it refuses writes from a clock that is ahead', async () => {
-  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+it('a node whose clock is outvoted warns once, and its writes are accepted', async () => {
   const { address, map } = await startHost();
-  expect(await runClocked('ahead', address, { aheadMs: 300_000 })).toBe('good morning');
-  expect(map.has('ahead')).toBe(false);
-  expect(map.stats.refused).toBeGreaterThan(1);
-  expect(warned.mock.calls).toEqual([
-    [
-      expect.stringMatching(/^map "m": what "ahead" writes is refused, because its clock is 300 s ahead/),
-      { type: 'HearsayWarning', code: 'HEARSAY_CLOCK_AHEAD' },
-    ],
-  ]);
+  const second = await startNode('second', { seeds: [address] });
+  await second.map('m').synced();
+  await vi.waitUntil(() => map.peers.length === 1, TIMEOUT_MS);
+  const output = await runClocked('ahead', address, { aheadMs: 300_000 });
+  expect(output).toMatch(/^HEARSAY_CLOCK_SKEW: the clock of this machine is 300 s ahead of [^\n]+\ngood morning$/);
+  expect(map.has('ahead')).toBe(true);
 });

@@ -1,5 +1,5 @@
 // A node on a machine with wrong clocks: node clocked.mjs NAME SEED SLEPT_MS AHEAD_MS. It writes into a map,
-// prints what 'host' has written when that arrives, and ends.
+// prints its warnings and what 'host' has written, and ends.
 import { performance } from 'node:perf_hooks';
 
 const [name, seed, sleptMs, aheadMs] = process.argv.slice(2);
@@ -9,15 +9,15 @@ Object.defineProperty(performance, 'timeOrigin', { value: performance.timeOrigin
 const { now } = Date;
 Date.now = () => now() + Number(aheadMs);
 
+process.removeAllListeners('warning');
+process.on('warning', ({ code, message }) => process.stdout.write(`${code}: ${message}\n`));
+
 const { Cluster } = await import('hearsay');
 const cluster = await Cluster.start({ name, bind: '127.0.0.1:0', profile: 'local', seeds: [seed], requireJoin: true });
 const map = cluster.map('m', { antiEntropyIntervalMs: 200 });
 map.set(name, 'v');
-for await (const { key, value } of map.subscribe()) {
-  if (key !== 'host') continue;
-  process.stdout.write(Buffer.from(value).toString());
-  break;
-}
+await map.synced();
 // The other node must have its write before it ends.
 await map.exchange('host');
+process.stdout.write(Buffer.from(map.get('host')).toString());
 await cluster.stop();

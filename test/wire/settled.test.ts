@@ -119,7 +119,13 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
   'leaf: hello': encodeGuest(GUEST.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
   'leaf: beat': encodeGuest(GUEST.beat, 2 ** 40 + 1, [5, BEAT.eager | BEAT.ids]),
   'leaf: letter': encodeLeafLetter(LEAF_LETTER.news, 0, words(6, 7), textField('a'), bytesOf('hello')),
-  ...Object.fromEntries(mapMessages().map((bytes, i) => [`map: ${i}`, bytes])),
+  ...Object.fromEntries(
+    mapMessages()
+      .flatMap((bytes) => (bytes[0] === 0 ? [] : [bytes]))
+      .map((bytes, i) => [`map: ${i}`, bytes]),
+  ),
+  'maps: clock question': mapMessages().find((bytes) => bytes[0] === 0 && bytes[1] === 1) as Uint8Array,
+  'maps: repeated packet': mapMessages().find((bytes) => bytes[0] === 0 && bytes[1] === 3) as Uint8Array,
 };
 
 if (IS_RECORDING) writeFileSync(FILE, `${JSON.stringify({ ...mapHex(BYTES), ...recorded }, null, 2)}\n`);

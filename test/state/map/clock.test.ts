@@ -22,16 +22,118 @@ function withWrongClock(errorMs: number): MapCluster & { readonly late: Replicat
   return { simulation, maps, late, setRight };
 }
 
-describe('a node whose clock was behind when it started', () => {
-  it("a node whose clock was behind accepts the others' writes once its clock is right", () => {
-    const { simulation, maps, late, setRight } = withWrongClock(-5 * MINUTE_MS);
-    maps[0]?.set('k', 'v');
-    simulation.run(5000);
-    expect(late.has('k')).toBe(false);
-    setRight();
+const contentOf = (map: ReplicatedMap | undefined): Record<string, string> =>
+  Object.fromEntries([...(map?.entries() ?? [])].map(([key, value]) => [key, textOf(value)]));
+
+describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by %d ms', (errorMs) => {
+  it('from the start loses no overwrite and no deletion, before and after it is set right', () => {
+    const { simulation, maps, late, setRight } = withWrongClock(errorMs);
+    for (const key of ['w', 'd', 'later']) maps[0]?.set(key, 'old');
     untilSame(simulation, [...maps, late], 20_000);
-    expect(text(late.get('k'))).toBe('v');
+    late.set('w', 'new');
+    late.delete('d');
+    late.set('later', 'from late');
+    late.set('brief', 'v', { ttlMs: 60_000 });
+    simulation.run(1000);
+    maps[1]?.set('later', 'from n1');
+    const expected = { w: 'new', later: 'from n1', brief: 'v' };
+    for (const step of [() => {}, setRight]) {
+      step();
+      simulation.run(20_000);
+      for (const map of [...maps, late]) expect(contentOf(map)).toEqual(expected);
+    }
+    simulation.run(21_000);
+    for (const map of [...maps, late]) expect(map.has('brief')).toBe(false);
   });
+
+  it.each([2, 3, 12])('after a jump in a cluster of %d loses no write, and an own key is withdrawn', (count) => {
+    const { simulation, maps } = mapCluster(count);
+    const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
+    first.own.set('web', '8080');
+    for (const key of ['w', 'd']) other.set(key, 'old');
+    untilSame(simulation, maps);
+    simulation.node('n0').clockErrorMs = errorMs;
+    first.own.delete('web');
+    first.set('w', 'new');
+    simulation.run(5000);
+    first.delete('d');
+    simulation.run(2000);
+    for (const map of maps) expect([contentOf(map), map.of('n0').get('web')]).toEqual([{ w: 'new' }, undefined]);
+  });
+
+  it('while its node is cut off keeps the order of its writes and those of the others', () => {
+    const { simulation, maps } = mapCluster(3);
+    const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
+    for (const key of ['a', 'b', 'd']) other.set(key, 'old');
+    untilSame(simulation, maps);
+    const heal = simulation.partition(['n0']);
+    simulation.run(5000);
+    simulation.node('n0').clockErrorMs = errorMs;
+    other.set('a', 'first');
+    simulation.run(2000);
+    first.set('a', 'second');
+    first.set('b', 'first');
+    first.delete('d');
+    simulation.run(2000);
+    other.set('b', 'second');
+    heal();
+    simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
+    simulation.run(30_000);
+    for (const map of maps) expect(contentOf(map)).toEqual({ a: 'second', b: 'second' });
+  });
+
+  it('does not make the records of a restored snapshot newer than they are', () => {
+    const { simulation, maps } = mapCluster(3);
+    for (const key of ['kept', 'replaced', 'deleted']) maps[0]?.set(key, 'old');
+    untilSame(simulation, maps);
+    const snapshot = concatBytes([...(maps[0]?.snapshot() ?? [])]);
+    simulation.crash('n0');
+    simulation.run(2000);
+    maps[1]?.set('replaced', 'new');
+    maps[1]?.delete('deleted');
+    simulation.restart('n0').clockErrorMs = errorMs;
+    const again = simulation.map('n0', 'm');
+    again.restore(snapshot);
+    simulation.run(3000);
+    simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
+    simulation.run(20_000);
+    for (const map of [again, maps[1]]) expect(contentOf(map)).toEqual({ kept: 'old', replaced: 'new' });
+  });
+});
+
+it('synced() on a node whose clock is behind resolves when it has the recent writes', () => {
+  const { simulation, maps } = mapCluster(3);
+  maps[0]?.set('k', 'v');
+  simulation.addNode('late').clockErrorMs = -5 * MINUTE_MS;
+  simulation.act('late', (engine, now) => engine.join(now, [simulation.node('n0').address]));
+  simulation.until(() => simulation.isConverged(), 10_000);
+  const late = simulation.map('late', 'm');
+  let content: unknown;
+  late.synced(() => {
+    content = contentOf(late);
+  });
+  simulation.until(() => content !== undefined, 5000);
+  expect(content).toEqual({ k: 'v' });
+});
+
+it('a version from before all clocks were set back does not replace a later write when its time has come', () => {
+  const { simulation, maps } = mapCluster(3);
+  const setAll = (errorMs: number): void => {
+    for (const node of simulation.up) node.clockErrorMs = errorMs;
+  };
+  setAll(90_000);
+  simulation.run(2000);
+  maps[0]?.set('k', 'before');
+  untilSame(simulation, maps);
+  const heal = simulation.partition(['n2']);
+  setAll(0);
+  simulation.run(2000);
+  maps[0]?.set('k', 'after');
+  simulation.run(40_000);
+  heal();
+  simulation.act('n2', (engine, now) => engine.join(now, [simulation.node('n1').address]));
+  simulation.run(30_000);
+  for (const map of maps) expect(contentOf(map)).toEqual({ k: 'after' });
 });
 
 describe('a node whose clock was ahead when it started', () => {
@@ -46,7 +148,6 @@ describe('a node whose clock was ahead when it started', () => {
     late.orSet('set').add('e');
     late.set('soon over', 'v', { ttlMs: 30_000 });
     simulation.run(5000);
-    expect(maps[0]?.has('before')).toBe(false);
     setRight();
     late.set('after', 'v');
     untilSame(simulation, [...maps, late], 20_000);

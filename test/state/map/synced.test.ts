@@ -1,5 +1,6 @@
 // synced(): from when on a node that has just started can trust what it reads.
 import { describe, expect, it } from 'vitest';
+import type { SimulationOptions } from '../../../src/sim/index.ts';
 import { mapCluster } from './simulated.ts';
 
 describe('synced()', () => {
@@ -60,5 +61,48 @@ describe('synced()', () => {
     simulation.until(() => compared > 0, 60_000);
     expect(compared).toBe(2);
     expect(again.has('k')).toBe(true);
+  });
+});
+
+describe('synced() on a bad network', () => {
+  /** How long it takes for 200 maps, ms, the fastest first. Every tenth map needs streams. */
+  function times(network: SimulationOptions['network']): number[] {
+    const { simulation } = mapCluster(5, {}, { profile: 'lan' });
+    const names = Array.from({ length: 200 }, (_, i) => `m${i}`);
+    const options = { antiEntropyIntervalMs: 0, gossipFanout: 0 };
+    for (const [i, name] of names.entries())
+      for (const node of ['n0', 'n1', 'n2', 'n3'])
+        for (let k = 0; k < (i % 10 === 0 ? 50 : 1); k++) simulation.map(node, name, options).set(`${node}${k}`, 'v');
+    simulation.network.options = { ...simulation.network.options, ...network };
+    const all: number[] = [];
+    for (const [i, name] of names.entries()) {
+      const beganMs = simulation.nowMs;
+      const map = simulation.map('n4', name, options);
+      map.synced(() => all.push(simulation.nowMs - beganMs));
+      simulation.until(() => all.length > i, 60_000);
+      expect(map.size).toBeGreaterThanOrEqual(3);
+      expect(map.stats.exchangesFailed).toBe(0);
+      map.close();
+    }
+    return all.sort((a, b) => a - b);
+  }
+
+  it('takes less than 2 s at p99 with 2 % loss', () => {
+    expect(times({ loss: 0.02 })[198]).toBeLessThan(2000);
+  });
+
+  it('needs no second exchange with 10 % loss, and packets that are duplicated and reordered', () => {
+    expect(times({ loss: 0.1, duplication: 0.2, reordering: 0.2 })[198]).toBeLessThan(5000);
+  });
+
+  it('replaces a member that does not answer after a second or two', () => {
+    const { simulation } = mapCluster(6, {}, { profile: 'lan' });
+    for (let i = 0; i < 5; i++) simulation.map(`n${i}`, 'other');
+    for (const name of ['n0', 'n1']) simulation.pause(name, 20_000);
+    let compared = 0;
+    simulation.map('n5', 'other').synced((count) => {
+      compared = count;
+    });
+    expect(simulation.until(() => compared === 3, 20_000)).toBeLessThan(3500);
   });
 });
