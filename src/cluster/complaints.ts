@@ -4,6 +4,7 @@ import { isAboutKeys } from '../driver/stream-problems.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { GossipEvent, ReachabilityState } from '../protocol/types.ts';
 import { type Address, formatAddress, formatIp, isLoopback } from '../util/address.ts';
+import { lacksDescriptors, NO_DESCRIPTORS } from '../util/descriptors.ts';
 import type { WarningCode } from '../util/errors.ts';
 import { REJECT } from '../wire/constants.ts';
 import type { HostSink } from './link.ts';
@@ -162,6 +163,13 @@ export class Complaints {
     const message =
       'the system dropped packets because its receive buffer was full: allow a larger one with the system setting net.core.rmem_max (4194304 is a good value), then start the node again';
     this.#warn('HEARSAY_BUFFER_FULL', { dropped }, message);
+  }
+
+  /** Returns the error of a stream that could not be opened. It is reported if this process is its cause. */
+  noteStreamError(error: Error): Error {
+    const text = `${error.message} ${(error.cause as Error | undefined)?.message}`;
+    if (lacksDescriptors(text)) this.noteFault(new Error(NO_DESCRIPTORS));
+    return error;
   }
 
   /** Counts a temporary socket error. */

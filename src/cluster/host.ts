@@ -249,7 +249,7 @@ export class ClusterHost {
       connect: (to, timeoutMs, done) =>
         void this.#transport
           .connect(to, timeoutMs)
-          .catch((error: Error) => error)
+          .catch((error: Error) => this.#complaints.noteStreamError(error))
           .then(done),
       onEvent: (event) => this.#onEvent(event),
       wakeAt: (dueMs) => {

@@ -51,6 +51,7 @@ export function openRegistry(
     distances: async () => pairsOf(await distancesTo(link.members(), cluster)),
     abroad: abroadReader(link, cluster.name),
     zoneOf: (meta) => zoneOf(meta)?.name,
+    ping: (member) => cluster.ping(member),
     explain: (member, key) => clock.during(questions.explain(member, key)),
     warn: tell,
   };

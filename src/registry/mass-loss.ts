@@ -1,4 +1,6 @@
+import type { Clock } from '../util/clock.ts';
 import type { RegistryMember } from './directory.ts';
+import { IsolationCheck } from './isolation.ts';
 
 /**
  * When so many members disappear that this node suspects its own network, and does not believe that they are
@@ -7,10 +9,7 @@ import type { RegistryMember } from './directory.ts';
 export interface MassLossOptions {
   /** Share of the members that must disappear, 0 to 1. Default 0.5: more than half of them. */
   readonly share?: number;
-  /**
-   * Time in which they must disappear, ms. Default 60,000: a node that is cut off needs this long to give up
-   * all others.
-   */
+  /** Time in which they must disappear, ms. Default 60,000. */
   readonly withinMs?: number;
   /** How long the instances of these members are still offered, ms. Default 60,000. */
   readonly keepMs?: number;
@@ -26,93 +25,203 @@ interface Loss {
   readonly atMs: number;
 }
 
+/** What the guard needs from its registry. */
+export interface MassLossPort {
+  readonly node: string;
+  readonly clock: Clock;
+  ping(member: string): Promise<unknown>;
+  /** Names of the members in other zones. A lost zone has rules of its own. */
+  abroad(): ReadonlySet<string>;
+  servicesOf(member: string): Iterable<string>;
+  /** The instances of this dead member stay in the rotation. */
+  keep(member: RegistryMember): void;
+  /** They leave it. */
+  drop(member: string): void;
+  /** The protection begins, because this many members are lost or do not answer. */
+  began(count: number, keepMs: number): void;
+}
+
 /**
- * Distinguishes a failure of this node's own network from failures of other members. If one service has
- * crashed everywhere, this is no failure of the network. So the members without this service must have
- * disappeared in the same share.
+ * Distinguishes a failure of this node's own network from failures of other members, and keeps the instances
+ * of dead members while it suspects the former. It has two signs: most members were declared dead, or most do
+ * not answer a ping after the first suspicion.
  */
 export class MassLossGuard {
   readonly #options: Required<MassLossOptions>;
-  readonly #servicesOf: (member: string) => Iterable<string>;
+  readonly #port: MassLossPort;
+  readonly #check: IsolationCheck;
+  /** Without this node. */
   readonly #live = new Set<string>();
   readonly #lost = new Map<string, Loss>();
+  /** The lost members whose instances are still offered. */
+  readonly #kept = new Set<string>();
   /** The check goes through all members, so it is done only after a certain number of losses. */
   #lookAt = 0;
-  isActive = false;
+  /** Ends the protection's timer; undefined while there is no protection. */
+  #cancelEnd: (() => void) | undefined;
+  /** Most members have not answered the running check yet, and the same for the last complete check. */
+  #isInDoubt = false;
+  #isCutOff = false;
+  #isStopped = false;
 
-  constructor(options: MassLossOptions, servicesOf: (member: string) => Iterable<string>) {
+  constructor(options: MassLossOptions, port: MassLossPort) {
     this.#options = { share: 0.5, withinMs: 60_000, keepMs: 60_000, ...options };
-    this.#servicesOf = servicesOf;
+    this.#port = port;
+    this.#check = new IsolationCheck({
+      clock: port.clock,
+      ping: (member) => port.ping(member),
+      sample: (count) => this.#sample(count),
+      found: (...result) => this.#onChecked(...result),
+    });
   }
 
-  get keepMs(): number {
-    return this.#options.keepMs;
-  }
-
-  /** Members that disappeared recently. */
-  get lost(): RegistryMember[] {
-    return [...this.#lost.values()].map(({ member }) => member);
-  }
-
-  /** A member is alive. Returns true when so many are back that the remaining ones must really be gone. */
-  noteAlive(name: string): boolean {
+  /** A member is alive, or suspected. */
+  noteLive(name: string, isSuspect: boolean): void {
+    if (name === this.#port.node) return;
     this.#live.add(name);
-    this.#lost.delete(name);
-    return this.isActive && !this.#isMany(this.#lost.size, this.#live.size);
+    this.#kept.delete(name);
+    const wasLost = this.#lost.delete(name);
+    if (isSuspect ? this.#size >= MEMBERS_MIN : wasLost && this.#isCutOff) this.#check.start();
+    this.#endIfOver();
   }
 
   /** A member left on purpose. */
   noteLeft(name: string): void {
     this.#live.delete(name);
     this.#lost.delete(name);
+    this.#kept.delete(name);
   }
 
-  /** A member failed. Returns true when, with this one, the node starts to suspect its own network. */
-  noteDead(nowMs: number, member: RegistryMember): boolean {
-    if (!this.#live.delete(member.name)) return false;
-    this.#lost.set(member.name, { member, atMs: nowMs });
-    if (this.isActive) return false;
-    for (const [name, { atMs }] of this.#lost) {
-      if (nowMs - atMs <= this.#options.withinMs) break;
-      this.#lost.delete(name);
+  /** A member failed. The guard keeps or drops its instances. */
+  noteDead(member: RegistryMember): void {
+    const { name } = member;
+    const nowMs = this.#port.clock.now();
+    if (this.#live.delete(name)) {
+      this.#lost.set(name, { member, atMs: nowMs });
+      if (this.#cancelEnd === undefined && this.#isMassLoss(nowMs)) this.#begin(this.#lost.size);
     }
-    const all = this.#live.size + this.#lost.size;
-    if (all < MEMBERS_MIN || !this.#isMany(this.#lost.size, this.#live.size)) {
+    if (this.#isProtecting && this.#lost.has(name)) this.#keep(member);
+    else this.#port.drop(name);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelEnd?.();
+  }
+
+  get #isProtecting(): boolean {
+    return this.#isInDoubt || this.#cancelEnd !== undefined;
+  }
+
+  /** Members that are live or recently lost, with this node. */
+  get #size(): number {
+    return 1 + this.#live.size + this.#lost.size;
+  }
+
+  #isMassLoss(nowMs: number): boolean {
+    this.#forgetOld(nowMs);
+    if (this.#size < MEMBERS_MIN || !this.#isMany(this.#lost.size, this.#live.size)) {
       this.#lookAt = 0;
       return false;
     }
-    if (this.#lost.size < this.#lookAt) return false;
-    this.#lookAt = this.#lost.size + Math.ceil(all / 64);
-    this.isActive = !this.#isOneService();
-    return this.isActive;
+    if (this.#lost.size < this.#lookAt && this.#live.size > 0) return false;
+    this.#lookAt = this.#lost.size + Math.ceil(this.#size / 64);
+    return !this.#isOneService([...this.#lost.keys()], [...this.#live]);
   }
 
-  /** Stops suspecting its own network. */
-  end(): void {
-    this.isActive = false;
+  #forgetOld(nowMs: number): void {
+    for (const [name, { atMs }] of this.#lost) {
+      if (nowMs - atMs <= this.#options.withinMs || this.#kept.has(name)) break;
+      this.#lost.delete(name);
+    }
+  }
+
+  #onChecked(silent: readonly string[], answering: readonly string[], isFinal: boolean): void {
+    if (this.#isStopped) return;
+    this.#forgetOld(this.#port.clock.now());
+    // The sample stands for all live members. Those that have died or left meanwhile are no part of it.
+    const missing = silent.filter((name) => this.#live.has(name));
+    const silentCount = (this.#live.size * missing.length) / Math.max(1, missing.length + answering.length);
+    const isCutOff =
+      this.#isMany(this.#lost.size + silentCount, this.#live.size - silentCount) &&
+      !this.#isOneService([...this.#lost.keys(), ...missing], answering);
+    this.#isInDoubt = isCutOff && !isFinal;
+    if (isFinal) this.#isCutOff = isCutOff;
+    if (this.#cancelEnd !== undefined) this.#endIfOver();
+    else if (!isCutOff) this.#dropKept();
+    else if (isFinal) this.#begin(this.#lost.size + Math.round(silentCount));
+  }
+
+  #begin(count: number): void {
+    const { clock } = this.#port;
+    const { keepMs } = this.#options;
+    this.#forgetOld(clock.now());
+    for (const { member } of this.#lost.values()) this.#keep(member);
+    this.#cancelEnd = clock.after(keepMs, () => this.#end());
+    this.#port.began(count, keepMs);
+  }
+
+  /** Ends the protection when so many members are back that the remaining ones must really be gone. */
+  #endIfOver(): void {
+    if (this.#cancelEnd && !this.#isCutOff && !this.#isMany(this.#lost.size, this.#live.size)) this.#end();
+  }
+
+  #end(): void {
+    this.#cancelEnd?.();
+    this.#cancelEnd = undefined;
+    this.#isCutOff = false;
     this.#lookAt = 0;
     this.#lost.clear();
+    this.#dropKept();
   }
 
+  #keep(member: RegistryMember): void {
+    this.#kept.add(member.name);
+    this.#port.keep(member);
+  }
+
+  #dropKept(): void {
+    const names = [...this.#kept];
+    this.#kept.clear();
+    for (const name of names) this.#port.drop(name);
+  }
+
+  /** Members of our zone, evenly spaced in the order in which we have learned of them. */
+  #sample(count: number): string[] {
+    const abroad = this.#port.abroad();
+    const near = [...this.#live].filter((name) => !abroad.has(name));
+    const length = Math.min(count, near.length);
+    // Each node starts elsewhere, so that not all ping the same members.
+    const start = Math.floor(this.#port.clock.now());
+    return Array.from(
+      { length },
+      (_, i) => near[(start + Math.floor((i * near.length) / length)) % near.length] as string,
+    );
+  }
+
+  /** `live` are others; this node counts as live too. */
   #isMany(lost: number, live: number): boolean {
-    return lost > (lost + live) * this.#options.share;
+    return lost > (lost + live + 1) * this.#options.share;
   }
 
-  /** True when a single service explains the losses: without its members, only few are lost. */
-  #isOneService(): boolean {
-    const lostWith = this.#countServices(this.#lost.keys());
-    const liveWith = this.#countServices(this.#live);
-    for (const [service, lost] of lostWith) {
-      const others = this.#lost.size - lost;
-      if (others < OTHERS_MIN || !this.#isMany(others, this.#live.size - (liveWith.get(service) ?? 0))) return true;
+  /**
+   * True when a single service explains the losses: without its members, only few are lost. Another member
+   * must be left to show that our network works.
+   */
+  #isOneService(lost: readonly string[], live: readonly string[]): boolean {
+    if (live.length === 0) return false;
+    const liveWith = this.#countServices([this.#port.node, ...live]);
+    for (const [service, count] of this.#countServices(lost)) {
+      const others = lost.length - count;
+      if (others < OTHERS_MIN || !this.#isMany(others, live.length - (liveWith.get(service) ?? 0))) return true;
     }
     return false;
   }
 
-  #countServices(members: Iterable<string>): Map<string, number> {
+  #countServices(members: readonly string[]): Map<string, number> {
     const counts = new Map<string, number>();
     for (const member of members)
-      for (const service of this.#servicesOf(member)) counts.set(service, (counts.get(service) ?? 0) + 1);
+      for (const service of this.#port.servicesOf(member)) counts.set(service, (counts.get(service) ?? 0) + 1);
     return counts;
   }
 }

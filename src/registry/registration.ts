@@ -1,5 +1,6 @@
 import { socketHost } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
+import { lacksDescriptors, NO_DESCRIPTORS } from '../util/descriptors.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Check, Checker, planCheck } from './check.ts';
@@ -75,6 +76,10 @@ export class Registration implements AsyncDisposable {
     this.#forget = forget;
     this.#checker = makeChecker(check, record.port, host, (isPassing) => {
       this.#isChecked = isPassing;
+      if (!isPassing && lacksDescriptors(this.problem)) {
+        const text = `${this.key} has left the rotation, because ${NO_DESCRIPTORS}: ${this.problem}`;
+        host.warn('HEARSAY_SOCKET_FAULT', { instance: this.key }, text);
+      }
       this.#updateStatus();
     });
   }

@@ -37,6 +37,8 @@ export interface RegistryHost {
   /** Names of the living members in other zones. Empty in a cluster without zones. */
   abroad(): ReadonlySet<string>;
   readonly zoneOf: ZoneReader;
+  /** Rejects when the member does not answer. */
+  ping(member: string): Promise<unknown>;
   /** Asks a member for the problem of one of its instances. */
   explain(member: string, key: string): Promise<string>;
   /** Warns the operators of this node about something that only they can correct. */
@@ -79,7 +81,6 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
   readonly #signals = new CallSignals((member) => this.#directory.hasMember(member));
-  #forgetGuard: () => void = () => {};
   readonly #own = new Map<string, Registration>();
   /** Callbacks that wait for a change, by service. */
   readonly #waiting = new Map<string, Set<() => void>>();
@@ -94,7 +95,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     this.#host = host;
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
-    this.#guard = massLoss ? new MassLossGuard(massLoss, (member) => this.#directory.servicesOf(member)) : undefined;
+    this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
     for (const member of host.members()) this.onMemberChange(member);
     const { map } = host;
     for (const owner of map.owners())
@@ -271,17 +272,13 @@ export class Registry<S extends ServicesOf<S> = Services> {
     const { name, status } = member;
     if (status === STATUS.alive || status === STATUS.suspect) {
       this.#directory.setMember(member);
-      if (this.#guard?.noteAlive(name)) this.#endMassLoss();
-      return;
-    }
-    if (status === STATUS.left) this.#guard?.noteLeft(name);
-    else if (this.#guard?.noteDead(this.#host.clock.now(), member)) this.#beginMassLoss(this.#guard);
-    if (status === STATUS.dead && this.#guard?.isActive) this.#directory.setMember(member);
-    else {
-      this.#directory.removeMember(name);
+      this.#guard?.noteLive(name, status === STATUS.suspect);
+    } else if (status === STATUS.left) {
+      this.#guard?.noteLeft(name);
       // A member that has left may still finish its calls.
-      if (status === STATUS.dead) this.#signals.abort(name);
-    }
+      this.#directory.removeMember(name);
+    } else if (this.#guard) this.#guard.noteDead(member);
+    else this.#drop(name);
   }
 
   /** For the cluster: a zone cannot be reached, or can be reached again. */
@@ -292,30 +289,30 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** For the cluster: it has stopped. */
   end(): void {
     this.#isEnded = true;
-    this.#forgetGuard();
+    this.#guard?.stop();
     for (const registration of this.#own.values()) registration.end();
     for (const waiting of this.#waiting.values()) for (const wake of [...waiting]) wake();
   }
 
-  #beginMassLoss(guard: MassLossGuard): void {
-    const { lost, keepMs } = guard;
-    for (const member of lost) this.#directory.setMember(member);
-    this.#forgetGuard = this.#host.clock.after(keepMs, () => this.#endMassLoss());
-    this.#host.warn(
-      'HEARSAY_MASS_LOSS',
-      { lost: lost.length, keepMs },
-      `${lost.length} members disappeared within seconds, so the network of ${JSON.stringify(this.#host.node)} may have a fault. Their services are still offered for ${keepMs / 1000} s, marked isStale`,
-    );
+  #makeGuard(options: MassLossOptions): MassLossGuard {
+    const host = this.#host;
+    return new MassLossGuard(options, {
+      ...host,
+      servicesOf: (member) => this.#directory.servicesOf(member),
+      keep: (member) => this.#directory.setMember(member),
+      drop: (member) => this.#drop(member),
+      began: (lost, keepMs) =>
+        host.warn(
+          'HEARSAY_MASS_LOSS',
+          { lost, keepMs },
+          `${lost} members disappeared within seconds, so the network of ${JSON.stringify(host.node)} may have a fault. Their services are still offered for ${keepMs / 1000} s, marked isStale`,
+        ),
+    });
   }
 
-  #endMassLoss(): void {
-    const lost = this.#guard?.lost ?? [];
-    this.#forgetGuard();
-    this.#guard?.end();
-    for (const { name } of lost) {
-      this.#directory.removeMember(name);
-      this.#signals.abort(name);
-    }
+  #drop(member: string): void {
+    this.#directory.removeMember(member);
+    this.#signals.abort(member);
   }
 
   #nearestFirst<T extends Pick<Instance, 'member'>>(all: readonly T[]): T[] {

@@ -223,25 +223,55 @@ describe('a registry', () => {
 });
 
 describe('a node that loses most members at once', () => {
-  /** Twelve nodes. The first six run `web`, the others run `db`. Node 11 is the caller. */
-  async function startServices(): Promise<{ sim: Simulation; caller: Registry; registries: Registry[] }> {
-    const { sim, registries } = startRegistries(12, { massLoss: { keepMs: 20_000 } });
-    for (const [i, registry] of registries.entries()) await registry.register({ name: i < 7 ? 'web' : 'db', port: 1 });
+  /** Twelve nodes. The first `webs` run `web`, the others run `db`. Node 11 is the caller. */
+  async function startServices(webs = 7): Promise<{ sim: Simulation; caller: Registry; registries: Registry[] }> {
+    const { sim, registries } = startRegistries(12);
+    for (const [i, registry] of registries.entries())
+      await registry.register({ name: i < webs ? 'web' : 'db', port: 1 });
     const caller = registries[11] as Registry;
-    await caller.ready('web', { atLeast: 7 });
-    await caller.ready('db', { atLeast: 5 });
+    await caller.ready('web', { atLeast: webs });
+    await caller.ready('db', { atLeast: 12 - webs });
     return { sim, registries, caller };
   }
 
-  it('a node that loses most members at once offers their services marked for a while, then forgets them', async () => {
+  it.each([7, 11])('a node that is cut off keeps all of %d instances for a minute, then forgets them', async (webs) => {
+    const { sim, caller } = await startServices(webs);
+    const heal = sim.partition(['n11']);
+    const counts = new Set<number>();
+    caller.follow(() => queueMicrotask(() => counts.add(ids(caller).length)));
+    await sim.runAsync(59_000);
+    expect([...counts]).toEqual([webs]);
+    expect(caller.instances('web').filter(({ isStale, status }) => isStale && status === 'warning')).not.toEqual([]);
+    await sim.untilAsync(() => ids(caller).length === 0, 120_000);
+    heal();
+    await sim.untilAsync(() => ids(caller).length === webs && ids(caller, 'db').length === 12 - webs, 60_000);
+    expect(caller.instances('web').some(({ isStale }) => isStale)).toBe(false);
+  });
+
+  it('a node in a small minority keeps the instances of the majority', async () => {
+    const { sim, caller } = await startServices(6);
+    const counts = new Set<number>();
+    caller.follow(() => queueMicrotask(() => counts.add(ids(caller).length + ids(caller, 'db').length)));
+    sim.partition(['n5', 'n11']);
+    await sim.runAsync(59_000);
+    expect([...counts]).toEqual([12]);
+  });
+
+  it('a node that was cut off for a moment drops a crashed instance at once afterwards', async () => {
     const { sim, caller } = await startServices();
     const heal = sim.partition(['n11']);
-    await sim.untilAsync(() => caller.instances('web').filter(({ isStale }) => isStale).length === 7, 60_000);
-    expect(caller.instances('web')[0]?.status).toBe('warning');
-    await sim.untilAsync(() => ids(caller).length === 0, 21_000);
+    await sim.runAsync(3000);
     heal();
-    await sim.untilAsync(() => ids(caller).length === 7 && ids(caller, 'db').length === 5, 60_000);
-    expect(caller.instances('web').some(({ isStale }) => isStale)).toBe(false);
+    await sim.untilAsync(() => sim.isConverged(), 60_000);
+    await sim.runAsync(1000);
+    sim.crash('n0');
+    await sim.untilAsync(() => ids(caller).length === 6, 1500);
+  });
+
+  it('a single crash is believed within a second by all', async () => {
+    const { sim, registries } = await startServices();
+    sim.crash('n0');
+    await sim.untilAsync(() => registries.slice(1).every((registry) => ids(registry).length === 6), 1000);
   });
 
   it('a crash of one service is believed at once, also when that service is most of the cluster', async () => {
