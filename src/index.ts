@@ -25,7 +25,7 @@ export type {
   LayerMessage,
   Message,
 } from './cluster/events.ts';
-export type { KeyRotation, KeySurvey } from './cluster/key-rotation.ts';
+export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/key-rotation.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';
 export type { LeafRegistration } from './cluster/leaf/offers.ts';
@@ -76,6 +76,7 @@ export type {
   MapStats,
   Namespace,
   SetOptions,
+  SnapshotOptions,
 } from './state/replicated-map.ts';
 export type { RestoredSnapshot } from './state/snapshot.ts';
 export {

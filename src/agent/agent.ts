@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { systemClock } from '../cluster/system-clock.ts';
 import { Cluster, type Delivery, HearsayError } from '../index.ts';
 import { routesOf } from './api/routes.ts';
@@ -6,12 +7,13 @@ import { type FirstMembers, findFirstMembers } from './first-members.ts';
 import { listen, refuseTaken } from './http/listen.ts';
 import type { HttpServer } from './http/port.ts';
 import { httpOptions, readTokens } from './http-settings.ts';
-import { KeyFile } from './key-file.ts';
+import { keepKeys } from './key-file.ts';
 import { LiveSettings } from './live-settings.ts';
 import { type AgentLogbook, openLog } from './log.ts';
 import { Operations } from './operations.ts';
-import { clusterOptions } from './options.ts';
+import { clusterOptions, readKeys } from './options.ts';
 import { answers, makeRuntimeFolder, removeStale, restrict, socketPath } from './places.ts';
+import { SavedFiles } from './saved-files.ts';
 import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
 import { LocalServices } from './services/local-services.ts';
@@ -38,6 +40,7 @@ export class Agent implements AgentContext {
   readonly catalog: Catalog;
   readonly services: LocalServices;
   readonly kv: KvStore;
+  readonly files: SavedFiles;
   readonly log: AgentLogbook;
   readonly version: string;
   readonly startedAt = Date.now();
@@ -47,7 +50,6 @@ export class Agent implements AgentContext {
   readonly metricSources: MetricSource[] = [];
   readonly #settings: LiveSettings;
   readonly #operations: Operations;
-  readonly #keyFile: KeyFile | undefined;
   readonly #first: FirstMembers;
   #server: HttpServer | undefined;
   /** Path of the unix socket. */
@@ -65,13 +67,12 @@ export class Agent implements AgentContext {
     this.cluster = cluster;
     this.catalog = new Catalog(cluster);
     this.services = new LocalServices(cluster, log, systemClock(true));
-    this.kv = new KvStore(cluster, log);
+    this.kv = new KvStore(cluster);
+    this.files = new SavedFiles(log);
     this.log = log;
     this.version = version;
     this.#settings = new LiveSettings(settings, readAgain, log);
     this.#operations = new Operations(this, settings.values);
-    const { keysFile } = settings.values;
-    this.#keyFile = keysFile === undefined ? undefined : new KeyFile(keysFile, cluster, log);
     this.ended = new Promise((resolve, reject) => {
       this.#end = resolve;
       cluster.on('error', reject);
@@ -96,7 +97,9 @@ export class Agent implements AgentContext {
     const cluster = await Cluster.start(clusterOptions(values, first.seeds, log.ofCluster()));
     const agent = new Agent(cluster, log, setup, first);
     try {
-      await agent.#keyFile?.update();
+      const { keysFile } = values;
+      if (keysFile !== undefined) await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], agent);
+      await agent.#operations.restore(values);
       await agent.#listen(http);
       await agent.#operations.start(values);
     } catch (error) {
@@ -211,7 +214,6 @@ export class Agent implements AgentContext {
   async #leave(): Promise<void> {
     this.state = 'leaving';
     this.#operations.leaving();
-    this.#keyFile?.stop();
     this.services.close();
     const { leaveTimeout } = this.#settings.values;
     const endsAt = Date.now() + leaveTimeout;

@@ -1,5 +1,6 @@
 import type { Cluster, Delivery, Logger } from '../index.ts';
 import type { Metric } from '../metrics/text.ts';
+import type { SavedFiles } from './saved-files.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
 import type { LocalServices } from './services/local-services.ts';
@@ -33,6 +34,8 @@ export interface AgentContext {
   readonly services: LocalServices;
   /** Keys and values for programs that were written for Consul. */
   readonly kv: KvStore;
+  /** What the agent keeps on disk for its next start. */
+  readonly files: SavedFiles;
   readonly log: AgentLog;
   /** Version of the package. */
   readonly version: string;

@@ -1,51 +1,33 @@
-import { renameSync, writeFileSync } from 'node:fs';
+import { writeWhole } from '../cluster/whole-file.ts';
 import type { Cluster } from '../index.ts';
-import type { AgentLogbook } from './log.ts';
+import type { AgentLog } from './context.ts';
+import type { SavedFiles } from './saved-files.ts';
 
-/** How often the keys are looked at, ms. Any member may change those of all. */
-const LOOK_MS = 2000;
+/** With these errors the file is the operator's to change, as a mounted secret is. */
+const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
- * Writes the keys of the cluster into a file when they change, so that the agent has them after a restart.
+ * Keeps the cluster's keys in a file for the next start. A step of a rotation is confirmed only when it is on
+ * disk. `saved`: the keys that the file has now, in base64.
  */
-export class KeyFile {
-  readonly #path: string;
-  readonly #cluster: Cluster;
-  readonly #log: AgentLogbook;
-  readonly #timer: NodeJS.Timeout;
-  #written = '';
-  #hasFailed = false;
-
-  constructor(path: string, cluster: Cluster, log: AgentLogbook) {
-    this.#path = path;
-    this.#cluster = cluster;
-    this.#log = log;
-    this.#timer = setInterval(() => void this.update().catch(() => undefined), LOOK_MS);
-  }
-
-  async update(): Promise<void> {
-    const keys = await this.#cluster.keys.list();
-    const text = `${JSON.stringify(
-      keys.map((key) => Buffer.from(key).toString('base64')),
-      undefined,
-      2,
-    )}\n`;
-    if (keys.length === 0 || text === this.#written) return;
-    try {
-      // A crash in the middle must not leave half a file.
-      writeFileSync(`${this.#path}.new`, text, { mode: 0o600 });
-      renameSync(`${this.#path}.new`, this.#path);
-      if (this.#written !== '') this.#log.info({ file: this.#path, keys: keys.length }, 'the keys have changed');
-      this.#written = text;
-      this.#hasFailed = false;
-    } catch (err) {
-      if (!this.#hasFailed)
-        this.#log.warn({ err }, 'keysFile cannot be written: after a restart the agent has old keys');
-      this.#hasFailed = true;
+export async function keepKeys(
+  path: string,
+  saved: readonly string[],
+  { cluster, files, log }: { readonly cluster: Cluster; readonly files: SavedFiles; readonly log: AgentLog },
+): Promise<void> {
+  let keys = saved;
+  const file = files.add(path, () => writeWhole(path, [Buffer.from(`${JSON.stringify(keys, undefined, 2)}\n`)]));
+  const save = (next: readonly Uint8Array[]): Promise<boolean> => {
+    const texts = next.map((key) => Buffer.from(key).toString('base64'));
+    if (texts.join() !== keys.join()) {
+      if (keys.length > 0) log.info({ file: path, keys: texts.length }, 'the keys have changed');
+      keys = texts;
+      file.changed();
     }
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-  }
+    return file.save();
+  };
+  await cluster.keys.onChange(async (next) => {
+    if (!(await save(next)) && !READ_ONLY.includes(file.problem ?? '')) throw new Error(`keysFile: ${file.problem}`);
+  });
+  await save(await cluster.keys.list());
 }

@@ -41,11 +41,15 @@ export class Operations {
     agent.metricSources.push(() => this.#handlers.metrics());
   }
 
+  /** Loads what the last run has saved. No request may come before this. */
+  restore(settings: Settings): Promise<void> {
+    return this.#services.start(settings);
+  }
+
   /** Resolves when members were looked for once. The agent is ready then, also when nobody was found. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
     this.#dns = await startDns(this.#agent, settings);
-    await this.#services.start(settings);
     await this.#finder.start();
   }
 
@@ -76,7 +80,11 @@ export class Operations {
 
   /** The agent has left. Scripts that hear of it have this time to end. */
   async close(deadlineMs: number): Promise<void> {
-    await Promise.all([this.#services.close(), this.#handlers.close(deadlineMs), this.#monitoring?.close(deadlineMs)]);
+    await Promise.all([
+      this.#agent.files.close(),
+      this.#handlers.close(deadlineMs),
+      this.#monitoring?.close(deadlineMs),
+    ]);
     this.#systemd.stop();
   }
 

@@ -11,15 +11,16 @@ export function healthCommand(): Command {
     'HEALTHCHECK CMD hearsay health',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);
-    let state = 'ready';
+    let answer: string;
     try {
-      await agent.text('GET', '/readyz');
+      answer = await agent.text('GET', '/readyz');
     } catch (error) {
       if (!(error instanceof AgentRefused)) throw error;
-      state = error.message;
+      answer = error.message;
       process.exitCode = EXIT_FAILED;
     }
-    if (flags.format === 'json') printJson({ state });
-    else process.stdout.write(`${state}\n`);
+    const [state, ...problems] = answer.trimEnd().split('\n');
+    if (flags.format === 'json') printJson(problems.length > 0 ? { state, problems } : { state });
+    else process.stdout.write(`${answer.trimEnd()}\n`);
   });
 }

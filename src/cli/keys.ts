@@ -2,6 +2,8 @@ import { Command } from 'commander';
 import type { Keyring } from '../agent/api/keyring.ts';
 import { keysIn } from '../agent/input/secrets.ts';
 import { InputError, readTextOrInput } from '../agent/input/text.ts';
+import type { KeyRotation } from '../index.ts';
+import { printable } from '../util/printable.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { EXIT_FAILED } from './options.ts';
 import { printJson, warn } from './output.ts';
@@ -89,13 +91,19 @@ function step(
       : 'of the key, as `hearsay keys list` shows it';
   return clientCommand(name, description, example)
     .argument(`<${argument}>`, meaning)
-    .action(async (given: string, flags: ClientFlags) => {
+    .option('--force', 'go on without members that have failed or do not answer; they are cut off')
+    .action(async (given: string, flags: ClientFlags & { readonly force?: boolean }) => {
       const Key = argument === 'file' ? await keyIn(given) : given.trim();
       const agent = await connect(flags);
       const [method, path] = STEPS[name];
-      const answer = await agent.json(method, path, { body: JSON.stringify({ Key }), answerMs: 0 });
+      const request = { body: JSON.stringify({ Key }), answerMs: 0 };
+      const answer = await agent.json<KeyRotation>(method, flags.force ? `${path}?force` : path, request);
+      for (const { name, why } of answer.missing) warn(printable(`left out: ${name} ${why}`));
       if (flags.format === 'json') printJson(answer);
-      else process.stdout.write(`done on all members\n${name === 'rotate' ? `${IN_SETTINGS}\n` : ''}`);
+      else
+        process.stdout.write(
+          `done on all ${answer.missing.length > 0 ? 'other ' : ''}members\n${name === 'rotate' ? `${IN_SETTINGS}\n` : ''}`,
+        );
     });
 }
 

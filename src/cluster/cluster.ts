@@ -428,7 +428,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   );
 
   /** The keys of this node. rotate() changes those of all members. */
-  readonly keys = new ClusterKeys((name, ...args) => this.#call(name, ...args));
+  readonly keys = new ClusterKeys((name, ...args) => this.#call(name, ...args), this.#questions);
 
   /**
    * Events as an async iterator, without 'rejoined', 'progress', 'error' and 'handle' (use on() for those).

@@ -233,12 +233,12 @@ export class CommandRunner {
     useKey: async (key) => void this.#driver.keyring.use(key),
     removeKey: async (key) => void this.#driver.keyring.remove(key),
     keys: async () => this.#driver.keyring.keys,
-    rotateKeys: async (next) => rotateKeys(next, this.#keyPort()),
-    changeKeys: async (step, key) => {
+    rotateKeys: async (next, isForced) => rotateKeys(next, this.#keyPort(), isForced),
+    changeKeys: async (step, key, isForced) => {
       const port = this.#keyPort();
-      if (step === 'remove') return removeFromAll(typeof key === 'string' ? key : fingerprintOf(key), port);
+      if (step === 'remove') return removeFromAll(typeof key === 'string' ? key : fingerprintOf(key), port, isForced);
       const found = typeof key === 'string' ? this.#driver.keyring.find(key) : key;
-      if (found) return stepOnAll(step, found, port);
+      if (found) return stepOnAll(step, found, port, isForced);
       throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
     },
     surveyKeys: async () => surveyKeys(this.#keyPort()),

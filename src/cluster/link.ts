@@ -39,9 +39,12 @@ export interface HostCommands {
   removeKey: { args: [key: Uint8Array]; answer: undefined };
   keys: { args: []; answer: readonly Uint8Array[] };
   /** Gives all members this key and removes their others. */
-  rotateKeys: { args: [next: Uint8Array]; answer: KeyRotation };
+  rotateKeys: { args: [next: Uint8Array, isForced: boolean]; answer: KeyRotation };
   /** Does one step at all members. `key` may be a fingerprint, except for `add`. */
-  changeKeys: { args: [step: 'add' | 'use' | 'remove', key: Uint8Array | string]; answer: KeyRotation };
+  changeKeys: {
+    args: [step: 'add' | 'use' | 'remove', key: Uint8Array | string, isForced: boolean];
+    answer: KeyRotation;
+  };
   surveyKeys: { args: []; answer: KeySurvey };
   stop: { args: []; answer: undefined };
 }

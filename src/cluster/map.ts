@@ -11,6 +11,7 @@ import type {
   Namespace,
   ReplicatedMap,
   SetOptions,
+  SnapshotOptions,
 } from '../state/replicated-map.ts';
 import { MAGIC_BYTES_MAX, newerVersionProblem, type RestoredSnapshot } from '../state/snapshot.ts';
 import type { Clock } from '../util/clock.ts';
@@ -304,12 +305,12 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * changed in the meantime. Resolves with the number of bytes. Rejects with ERR_SNAPSHOT_FAILED, also when
    * the file is a snapshot from a newer version.
    */
-  snapshot(file: string): Promise<number> {
+  snapshot(file: string, options?: SnapshotOptions): Promise<number> {
     return this.#queue(async () => {
       try {
         const problem = newerVersionProblem(await readStart(file, MAGIC_BYTES_MAX));
         if (problem !== undefined) throw new Error(problem);
-        return await writeWhole(file, this.#map.snapshot());
+        return await writeWhole(file, this.#map.snapshot(options));
       } catch (cause) {
         throw failed('write', file, cause);
       }

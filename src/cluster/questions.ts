@@ -54,6 +54,8 @@ export class Questions {
   handler: QuestionHandler | undefined;
   /** Describes the problem of an instance that runs on this node. */
   explainer: ((instance: string) => string) | undefined;
+  /** Saves the keys after another member has changed them. */
+  keySaver: (() => Promise<void>) | undefined;
   /** Number of questions that the handler has not answered yet. */
   #open = 0;
 
@@ -115,9 +117,20 @@ export class Questions {
     const { outcome, data } =
       layer === 'broadcast' || event[8] === ABOUT.program
         ? await this.#answer({ from, data: asked })
-        : this.#explain(event[8], asked);
+        : event[8] === ABOUT.keys
+          ? await this.#saveKeys()
+          : this.#explain(event[8], asked);
     // When the node stops, nobody waits for the answer.
     await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
+  }
+
+  async #saveKeys(): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+    try {
+      await this.keySaver?.();
+      return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
+    } catch (error) {
+      return failed(`cannot save its keys: ${error instanceof Error ? error.message : String(error)}`);
+    }
   }
 
   #explain(about: number | undefined, instance: Uint8Array): { readonly outcome: number; readonly data: Uint8Array } {

@@ -21,8 +21,8 @@ export interface AnswererPort {
   /** Passes a question to the application's thread. Returns false when `from` is no living member. */
   emit(from: string, id: number, about: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
-  /** Does a step of a key change and returns the answer. */
-  keyStep(nowMs: number, data: Uint8Array): Uint8Array;
+  /** Does a step of a key change and returns the answer; undefined when the program gives it. */
+  keyStep(nowMs: number, data: Uint8Array): Uint8Array | undefined;
   refuse(): void;
 }
 
@@ -57,7 +57,8 @@ export class Answerer {
     const timeoutMs = new DataView(data.buffer, data.byteOffset).getUint32(1, true);
     const open: Open = { from, id, endMs: nowMs + timeoutMs, isEmitted: false, answer: undefined };
     this.#open.set(key, open);
-    if (data[0] === ABOUT.keys) this.#answer(nowMs, open, this.#port.keyStep(nowMs, data.subarray(5)));
+    const answer = data[0] === ABOUT.keys ? this.#port.keyStep(nowMs, data.subarray(5)) : undefined;
+    if (answer) this.#answer(nowMs, open, answer);
     else this.#emit(nowMs, open, data);
   }
 

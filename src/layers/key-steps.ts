@@ -1,6 +1,7 @@
-import { bytesEqual, bytesOf, concatBytes, fromHex, toHex } from '../util/bytes.ts';
+import type { MemberChange } from '../protocol/layer.ts';
+import { bytesEqual, bytesOf, concatBytes, fromHex, textOf, toHex } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { fingerprintOf, type Keyring } from '../wire/keyring.ts';
+import { FINGERPRINT_BYTES, fingerprintOf, type Keyring } from '../wire/keyring.ts';
 import { outcomeOf } from './answers.ts';
 import { OUTCOME } from './questions.ts';
 
@@ -14,7 +15,10 @@ export const KEY_STEP = {
   keep: 2,
   /** Forget the key with the fingerprint that follows. */
   remove: 3,
-  /** Answer with the fingerprints of all keys, the primary first. */
+  /**
+   * Answer with the fingerprints of all keys, the primary first. When a 1 follows, add a fingerprint of zeros
+   * and the names of failed members, each with its length (u16) in front.
+   */
   list: 4,
 } as const;
 /**
@@ -22,6 +26,11 @@ export const KEY_STEP = {
  * leave members without a common key.
  */
 export const ROTATION_MS = 30_000;
+
+/** Failed members that are remembered, for how long (ms), and how many of them an answer names. */
+const FAILED_MAX = 1024;
+const FAILED_MS = 24 * 3600 * 1000;
+const NAMED_MAX = 16;
 
 /** The keys of a node and their settings, with the names of the engine's settings. */
 export interface KeyAccess {
@@ -43,19 +52,33 @@ export class KeySteps {
   readonly #access: KeyAccess;
   #key: Uint8Array | undefined;
   #untilMs = 0;
+  /** When members have failed that have neither returned nor been given up. The oldest first. */
+  readonly #failedMs = new Map<string, number>();
+  /** The program saves the keys, so it answers a change when it has done so. */
+  isSavedByProgram = false;
 
   constructor(access: KeyAccess) {
     this.#access = access;
   }
 
-  /** Does a step and returns the answer. */
-  handleStep(nowMs: number, data: Uint8Array): Uint8Array {
+  /** The member table forgets a failed member long before it stops looking for it. */
+  noteMember(nowMs: number, name: string, change: MemberChange): void {
+    this.#failedMs.delete(name);
+    if (change !== 'dead') return;
+    if (this.#failedMs.size >= FAILED_MAX) this.#failedMs.delete(this.#failedMs.keys().next().value as string);
+    this.#failedMs.set(name, nowMs);
+  }
+
+  /** Does a step and returns the answer; undefined when the program gives it. */
+  handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
     const { keyring } = this.#access;
     if (keyring === undefined || !isSealed(this.#access))
       return outcomeOf(OUTCOME.unable, bytesOf('takes or sends messages without encryption'));
     const step = data[0] as number;
-    if (step === KEY_STEP.list)
-      return outcomeOf(OUTCOME.answer, concatBytes(keyring.keys.map((key) => fromHex(fingerprintOf(key)))));
+    if (step === KEY_STEP.list) {
+      const fingerprints = keyring.keys.map((key) => fromHex(fingerprintOf(key)));
+      return outcomeOf(OUTCOME.answer, concatBytes([...fingerprints, ...(data[1] === 1 ? this.#failed(nowMs) : [])]));
+    }
     const key = data.slice(1);
     if (step !== KEY_STEP.remove && this.#key && !bytesEqual(this.#key, key) && nowMs < this.#untilMs)
       return outcomeOf(
@@ -71,8 +94,35 @@ export class KeySteps {
     // After the last step the member is ready for the next change.
     this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
     this.#untilMs = nowMs + ROTATION_MS;
-    return outcomeOf(OUTCOME.answer, new Uint8Array(0));
+    // Members that are still missing cannot come back with their keys.
+    if (step === KEY_STEP.keep) this.#failedMs.clear();
+    return this.isSavedByProgram ? undefined : outcomeOf(OUTCOME.answer, new Uint8Array(0));
   }
+
+  #failed(nowMs: number): Uint8Array[] {
+    const recent = [...this.#failedMs].filter(([, atMs]) => nowMs - atMs < FAILED_MS).slice(-NAMED_MAX);
+    const names = recent.map(([name]) => bytesOf(name));
+    const fields = names.flatMap((name) => [Uint8Array.of(name.length & 255, name.length >>> 8), name]);
+    return [new Uint8Array(FINGERPRINT_BYTES), ...fields];
+  }
+}
+
+/** Reads the answer to the step `list`. Older versions name no failed members. */
+export function parseKeyList(answer: Uint8Array): { readonly fingerprints: string[]; readonly failed: string[] } {
+  const list = { fingerprints: [] as string[], failed: [] as string[] };
+  let at = 0;
+  while (at + FINGERPRINT_BYTES <= answer.length) {
+    const fingerprint = answer.subarray(at, at + FINGERPRINT_BYTES);
+    at += FINGERPRINT_BYTES;
+    if (fingerprint.every((byte) => byte === 0)) break;
+    list.fingerprints.push(toHex(fingerprint));
+  }
+  while (at + 2 <= answer.length && list.failed.length < NAMED_MAX) {
+    const end = at + 2 + ((answer[at] as number) | ((answer[at + 1] as number) << 8));
+    list.failed.push(textOf(answer.subarray(at + 2, end)));
+    at = end;
+  }
+  return list;
 }
 
 function follow(keyring: Keyring, step: number, key: Uint8Array): void {

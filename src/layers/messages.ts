@@ -1,7 +1,7 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
 import { Answerer } from './answers.ts';
 import { FirstContacts } from './first-contacts.ts';
-import { type KeyAccess, KeySteps } from './key-steps.ts';
+import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
 import { encodeLetter, LETTER, type Letter, parseLetter } from './letter.ts';
 import { ABOUT, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
 import { type Arrival, Senders } from './senders.ts';
@@ -27,8 +27,8 @@ export interface AnswerRequest {
 
 /**
  * Messages of programs to single members: those of send(), which an observer cannot repeat, and questions,
- * which each member answers. Its commands are `ask`, `answer` and `declaredDead`. A question of another
- * member comes as an event with its id (f64), its subject (u8) and the data.
+ * which each member answers. Its commands are `ask`, `answer`, `declaredDead` and `savesKeys`. A question of
+ * another member comes as an event with its id (f64), its subject (u8) and the data.
  */
 export const messages: LayerKind<KeyAccess | undefined> = {
   id: 3,
@@ -42,6 +42,9 @@ class Messages implements Layer {
   readonly #senders: Senders;
   readonly #asker: Asker;
   readonly #answerer: Answerer;
+  readonly #keys: KeySteps;
+  /** Only with keys, because it costs time for each change of a member. */
+  readonly memberChanged?: NonNullable<Layer['memberChanged']>;
   readonly #contacts = new FirstContacts();
   /** The parts that have timers. */
   readonly #parts: readonly { readonly dueMs: number | undefined; tick(nowMs: number): void }[];
@@ -51,6 +54,8 @@ class Messages implements Layer {
   constructor(port: LayerPort, access: KeyAccess = {}) {
     this.#port = port;
     const keys = new KeySteps(access);
+    this.#keys = keys;
+    if (isSealed(access)) this.memberChanged = (nowMs, { name }, change) => keys.noteMember(nowMs, name, change);
     const randomId = (): number => this.#randomId();
     this.#senders = new Senders({
       randomId,
@@ -106,6 +111,9 @@ class Messages implements Layer {
     else if (name === 'declaredDead') {
       const notice = { to: args as string[], about: ABOUT.declaredDead, data: NO_DATA, timeoutMs: NOTICE_MS };
       this.#asker.ask(nowMs, notice, answer);
+    } else if (name === 'savesKeys') {
+      this.#keys.isSavedByProgram = args === true;
+      answer(undefined);
     } else if (name === 'answer') {
       const { to, id, outcome, data } = args as AnswerRequest;
       this.#answerer.answer(nowMs, to, id, outcome, data);

@@ -147,7 +147,7 @@ export class Replica {
   #wantsFull = false;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
-  /** The latest stamp in a restored snapshot; 0 without one. */
+  /** The latest stamp in the oldest restored snapshot; 0 without one. */
   restoredMs = 0;
   /** Number of calls of hold() that are not released, and the messages that wait for that. */
   #holds = 0;

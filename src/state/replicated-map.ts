@@ -18,6 +18,11 @@ export interface SetOptions {
   readonly ttlMs?: number;
 }
 
+export interface SnapshotOptions {
+  /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
+  readonly keys?: Iterable<string>;
+}
+
 /** A change in a map. */
 export interface MapChange {
   /** 'expire': its time to live is over, or its owner is gone. */
@@ -313,8 +318,9 @@ export class ReplicatedMap {
   }
 
   /** The pieces of a snapshot, about ten thousand bytes each. The map may be changed between them. */
-  snapshot(): IterableIterator<Uint8Array> {
-    return snapshotChunks(this.#store, this.name);
+  snapshot({ keys }: SnapshotOptions = {}): IterableIterator<Uint8Array> {
+    const chosen = keys && Array.from(keys, (key) => recordKey(SPACE.shared, NO_GROUP, bytesOf(key)));
+    return snapshotChunks(this.#store, this.name, chosen);
   }
 
   /**
@@ -324,7 +330,8 @@ export class ReplicatedMap {
   restore(bytes: Uint8Array): RestoredSnapshot {
     this.#assertOpen();
     const { latestMs, ...restored } = restoreSnapshot(this.#store, this.name, this.#now(), bytes);
-    this.#replica.restoredMs = latestMs;
+    const replica = this.#replica;
+    if (latestMs > 0) replica.restoredMs = Math.min(replica.restoredMs || latestMs, latestMs);
     return restored;
   }
 
@@ -341,7 +348,7 @@ export class ReplicatedMap {
     };
   }
 
-  /** True when this copy knows of all deletions since the last restored snapshot was taken. */
+  /** True when this copy knows of all deletions since the oldest restored snapshot was taken. */
   get knowsDeletionsSinceSnapshot(): boolean {
     const { restoredMs } = this.#replica;
     return restoredMs === 0 || this.#replica.historyMs(this.#now()) <= restoredMs;

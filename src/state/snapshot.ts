@@ -40,23 +40,28 @@ export interface RestoredSnapshot {
 
 /**
  * Makes the pieces of a snapshot. Coverage is written first and the records afterwards. So the file contains
- * every record that it claims to cover, or a newer one, even when the map changes while it is written.
+ * every record that it claims to cover, or a newer one, even when the map changes while it is written. With
+ * `keys` it has only the records of these keys, and claims nothing else.
  */
-export function* snapshotChunks(store: MapStore, name: string): IterableIterator<Uint8Array> {
+export function* snapshotChunks(
+  store: MapStore,
+  name: string,
+  keys?: readonly Uint8Array[],
+): IterableIterator<Uint8Array> {
   const frames = new Frames();
   yield MAGIC;
   frames.feed(MAGIC);
   yield frames.frame(FRAME.name, bytesOf(name));
-  const versions = [...store.log.versions()];
+  const versions = keys ? [] : [...store.log.versions()];
   for (let i = 0; i < versions.length; i += VERSIONS_MAX)
     yield frames.frame(FRAME.versions, encodeVersions(versions.slice(i, i + VERSIONS_MAX)));
-  const dormant = [...store.dormants];
+  const dormant = keys ? [] : [...store.dormants];
   for (let i = 0; i < dormant.length; i += DORMANT_MAX)
     yield frames.frame(FRAME.dormant, encodeDormant(dormant.slice(i, i + DORMANT_MAX)));
   let body = new MessageWriter(FRAME_BYTES);
   let writer = new EntryWriter(body);
   let count = 0;
-  for (const slot of store.all()) {
+  for (const slot of keys ? slotsOf(store, keys) : store.all()) {
     writer.entry(store.read(slot));
     if (++count < ENTRIES_MAX && body.length < FRAME_BYTES) continue;
     yield frames.frame(FRAME.entries, counted(count, body));
@@ -67,7 +72,7 @@ export function* snapshotChunks(store: MapStore, name: string): IterableIterator
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
   // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
   const graves = new MessageWriter();
-  writeGraves(graves, store.graves);
+  writeGraves(graves, keys ? [] : store.graves);
   // The first readers of this format do not know the frame, so it is left out when it has only its count.
   if (graves.length > 1) yield frames.frame(FRAME.graves, graves.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
@@ -176,6 +181,13 @@ function addPart(contents: Contents, kind: number, body: Uint8Array, at: number)
   else if (kind === FRAME.graves) contents.graves.push(...readGraves(input));
   else if (kind !== FRAME.end) throw invalid(`the frame at byte ${at} is of an unknown kind`);
   if (!input.isWhole()) throw invalid(`the frame at byte ${at} cannot be read`);
+}
+
+function* slotsOf(store: MapStore, keys: readonly Uint8Array[]): IterableIterator<number> {
+  for (const key of keys) {
+    const slot = store.table.find(key);
+    if (slot >= 0) yield slot;
+  }
 }
 
 function encodeVersions(versions: readonly WriterVersion[]): Uint8Array {

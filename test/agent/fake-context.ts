@@ -1,4 +1,5 @@
 import { AgentLogbook } from '../../src/agent/log.ts';
+import { SavedFiles } from '../../src/agent/saved-files.ts';
 import { Catalog } from '../../src/agent/services/catalog.ts';
 import { KvStore } from '../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../src/agent/services/local-services.ts';
@@ -12,7 +13,8 @@ export function fakeContext(cluster: Cluster) {
     cluster,
     catalog: new Catalog(cluster),
     services: new LocalServices(cluster, log, systemClock(true)),
-    kv: new KvStore(cluster, log),
+    kv: new KvStore(cluster),
+    files: new SavedFiles(log),
     log,
     version: '1.2.3',
     startedAt: 1_700_000_000_000,

@@ -85,6 +85,48 @@ describe('keys.rotate()', () => {
     expect(keysOf(sim)).toEqual({ a: [textOf(NEXT)], b: [textOf(NEXT)], c: [textOf(NEXT)] });
   });
 
+  it('keys.rotate() is not complete minutes into a partition, also on a member that has started since', async () => {
+    const sim = encrypted(['a', 'b', 'c', 'd']);
+    sim.partition(['c', 'd']);
+    await sim.runAsync(300_000);
+    add(sim, 'new');
+    sim.partition(['c', 'd']);
+    await sim.cluster('new').join(['a']);
+    await sim.runAsync(1000);
+    for (const name of ['a', 'new']) {
+      const { isComplete, missing } = await sim.cluster(name).keys.rotate(NEXT);
+      expect([isComplete, missing.map((one) => one.name).sort()]).toEqual([false, ['c', 'd']]);
+    }
+    sim.network.clear();
+    await sim.untilAsync(() => sim.isConverged(), 120_000);
+    expect(await sim.cluster('new').keys.rotate(NEXT)).toEqual({ isComplete: true, missing: [] });
+  });
+
+  it('keys.rotate() with force goes on without unreachable members, and names them', async () => {
+    const sim = encrypted(['a', 'b', 'c', 'd'], {}, { profile: 'lan' });
+    sim.crash('d');
+    await sim.runAsync(120_000);
+    sim.pause('c', 6000);
+    const { isComplete, missing } = await sim.cluster('a').keys.rotate(NEXT, { force: true });
+    expect([isComplete, missing.map(({ name }) => name).sort()]).toEqual([true, ['c', 'd']]);
+    expect(keysOf(sim)).toMatchObject({ a: [textOf(NEXT)], b: [textOf(NEXT)] });
+  });
+
+  it('keys.rotate() waits until each program has saved each step, and stops when one cannot', async () => {
+    const sim = encrypted(['a', 'b']);
+    const saved: string[][] = [];
+    let isFull = true;
+    await sim.cluster('b').keys.onChange(async (keys) => {
+      if (isFull) throw new Error('the disk is full');
+      saved.push(keys.map(textOf));
+    });
+    const missing = [{ name: 'b', why: 'cannot save its keys: the disk is full' }];
+    expect(await sim.cluster('a').keys.rotate(NEXT)).toEqual({ isComplete: false, missing });
+    isFull = false;
+    expect(await sim.cluster('a').keys.rotate(NEXT)).toEqual({ isComplete: true, missing: [] });
+    expect(saved).toEqual([BOTH, BOTH.toReversed(), [textOf(NEXT)]]);
+  });
+
   it('keys.rotate() is refused while another key change is under way', async () => {
     const sim = encrypted(['a', 'b', 'c']);
     const results = await Promise.all([sim.cluster('a').keys.rotate(NEXT), sim.cluster('b').keys.rotate(OTHER)]);

@@ -1,9 +1,9 @@
-import type { HearsayError, KeyRotation } from '../../index.ts';
+import type { HearsayError, KeyChangeOptions, KeyRotation } from '../../index.ts';
 import { printable } from '../../util/printable.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
-import { bodyOf } from '../http/query.ts';
+import { bodyOf, isOn } from '../http/query.ts';
 import { refusing } from './actions.ts';
 
 /** The answer to `GET /v1/operator/keyring`: a list with this one, as Consul has it. */
@@ -30,15 +30,16 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
     method: Route['method'],
     path: string,
     summary: string,
-    run: (key: string) => Promise<KeyRotation>,
+    run: (key: string, options: KeyChangeOptions) => Promise<KeyRotation>,
   ): Route => ({
     method,
     path,
     access: 'write',
     summary,
+    query: { force: 'Goes on without members that have failed or do not answer. They are cut off.' },
     handle: (request) =>
       encrypted(async () => {
-        const result = await run(keyOf(request));
+        const result = await run(keyOf(request), { force: isOn(request.query, 'force') });
         log.info({ request: `${method} ${path}`, complete: result.isComplete }, 'the keys of all members were changed');
         if (result.isComplete) return json(result);
         throw new HttpError(500, complaintOf(result));
@@ -67,16 +68,20 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
           return json([ring]);
         }),
     },
-    change('POST', PATH, `Lets all members accept another key. ${BODY}`, (key) => keys.change('add', key)),
-    change('PUT', PATH, `Lets all members encrypt with a key that they have. ${BODY}`, (key) =>
-      keys.change('use', key),
+    change('POST', PATH, `Lets all members accept another key. ${BODY}`, (key, options) =>
+      keys.change('add', key, options),
     ),
-    change('DELETE', PATH, `Lets all members forget a key. ${BODY}`, (key) => keys.change('remove', key)),
+    change('PUT', PATH, `Lets all members encrypt with a key that they have. ${BODY}`, (key, options) =>
+      keys.change('use', key, options),
+    ),
+    change('DELETE', PATH, `Lets all members forget a key. ${BODY}`, (key, options) =>
+      keys.change('remove', key, options),
+    ),
     change(
       'POST',
       '/v1/hearsay/keyring/rotate',
       `Gives all members a new key, and removes the old ones: all three steps. ${BODY}`,
-      (key) => keys.rotate(key),
+      (key, options) => keys.rotate(key, options),
     ),
   ];
 }
@@ -94,7 +99,7 @@ function complaintOf({ missing }: KeyRotation): string {
     many,
     ...missing.map(({ name, why }) => printable(`  ${name}  ${why}`)),
     'Until they have, all members accept the old key too, so nobody is cut off. Do this again when they answer.',
-    'If members that failed will not come back, give them up first: hearsay prune',
+    'If members that failed will not come back, give them up first (hearsay prune), or use --force.',
   ].join('\n');
 }
 

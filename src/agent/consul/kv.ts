@@ -5,6 +5,7 @@ import { isEmptyList, type Question } from '../api/blocking.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
 import { isOn, parameter } from '../http/query.ts';
+import { warningHeaders } from '../saved-files.ts';
 import { entriesBelow, type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
 import { KvIndex } from './kv-index.ts';
@@ -80,7 +81,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
           if (request.body.length > VALUE_BYTES_MAX)
             throw new HttpError(413, `A value may have ${VALUE_BYTES_MAX} bytes, because every agent holds it.`);
           writeEntry(await open(), key, request.body, flags, index.next);
-          return json(true);
+          return json(true, warningHeaders(await context.kv.commit([key])));
         }),
     },
     {
@@ -95,9 +96,9 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
           const isRecursive = isOn(request.query, 'recurse');
           const key = keyOf(request, isRecursive);
           const map = await open();
-          if (!isRecursive) map.delete(key);
-          else for (const one of [...map.keys({ prefix: key })]) map.delete(one);
-          return json(true);
+          const keys = isRecursive ? [...map.keys({ prefix: key })] : [key];
+          for (const one of keys) map.delete(one);
+          return json(true, warningHeaders(await context.kv.commit(keys)));
         }),
     },
   ];

@@ -3,6 +3,7 @@ import { BlockingQueries } from '../api/blocking.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
+import { NOT_SAVED, warningHeaders } from '../saved-files.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';
 import { aboutService, catalogRoutes } from './catalog.ts';
@@ -35,7 +36,7 @@ export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[
   const context: ConsulContext = { cluster, catalog, services, kv, log, blocking, consistentAsStale };
   follow(context);
   return [
-    ...localRoutes(context),
+    ...localRoutes(context).map((route) => (route.method === 'GET' ? route : saving(route, context))),
     ...catalogRoutes(context),
     ...clusterHealthRoutes(context),
     ...kvRoutes(context, clock),
@@ -54,6 +55,17 @@ export function consulRoutes(agent: AgentContext, clock: Clock): readonly Route[
       ...refusals(`/v1/${name}/*rest`, why),
     ]),
   ];
+}
+
+/** Answers when the change is on disk. */
+function saving(route: Route, { services }: ConsulContext): Route {
+  return {
+    ...route,
+    handle: async (request) => {
+      const answer = await route.handle(request);
+      return (await services.save()) ? answer : { ...answer, headers: warningHeaders([NOT_SAVED]) };
+    },
+  };
 }
 
 function refusals(path: string, why: string): readonly Route[] {

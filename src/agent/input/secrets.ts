@@ -32,6 +32,10 @@ export function tokensIn(input: Text, warn: Warn): string[] {
 export function keysIn(input: Text, warn: Warn): string[] {
   const isJson = /^[["{]/.test(firstStatement(input));
   const keys = isJson ? [readDocument(input, warn)].flat() : statements(input).flatMap(parseList);
+  // Format 1 is the bare list. A later one is an object that names its number.
+  const { format } = Object(keys[0]) as { readonly format?: unknown };
+  if (typeof format === 'number' && format > 1)
+    throw new InputError(`${input.name} is from a newer version of hearsay (format ${format}; this version reads 1)`);
   if (keys.length === 0) throw new InputError(`${input.name} holds no key`);
   return keys.map((key, i) => {
     const bytes = parseKey(key);

@@ -17,6 +17,7 @@ export function metricsRoutes(context: AgentContext): Route[] {
       ...clusterMetrics(stats),
       gauge('hearsay_leaves', 'Leaves that are attached to this node.', await countLeaves(context.cluster)),
       ...zoneMetrics(await context.cluster.zones()),
+      gauge('hearsay_unsaved_files', 'Files of the agent that cannot be written.', context.files.problems.length),
       ...context.metricSources.flatMap((source) => source()),
       ...(like === undefined ? [] : compatMetrics(like, stats)),
     ];

@@ -1,9 +1,9 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Cluster, ClusterMap } from '../../index.ts';
-import type { AgentLog } from '../context.ts';
+import { NOT_SAVED } from '../saved-files.ts';
+import type { KvFiles } from './kv-files.ts';
+import { SecondCopy } from './second-copy.ts';
 
-/** Where keys and values are, on all agents that were asked for one. */
+/** Where keys and values are, on all agents. */
 const MAP = 'hearsay.kv';
 /** Behind each value stand its flags and when it was written first and last: three numbers. */
 const BEHIND_BYTES = 24;
@@ -17,9 +17,6 @@ const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES
 const WIDE_FLAGS = 0.5;
 /** How long the first question waits for the keys of the other members, ms. */
 const FIRST_MS = 2000;
-const FILE = 'kv.snapshot';
-/** How long changes wait for the next writing of the file, ms. The other agents have them meanwhile. */
-const SAVE_MS = 5000;
 
 export interface KvEntry {
   readonly key: string;
@@ -37,16 +34,13 @@ export interface KvEntry {
  */
 export class KvStore {
   readonly #cluster: Cluster;
-  readonly #log: AgentLog;
   readonly #followers: ((key: string) => void)[] = [];
   #opening: Promise<ClusterMap> | undefined;
-  /** Keeps the keys for the next start of the agent. */
-  #file: string | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #files: KvFiles | undefined;
+  #copy: SecondCopy | undefined;
 
-  constructor(cluster: Cluster, log: AgentLog) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.#log = log;
   }
 
   /** Calls `listener` for every key that changes. */
@@ -54,46 +48,34 @@ export class KvStore {
     this.#followers.push(listener);
   }
 
-  /** Resolves when the keys of the other members are here, or after two seconds with what there is. */
-  open(): Promise<ClusterMap> {
-    this.#opening ??= this.#open();
+  /**
+   * Makes this agent a replica. With `keep` it begins with the keys on disk, and saves them there. Resolves
+   * when the keys of the other members are here, or after some seconds with what there is.
+   */
+  open(keep?: (map: ClusterMap) => KvFiles): Promise<ClusterMap> {
+    this.#opening ??= this.#open(keep);
     return this.#opening;
   }
 
-  /** Keeps the keys in this folder, and begins with those that are there. */
-  async keepIn(folder: string): Promise<void> {
-    this.#file = join(folder, FILE);
-    if (existsSync(this.#file)) await this.open();
+  /**
+   * Makes a write or deletion of these keys safe against a crash of this agent: on its disk, if it has a
+   * folder, and at another agent, if there is one. Resolves with what has failed.
+   */
+  async commit(keys: readonly string[]): Promise<string[]> {
+    const [isSaved = true, isCopied = true] = await Promise.all([this.#files?.save(keys), this.#copy?.make()]);
+    return [...(isSaved ? [] : [NOT_SAVED]), ...(isCopied ? [] : ['no other agent has confirmed it yet'])];
   }
 
-  /** Writes what is not in the file yet. */
-  async close(): Promise<void> {
-    if (this.#timer) await this.#save();
-  }
-
-  async #open(): Promise<ClusterMap> {
+  async #open(keep: ((map: ClusterMap) => KvFiles) | undefined): Promise<ClusterMap> {
     const map = this.#cluster.map(MAP, { limits: LIMITS });
-    if (this.#file !== undefined && existsSync(this.#file)) {
-      await map
-        .restore(this.#file)
-        .catch((err: unknown) => this.#log.error({ err }, 'the keys of the last run are lost'));
-    }
+    this.#files = keep?.(map);
+    this.#copy = new SecondCopy(this.#cluster, map);
     map.on('change', ({ space, key }) => {
-      if (space !== 'shared') return;
-      for (const follower of this.#followers) follower(key);
-      if (this.#file !== undefined) this.#timer ??= setTimeout(() => void this.#save(), SAVE_MS).unref();
+      if (space === 'shared') for (const follower of this.#followers) follower(key);
     });
-    await map.synced({ signal: AbortSignal.timeout(FIRST_MS) }).catch(() => undefined);
+    const synced = map.synced({ signal: AbortSignal.timeout(FIRST_MS) }).catch(() => undefined);
+    await Promise.all([synced, this.#files?.loaded]);
     return map;
-  }
-
-  async #save(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const map = await this.open();
-    await map.snapshot(this.#file as string).catch((err: unknown) => {
-      this.#log.warn({ err }, 'dataDir cannot be written: when all agents stop, the keys are lost');
-    });
   }
 }
 

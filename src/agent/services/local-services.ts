@@ -1,10 +1,12 @@
 import { type Cluster, HearsayError, type Registration } from '../../index.ts';
 import type { Announcement } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
+import { lacksDescriptors, NO_DESCRIPTORS } from '../../util/descriptors.ts';
 import type { CheckResult } from '../checks/run.ts';
 import { CheckHost, RunningCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../context.ts';
 import { withOneTimer } from '../one-timer.ts';
+import type { SavedFile } from '../saved-files.ts';
 import { announcementOf } from './annex.ts';
 import type { CheckDefinition, CheckStatus, CheckWay, ServiceDefinition } from './definition.ts';
 
@@ -26,6 +28,8 @@ export interface LocalCheck {
 /** Most checks of an agent. Programs without a token may register them. */
 export const CHECKS_MAX = 10_000;
 
+/** Characters of a check's output that go into the log. */
+const LOGGED_CHARACTERS = 300;
 const ORDER: readonly CheckStatus[] = ['passing', 'warning', 'critical'];
 /** Why a service, or all of them, takes a rest. Its check has this name in Consul, too. */
 const MAINTENANCE = { service: '_service_maintenance:', node: '_node_maintenance' } as const;
@@ -50,21 +54,33 @@ export class LocalServices {
   /** The same by service. '' has those of the whole member. */
   readonly #byService = new Map<string, Map<string, LocalCheck>>();
   #last: Promise<unknown> = Promise.resolve();
-  readonly #followers: ((isDefinition: boolean) => void)[] = [];
+  readonly #followers: (() => void)[] = [];
+  #file: SavedFile | undefined;
 
   constructor(cluster: Cluster, log: AgentLog, clock: Clock) {
     this.#cluster = cluster;
     this.#log = log;
     this.#host = new CheckHost(withOneTimer(clock), {
       statusOf: (way) => this.#statusOfAlias(way),
-      changed: ({ definition }, isNew) => this.#update(definition.serviceId, isNew),
+      changed: (check, isNew) => this.#onResult(check, isNew),
       givenUp: (check) => this.#giveUp(check),
     });
   }
 
-  /** Calls `listener` for every change. `isDefinition`: not only the health of something is another one. */
-  follow(listener: (isDefinition: boolean) => void): void {
+  /** Calls `listener` for every change of a definition or a status. */
+  follow(listener: () => void): void {
     this.#followers.push(listener);
+  }
+
+  /** From now on this file follows every change. */
+  keepIn(file: SavedFile): void {
+    this.#file = file;
+    this.follow(() => file.changed());
+  }
+
+  /** Resolves when all changes so far are on disk, if there is a file. False when that has failed. */
+  async save(): Promise<boolean> {
+    return (await this.#file?.save()) ?? true;
   }
 
   get services(): readonly LocalService[] {
@@ -126,7 +142,7 @@ export class LocalServices {
     for (const check of definition.checks) this.#add(check, origin);
     this.#update(id, true);
     if (!before) this.#log.info({ id, name, port }, 'a service was registered');
-    this.#tell(true);
+    this.#tell();
   }
 
   async #deregister(id: string): Promise<boolean> {
@@ -136,7 +152,7 @@ export class LocalServices {
     for (const check of this.#idsOf(id)) this.#remove(check);
     await service.registration.close();
     this.#log.info({ id }, 'a service was deregistered');
-    this.#tell(true);
+    this.#tell();
     return true;
   }
 
@@ -146,7 +162,7 @@ export class LocalServices {
     this.#assertRoomFor([definition]);
     this.#add(definition, origin);
     this.#update(definition.serviceId, true);
-    this.#tell(true);
+    this.#tell();
     return true;
   }
 
@@ -155,7 +171,7 @@ export class LocalServices {
     if (!check) return false;
     this.#remove(id);
     this.#update(check.running.definition.serviceId, true);
-    this.#tell(true);
+    this.#tell();
     return true;
   }
 
@@ -193,8 +209,22 @@ export class LocalServices {
     );
   }
 
-  #tell(isDefinition: boolean): void {
-    for (const follower of this.#followers) follower(isDefinition);
+  #tell(): void {
+    for (const follower of this.#followers) follower();
+  }
+
+  #onResult({ definition, status, output }: RunningCheck, isNew: boolean): void {
+    if (isNew) {
+      const fields = {
+        check: definition.id,
+        service: definition.serviceId,
+        output: output.slice(0, LOGGED_CHARACTERS),
+      };
+      const cause = definition.way.type !== 'ttl' && lacksDescriptors(output) ? `, because ${NO_DESCRIPTORS}` : '';
+      if (status === 'passing') this.#log.info(fields, 'a check passes');
+      else this.#log.warn(fields, `a check has the status ${status}${cause}`);
+    }
+    this.#update(definition.serviceId, isNew);
   }
 
   #idsOf(serviceId: string): string[] {
@@ -233,7 +263,7 @@ export class LocalServices {
       registration.set(worstOf(checks), problems.join('; '));
       if (isNew) registration.replace(this.#announcementOf(definition));
     }
-    if (isNew) this.#tell(false);
+    if (isNew) this.#tell();
   }
 
   #announcementOf(definition: ServiceDefinition): Announcement {

@@ -1,19 +1,17 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { writeWhole } from '../../cluster/whole-file.ts';
 import { HearsayError } from '../../index.ts';
-import type { AgentContext, AgentLog } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import type { SavedFile } from '../saved-files.ts';
 import type { Settings } from '../settings/table.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
-import type { KvStore } from './kv-store.ts';
+import { KvFiles } from './kv-files.ts';
 import type { LocalServices } from './local-services.ts';
 
 const FILE = 'services.json';
-/** Grows when the file looks different. An agent that does not know it begins without. */
-const FORMAT = 1;
-/** The file is written at most once in this time, ms. A thousand programs may register at once. */
-const SAVE_MS = 1000;
+/** The version of the file's format. */
+export const SERVICES_FORMAT = 1;
 
 /** What the file holds: all that programs have registered. */
 interface Kept {
@@ -30,30 +28,37 @@ type ServiceSettings = Pick<Settings, 'services' | 'checks' | 'dataDir'>;
  * are kept beside it.
  */
 export class ServiceSources {
+  readonly #agent: Pick<AgentContext, 'kv' | 'log' | 'files'>;
   readonly #services: LocalServices;
-  readonly #kv: KvStore;
-  readonly #log: AgentLog;
   readonly #folder: string | undefined;
-  /** The write that is under way, and whether another one has to follow. */
-  #writing: Promise<void> | undefined;
-  #isOutdated = false;
-  readonly #end = new AbortController();
 
-  constructor({ services, kv, log }: Pick<AgentContext, 'services' | 'kv' | 'log'>, { dataDir }: ServiceSettings) {
-    this.#services = services;
-    this.#kv = kv;
-    this.#log = log;
+  constructor(agent: Pick<AgentContext, 'services' | 'kv' | 'log' | 'files'>, { dataDir }: ServiceSettings) {
+    this.#agent = agent;
+    this.#services = agent.services;
     // systemd names the folder of a service with a state (StateDirectory=hearsay).
     this.#folder = dataDir ?? process.env['STATE_DIRECTORY']?.split(':')[0];
   }
 
-  /** Registers everything. Rejects with ERR_CONFIG_INVALID when the settings define something impossible. */
+  /**
+   * Opens the KV store and registers everything. Rejects with ERR_CONFIG_INVALID when the settings define
+   * something impossible.
+   */
   async start(settings: ServiceSettings): Promise<void> {
-    await this.#restore();
-    await this.apply(settings);
-    this.#services.follow((isDefinition) => {
-      if (isDefinition) void this.#save();
+    const { kv, files, log } = this.#agent;
+    const folder = this.#folder;
+    if (folder === undefined) {
+      // Its failure is that of each request for a key.
+      kv.open().catch(() => undefined);
+      await this.apply(settings);
+      return;
+    }
+    await mkdir(folder, { recursive: true, mode: 0o700 }).catch((cause: Error) => {
+      throw new HearsayError('ERR_CONFIG_INVALID', `dataDir: ${cause.message}`, { cause });
     });
+    kv.open((map) => new KvFiles(folder, map, files, log)).catch(() => undefined);
+    const file = files.add(join(folder, FILE), (path) => writeWhole(path, [Buffer.from(JSON.stringify(this.#kept))]));
+    await this.#restore(file, settings);
+    this.#services.keepIn(file);
   }
 
   /** Makes the services of the settings be those that there are. */
@@ -76,59 +81,50 @@ export class ServiceSources {
     }
   }
 
-  /** Writes how the checks are now, so that the next agent begins with that. */
-  async close(): Promise<void> {
-    this.#end.abort();
-    await Promise.all([this.#save(), this.#kv.close()]);
-  }
-
-  async #restore(): Promise<void> {
-    if (this.#folder === undefined) return;
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 }).catch((cause: Error) => {
-      throw new HearsayError('ERR_CONFIG_INVALID', `dataDir: ${cause.message}`, { cause });
-    });
-    await this.#kv.keepIn(this.#folder);
-    try {
-      const { format, services, checks } = JSON.parse(await readFile(join(this.#folder, FILE), 'utf8')) as Kept;
-      if (format !== FORMAT)
-        throw new Error(`it has the format ${format}, and this version of hearsay reads ${FORMAT}`);
-      for (const service of services) await this.#services.register(service, 'program');
-      for (const check of checks) this.#services.registerCheck(check, 'program');
-    } catch (err) {
-      if ((err as NodeJS.ErrnoException).code === 'ENOENT') return;
-      this.#log.error(
-        { err, file: join(this.#folder, FILE) },
-        'the services of programs are lost: they have to register again',
-      );
-    }
-  }
-
-  #save(): Promise<void> {
-    if (this.#folder === undefined) return Promise.resolve();
-    this.#isOutdated = true;
-    this.#writing ??= this.#write(join(this.#folder, FILE)).finally(() => {
-      this.#writing = undefined;
-    });
-    return this.#writing;
-  }
-
-  async #write(file: string): Promise<void> {
-    while (this.#isOutdated) {
-      this.#isOutdated = false;
-      const ofPrograms = <T extends { readonly origin: string }>({ origin }: T): boolean => origin === 'program';
-      const kept: Kept = {
-        format: FORMAT,
-        services: this.#services.services.filter(ofPrograms).map(({ definition }) => ({ ...definition, checks: [] })),
-        checks: this.#services.checks
-          .filter(ofPrograms)
-          .map(({ running: { definition, status } }) => ({ ...definition, status })),
-      };
+  /** Registers what programs had registered, and the services of the settings. */
+  async #restore(file: SavedFile, settings: ServiceSettings): Promise<void> {
+    const { services, checks } = await read(file);
+    const errors: unknown[] = [];
+    const registerCheck = (check: CheckDefinition): boolean => {
       try {
-        await writeWhole(file, [Buffer.from(JSON.stringify(kept))]);
-      } catch (err) {
-        this.#log.warn({ err }, 'dataDir cannot be written: after a restart programs have to register again');
+        return this.#services.registerCheck(check, 'program');
+      } catch (error) {
+        errors.push(error);
+        return true;
       }
-      await pause(SAVE_MS, undefined, { ref: false, signal: this.#end.signal }).catch(() => undefined);
-    }
+    };
+    for (const service of services) await this.#services.register(service, 'program').catch((err) => errors.push(err));
+    // Programs may also add a check to a service of the settings, or put it into maintenance.
+    const later = checks.filter((check) => !registerCheck(check));
+    await this.apply(settings);
+    for (const check of later) registerCheck(check);
+    if (errors.length > 0) await file.setAside(errors[0]);
   }
+
+  get #kept(): Kept {
+    const ofPrograms = <T extends { readonly origin: string }>({ origin }: T): boolean => origin === 'program';
+    return {
+      format: SERVICES_FORMAT,
+      services: this.#services.services.filter(ofPrograms).map(({ definition }) => ({ ...definition, checks: [] })),
+      checks: this.#services.checks
+        .filter(ofPrograms)
+        .map(({ running: { definition, status } }) => ({ ...definition, status })),
+    };
+  }
+}
+
+/** The content of the file; nothing when there is none, or it cannot be used. */
+async function read(file: SavedFile): Promise<Omit<Kept, 'format'>> {
+  try {
+    const { format, services, checks } = JSON.parse(await readFile(file.path, 'utf8')) as Kept;
+    if (format === SERVICES_FORMAT && Array.isArray(services) && Array.isArray(checks)) return { services, checks };
+    const err = new Error(`it has format ${format}, and this version of hearsay reads ${SERVICES_FORMAT}`);
+    if (format > SERVICES_FORMAT) file.protect('it is from a newer version of hearsay', err);
+    else await file.setAside(err);
+  } catch (err) {
+    const { code } = err as NodeJS.ErrnoException;
+    if (code === undefined) await file.setAside(err);
+    else if (code !== 'ENOENT') file.protect('it could not be loaded', err);
+  }
+  return { services: [], checks: [] };
 }

@@ -26,7 +26,7 @@ async function start(settings: Parameters<ServiceSources['start']>[0]) {
   await sources.start(settings);
   const statuses = (): object =>
     Object.fromEntries(services.checks.map(({ running }) => [running.definition.id, running.status]));
-  return { kv: context.kv, services, sources, statuses, registry: sim.cluster('n0').registry() };
+  return { kv: context.kv, files: context.files, services, sources, statuses, registry: sim.cluster('n0').registry() };
 }
 
 function settingsOf(text: string) {
@@ -47,7 +47,7 @@ describe('the services of an agent', () => {
     first.services.setMaintenance('web', true, 'new disk');
     writeEntry(await first.kv.open(), 'app/limit', Buffer.from('100'), 7, 1000);
     first.services.close();
-    await first.sources.close();
+    await first.files.close();
 
     const second = await start(settings);
     expect(second.statuses()).toEqual({ alive: 'warning', '_service_maintenance:web': 'critical' });
