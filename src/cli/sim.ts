@@ -178,6 +178,7 @@ export async function runSwarmCommand(options: SwarmCommandOptions): Promise<num
     const record = {
       command: 'sim-swarm',
       subject,
+      maps: subject === 'maps',
       from,
       seeds,
       done: count,

@@ -336,7 +336,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Estimates how many members there are by averaging with them, not by counting the table (Jelasity et al.
-   * 2005). Takes `cycles` (1 to 60, default 40) gossip intervals, 8 s with the lan profile, and one small
+   * 2005). Takes `cycles` (default 40; 60 at most) gossip intervals, 8 s with the lan profile, and one small
    * packet per member and cycle each way. Without loss the error at 10,000 members is below 0.1 %. Only
    * hearsay members take part. Rejects with ERR_LAYER_FAILED when too many estimates run.
    */
@@ -470,7 +470,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
     try {
-      await this.#call('leave', timeoutMs);
+      const leave = (ms: number) => this.#call('leave', ms);
+      await (this.#maps?.beforeLeaving(timeoutMs, leave) ?? leave(timeoutMs));
       if (lingerMs > 0 && !this.#stopping)
         await this.#clock.during(new Promise<void>((resolve) => this.#clock.after(lingerMs, resolve)));
     } finally {

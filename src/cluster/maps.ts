@@ -7,6 +7,8 @@ import { ClusterMap } from './map.ts';
 
 /** Maps that one member opens for leaves. */
 export const LENT_MAX = 16;
+/** How long a node that leaves waits for another member to take its last writes, ms. */
+const HAND_OVER_MS = 1000;
 
 /**
  * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
@@ -73,6 +75,17 @@ export class ClusterMaps {
   /** Call this when members may have changed. */
   onMembersChanged(): void {
     this.#driver.onMembersChanged();
+  }
+
+  /**
+   * Calls `leave` when another member has the last writes, which rumors may not have carried yet. That gets
+   * a part of the timeout, and `leave` the rest.
+   */
+  beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
+    const beganMs = this.#clock.now();
+    const limitMs = Math.min(HAND_OVER_MS, timeoutMs > 0 ? timeoutMs / 4 : HAND_OVER_MS);
+    const leftMs = (): number => timeoutMs && Math.max(1, Math.round(timeoutMs - (this.#clock.now() - beganMs)));
+    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(limitMs, () => resolve(leave(leftMs())))));
   }
 
   stop(): void {

@@ -79,6 +79,19 @@ export class MapDriver {
     if (this.#isAnnounced) this.#wake();
   }
 
+  /** Hands this node's writes to another member before it leaves. Calls `done` once, within `limitMs`. */
+  handOver(limitMs: number, done: () => void): void {
+    let isDone = false;
+    const finish = (): void => {
+      if (isDone) return;
+      isDone = true;
+      cancel();
+      done();
+    };
+    const cancel = this.#host.clock.after(limitMs, finish);
+    this.#replicator.handOver(this.#now(), finish);
+  }
+
   /** Ends all running exchanges. Maps can still be read. */
   stop(): void {
     if (this.#isStopped) return;

@@ -4,6 +4,7 @@ import {
   AVERAGE_ID_BYTES,
   AVERAGE_KIND,
   type Average,
+  CYCLES_ASKED_MAX,
   CYCLES_MAX,
   encodeAverage,
   parseAverage,
@@ -33,6 +34,7 @@ export const averaging: LayerKind<undefined> = {
   name: 'averaging',
   // In a cluster of two, all exchanges are with one member.
   limits: { bodyBytes: AVERAGE_BYTES, perSecond: 1000, answers: 1 },
+  deprecatedCounters: { received: 'averagesReceived', refused: 'averagesRefused' },
   create: (port) => new Averagings(port),
 };
 
@@ -59,8 +61,8 @@ class Averagings implements Layer {
 
   command(nowMs: number, _: string, args: unknown, answer: (result: unknown) => void): void {
     const { cycles = CYCLES } = (args ?? {}) as { readonly cycles?: number };
-    if (!Number.isInteger(cycles) || cycles < 1 || cycles > CYCLES_MAX) {
-      answer(new Error(`cycles: expected a whole number from 1 to ${CYCLES_MAX}, got ${String(cycles)}`));
+    if (!Number.isInteger(cycles) || cycles < 1 || cycles > CYCLES_ASKED_MAX) {
+      answer(new Error(`cycles: expected a whole number from 1 to ${CYCLES_ASKED_MAX}, got ${String(cycles)}`));
       return;
     }
     if (this.#count((one) => one.answer !== undefined) >= AVERAGINGS_MAX) {
@@ -68,7 +70,7 @@ class Averagings implements Layer {
       return;
     }
     const id = Uint8Array.from({ length: AVERAGE_ID_BYTES }, () => Math.floor(256 * this.#port.random()));
-    this.#running.set(keyOf(id), { id, value: 1, cycles, answer });
+    this.#running.set(keyOf(id), { id, value: 1, cycles: Math.min(cycles, CYCLES_MAX), answer });
     this.#plan(nowMs);
   }
 
@@ -124,6 +126,7 @@ class Averagings implements Layer {
       const joined = [...this.#running].filter(([, one]) => one.answer === undefined).map(([other]) => other);
       const last = joined.sort().at(-1) as string;
       if (last < key) {
+        this.#port.refuse();
         this.#send(from, { kind: AVERAGE_KIND.refusal, id, cycles: 0, value: 0 });
         return undefined;
       }

@@ -21,6 +21,7 @@ export const maps: LayerKind<undefined> = {
   id: 1,
   name: 'maps',
   limits: { bodyBytes: 20 * 1048576, perSecond: 20_000, answers: 0 },
+  deprecatedCounters: { received: 'stateMessagesReceived' },
   create: (port) => new Maps(port),
 };
 

@@ -126,7 +126,10 @@ export class Commands {
     const slot = typeof to === 'string' ? this.#known(to) : -1;
     const address = typeof to === 'string' ? this.#context.roster.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
-    const wrapped = this.#parts.layers.wrap(nowMs, slot, payload);
+    const letter = this.#parts.layers.wrap(nowMs, slot, payload);
+    // The wrapping protects against replay only with keys. Without them the longest messages go plain.
+    const isPlain = !this.#context.config.keyring?.size && (letter?.length ?? 0) > this.#parts.mail.limit(reliable);
+    const wrapped = isPlain ? undefined : letter;
     const type = wrapped ? MESSAGE.layer : MESSAGE.user;
     const wrapping = wrapped ? wrapped.length - payload.length : 0;
     const finish = (problem: string | undefined): void => this.#done(request, problem === undefined, problem ?? 'sent');
@@ -148,7 +151,7 @@ export class Commands {
         type: 'done',
         request,
         ok: problem === undefined,
-        detail: problem ?? '',
+        detail: problem ?? (typeof value === 'number' ? String(value) : ''),
         value: problem === undefined ? value : undefined,
       });
     });

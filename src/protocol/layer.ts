@@ -100,6 +100,11 @@ export interface LayerKind<Options = unknown> {
    * Members with this layer probe and gossip only inside their zone. Only hearsay's layer `zones` has this.
    */
   readonly keepsToZone?: boolean;
+  /** Counters of the engine from before there were layers. Only hearsay's own layers have them. */
+  readonly deprecatedCounters?: {
+    readonly received: 'averagesReceived' | 'stateMessagesReceived';
+    readonly refused?: 'averagesRefused';
+  };
   create(port: LayerPort, options: Options): Layer;
 }
 

@@ -154,6 +154,7 @@ export class Layers {
       return;
     }
     stats.layerMessagesReceived++;
+    if (running.kind.deprecatedCounters) stats[running.kind.deprecatedCounters.received]++;
     const member = from >= 0 ? this.#refs.at(from) : new Stranger(address ?? NOWHERE, address ? message.length : 0);
     if (from >= 0) running.heard.add(member);
     const body = keepable(message.subarray(1));
@@ -514,6 +515,7 @@ export class Layers {
       },
       refuse: () => {
         stats.layerMessagesRefused++;
+        if (running.kind.deprecatedCounters?.refused) stats[running.kind.deprecatedCounters.refused]++;
       },
       emit: (body, from) => this.#emit(running, body, from),
     };

@@ -129,6 +129,14 @@ export interface EngineStats {
   layerMessagesReceived: number;
   layerMessagesRefused: number;
   layerMessagesUnknown: number;
+  /** @deprecated The messages of estimate() among `layerMessagesReceived`. */
+  averagesReceived: number;
+  /** @deprecated The messages of estimate() among `layerMessagesRefused`. */
+  averagesRefused: number;
+  /** @deprecated The messages of maps among `layerMessagesReceived`. */
+  stateMessagesReceived: number;
+  /** @deprecated Always 0: a full inbox is handled at once, and no datagram is dropped for it. */
+  inboxFull: number;
   /** Messages that layers wanted to send as answers, beyond their limits. */
   layerAnswersRefused: number;
   /** Layers that were stopped because they threw or took too long. */
@@ -216,6 +224,10 @@ export function createStats(): EngineStats {
     layerMessagesReceived: 0,
     layerMessagesRefused: 0,
     layerMessagesUnknown: 0,
+    averagesReceived: 0,
+    averagesRefused: 0,
+    stateMessagesReceived: 0,
+    inboxFull: 0,
     layerAnswersRefused: 0,
     layersStopped: 0,
     userMessagesReceived: 0,

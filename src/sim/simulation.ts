@@ -101,6 +101,8 @@ export interface Checker {
   packet?(node: SimNode, bytes: Uint8Array, nowMs: number): void;
   /** At the end of each run() or until(). */
   afterRun?(simulation: Simulation): void;
+  /** @deprecated Another name for afterRun(). */
+  settle?(simulation: Simulation): void;
 }
 
 /** A checker that has this method. */
@@ -320,7 +322,7 @@ export class Simulation {
       if (this.isConverged() || this.#timeline.drive(untilMs, () => this.isConverged())) break;
       if (this.nowMs >= startMs + limitMs) throw this.#late('joinAll: the nodes did not find each other', limitMs);
     }
-    for (const checker of this.#checkers) checker.afterRun?.(this);
+    this.#afterRun();
     return this.nowMs - startMs;
   }
 
@@ -403,7 +405,7 @@ export class Simulation {
   run(ms: number): void {
     checkMs('ms', ms);
     this.#timeline.drive(this.nowMs + ms);
-    for (const checker of this.#checkers) checker.afterRun?.(this);
+    this.#afterRun();
   }
 
   /**
@@ -414,7 +416,7 @@ export class Simulation {
     const startMs = this.nowMs;
     if (!isTrue(condition) && !this.#timeline.drive(startMs + limitMs, condition))
       throw this.#late('the condition did not hold', limitMs);
-    for (const checker of this.#checkers) checker.afterRun?.(this);
+    this.#afterRun();
     return this.nowMs - startMs;
   }
 
@@ -425,7 +427,7 @@ export class Simulation {
   async runAsync(ms: number): Promise<void> {
     checkMs('ms', ms);
     await this.#flow.wait(this.nowMs + ms, () => false);
-    for (const checker of this.#checkers) checker.afterRun?.(this);
+    this.#afterRun();
   }
 
   /**
@@ -446,7 +448,7 @@ export class Simulation {
     if (isPromise) awaited.then(settle, settle);
     if (!(await this.#flow.wait(startMs + limitMs, isPromise ? () => isSettled : awaited)))
       throw this.#late(isPromise ? 'the promise was not settled' : 'the condition did not hold', limitMs);
-    for (const checker of this.#checkers) checker.afterRun?.(this);
+    this.#afterRun();
     return isPromise ? awaited : this.nowMs - startMs;
   }
 
@@ -505,6 +507,13 @@ export class Simulation {
       this.#tracedText = (nowMs / 1000).toFixed(6).padStart(12);
     }
     trace(traceLine(this.#tracedText, node.name, event));
+  }
+
+  #afterRun(): void {
+    for (const checker of this.#checkers) {
+      checker.afterRun?.(this);
+      if (checker.settle !== checker.afterRun) checker.settle?.(this);
+    }
   }
 
   #rejoinerOf(node: SimNode, driver: NodeDriver, clock: SimWorld, names: readonly string[] = []): Rejoiner {

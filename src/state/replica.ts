@@ -91,6 +91,10 @@ export interface ReplicaStats {
   entriesByExchange: number;
   /** Unreadable messages. */
   messagesRefused: number;
+  /** @deprecated Always Number.MAX_SAFE_INTEGER: writes are not limited. */
+  readonly writesAllowed: number;
+  /** @deprecated Writes of this node between the last two exchanges that it has opened. */
+  writesWanted: number;
 }
 
 /**
@@ -110,6 +114,8 @@ export class Replica {
     entriesByRumor: 0,
     entriesByExchange: 0,
     messagesRefused: 0,
+    writesAllowed: Number.MAX_SAFE_INTEGER,
+    writesWanted: 0,
   };
   readonly rumors: Rumors;
   readonly #options: ReplicaOptions;
@@ -145,6 +151,8 @@ export class Replica {
   #exchangeAtMs: number;
   #certificatesAtMs: number;
   #wantsFull = false;
+  #writtenBefore = 0;
+  #isHandedOver = true;
   /** Bytes that were sent on request since the last tick. */
   #given = 0;
   /** The latest stamp in the oldest restored snapshot; 0 without one. */
@@ -369,7 +377,22 @@ export class Replica {
     const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
     this.#wantsFull = false;
     this.stats.exchanges++;
+    this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;
+    this.#writtenBefore = this.store.stats.written;
     this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
+  }
+
+  /** We have written something that is of use after we have left. */
+  noteWrite(): void {
+    this.#isHandedOver = false;
+  }
+
+  /** Calls `done` when another member has all our writes, or that has failed. At once when nothing is due. */
+  handOver(nowMs: number, done: () => void): void {
+    const peers = this.#near.length > 0 ? this.#near : this.#others;
+    if (this.#isHandedOver || peers.length === 0) done();
+    else this.exchange(nowMs, peers[this.#prng.below(peers.length)] as string, done, 'pushPull');
+    this.#isHandedOver = true;
   }
 
   /** Our time has jumped, so we may have refused or expired records wrongly. */

@@ -131,7 +131,10 @@ export class Replicator {
       isWatched: () => listeners.changed !== undefined && map.isWatched,
       changed: (change) => listeners.changed?.(change),
       conflicted: (conflict) => listeners.conflicted?.(conflict),
-      taken: (entry, isLocal) => listeners.taken?.(entry, isLocal),
+      taken: (entry, isLocal) => {
+        if (isLocal && !entry.writer.endsWith('!')) replica?.noteWrite();
+        listeners.taken?.(entry, isLocal);
+      },
       clockRefused: (writer, aheadMs) => {
         if (this.#clock.doubt(now())) clockRefused?.(name, writer, aheadMs);
       },
@@ -232,6 +235,16 @@ export class Replicator {
   /** The next message to send. */
   poll(): StateMessage | undefined {
     return this.#outgoing.shift();
+  }
+
+  /** Calls `done` when each map has handed its writes to another member, or has failed to. */
+  handOver(nowMs: number, done: () => void): void {
+    let left = this.#maps.size + 1;
+    const step = (): void => {
+      if (--left === 0) done();
+    };
+    for (const { replica } of this.#maps.values()) replica.handOver(nowMs, step);
+    step();
   }
 
   /** Ends everything that is running. Maps can still be read. */

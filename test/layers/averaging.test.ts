@@ -87,11 +87,11 @@ describe('averaging', () => {
     for (let i = 0; i <= AVERAGINGS_MAX; i++) sim.act('n0', (engine, now) => ask(engine, now));
     const outcomes = sim.node('n0').events.filter((event) => event.type === 'done');
     expect(outcomes).toMatchObject([{ ok: false, detail: `${AVERAGINGS_MAX} averagings are under way` }]);
-    for (const cycles of [0, CYCLES_MAX + 1]) {
+    for (const cycles of [0, 256]) {
       sim.act('n0', (engine, now) => ask(engine, now, cycles));
       expect(sim.node('n0').events.at(-1)).toMatchObject({
         ok: false,
-        detail: expect.stringMatching(/cycles: expected .* 1 to 60/),
+        detail: expect.stringMatching(/cycles: expected .* 1 to 255/),
       });
     }
   });

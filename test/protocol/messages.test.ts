@@ -86,7 +86,7 @@ describe('a user message', () => {
     const { group, a } = pair();
     expect(() => a.engine.send(group.nowMs, 'nobody', text('x'), false)).toThrow(/no member is named "nobody"/);
     expect(() => a.engine.send(group.nowMs, 'b', new Uint8Array(65507), false)).toThrow(
-      /at most 65477 bytes in a packet, got 65507/,
+      /at most 65501 bytes in a packet, got 65507/,
     );
     expect(() => a.engine.send(group.nowMs, 'b', new Uint8Array(20 * 1048576 + 1), true)).toThrow(/over a stream/);
   });

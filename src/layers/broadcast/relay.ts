@@ -44,6 +44,10 @@ const EARLIER_WAITS = 2;
  */
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
+/**
+ * Most data for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
+ */
+const PLAIN_BYTES_MAX = 1384;
 /** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */
 const ASKERS_MAX = 64;
 
@@ -373,7 +377,8 @@ export class Relay {
   /** Members without this layer get what fits in a packet. They answer no questions. */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isQuestion, isPart } = this.#message;
-    if (!isQuestion && !isPart && !this.isLong) this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
+    if (!isQuestion && !isPart && data.length <= PLAIN_BYTES_MAX)
+      this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
   }
 
   /** `to`: from whom we expect an answer; if undefined, from a member near us. */

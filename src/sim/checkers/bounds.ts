@@ -13,6 +13,11 @@ const DATAGRAM_BYTES_MAX = 65_507;
  */
 export class BoundsChecker implements Checker {
   readonly name = 'bounds';
+  /** @deprecated Another name for afterRun(). */
+  declare settle: (simulation: Simulation) => void;
+  static {
+    BoundsChecker.prototype.settle = BoundsChecker.prototype.afterRun;
+  }
   /** The most members that any node has known, with invented ones. */
   #members = 0;
 

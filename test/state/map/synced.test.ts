@@ -64,6 +64,15 @@ describe('synced()', () => {
   });
 });
 
+it('leave() hands over the writes of the last moment, also large ones and bursts', async () => {
+  const { simulation } = mapCluster(3);
+  const [map, other] = ['n0', 'n1', 'n2'].map((name) => simulation.cluster(name).map('last'));
+  await simulation.runAsync(2000);
+  for (let i = 0; i < 3000; i++) map?.set(`k${i}`, i === 0 ? 'v'.repeat(10_000) : 'v');
+  await simulation.cluster('n0').leave();
+  await simulation.untilAsync(() => other?.size === 3000, 30_000);
+});
+
 describe('synced() on a bad network', () => {
   /** How long it takes for 200 maps, ms, the fastest first. Every tenth map needs streams. */
   function times(network: SimulationOptions['network']): number[] {
