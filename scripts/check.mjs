@@ -1,4 +1,5 @@
-// Checks the sources without running them: types, lint and format, for TypeScript and C++.
+// Checks the sources without running them: types, lint and format, for TypeScript and C++. Biome
+// checks every file but the exceptions in biome.json. Types are checked in the source, and not in tests.
 //
 //   node scripts/check.mjs [--fix]
 //
@@ -48,7 +49,7 @@ async function clangFormat() {
 
 /** Checks the types of a project. What did not change since the last time is not checked again. */
 function types(title, project) {
-  const known = join(root, 'out/types', `${title.replaceAll(' ', '-')}.tsbuildinfo`);
+  const known = join(root, 'out/types', `${title.replace(/\W+/g, '-')}.tsbuildinfo`);
   const args = [bin('typescript', 'bin/tsc'), '--noEmit', '-p', project, '--incremental', '--tsBuildInfoFile', known];
   return () => run(title, process.execPath, args);
 }
@@ -60,9 +61,9 @@ const jobs = fix
   ? [() => run('biome', process.execPath, [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
   : [
       types('types of src', '.'),
-      types('types of tests', 'tsconfig.test.json'),
+      types('types of bench, examples and scripts', 'tsconfig.tools.json'),
       types('types of the dashboard', 'src/dashboard'),
-      types('types of its tests', 'test/dashboard'),
+      types('types of its benchmark', 'bench/dashboard'),
       () => run('biome', process.execPath, [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
       clangFormat,
     ];
