@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -113,6 +113,9 @@ attack: build ## Attack a working cluster: what each attacker spends, what the c
 
 interop: build ## Run against real peers: serf agents and a Go program on memberlist
 	@node scripts/interop.mjs $(ARGS)
+
+record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash)
+	@node --import ./test/helpers/typescript.mjs scripts/release/record.ts $(COMMIT)
 
 clean: ## Remove everything that was built (node_modules stays)
 	@rm -rf dist modules build out prebuilds coverage *.tgz

@@ -44,6 +44,11 @@ const SUITES = [
   'dns',
   'consul',
 ];
+/** The commit that settled the wire, and the last release. The suite `upgrade` starts from each. */
+const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
+const RELEASED = '2382bf0';
+/** The exit code of scripts/release/build.ts when the history lacks the commit. */
+const EXIT_NO_COMMIT = 3;
 /** Most characters of a failure that are repeated at the end. */
 const FAILURE_LENGTH_MAX = 1500;
 const CI = ['1', 'true'].includes(process.env.CI ?? '');
@@ -58,7 +63,8 @@ const goPeer =
 const consulGo = wants('consul') && !options.baseline ? buildGo('consul', ['consul']) : '';
 const consulNpm = wants('consul') && !options.baseline ? installPackages('consul', ['consul']) : '';
 const serf = wants('serf') ? findProgram('serf', 'serf') : '';
-const settled = wants('upgrade') && !options.baseline ? buildSettled() : '';
+const settled = wants('upgrade') && !options.baseline ? buildVersion(SETTLED) : '';
+const released = settled && buildVersion(RELEASED);
 const discovery = wants('consul') && !options.baseline ? installPrometheusWithConsul() : '';
 const prometheus = wants('prometheus') && !options.baseline ? findPrometheus() : '';
 const dns = wants('dns') && !options.baseline ? findDnsPrograms() : '';
@@ -289,30 +295,15 @@ function miss(suites, why, failed) {
   return '';
 }
 
-/**
- * Builds the version of hearsay that docs/internals/wire.md names, from the git history. Returns '' when this
- * version is not available.
- */
-function buildSettled() {
-  const commit = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
-  const folder = join(OUT, `settled-${commit}`);
-  if (existsSync(join(folder, 'dist', 'esm'))) return folder;
-  const archive = spawnSync('git', ['archive', commit], { maxBuffer: 2 ** 30 });
-  if (archive.status !== 0) {
-    const why = `commit ${commit} is not in the history here (git fetch --unshallow brings it)`;
-    absent.push({ suite: 'upgrade', why, failed: false });
-    note(`SKIPPED upgrade: ${why}`);
-    return '';
-  }
-  note(`building hearsay at ${commit}, which settled the wire`);
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder);
-  spawnSync('tar', ['-x', '-C', folder], { input: archive.stdout });
-  const isInstalled =
-    run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], { cwd: folder }).status === 0;
-  if (isInstalled && run(process.execPath, ['scripts/build.mjs'], { cwd: folder }).status === 0) return folder;
-  absent.push({ suite: 'upgrade', why: `hearsay at ${commit} does not build`, failed: CI });
-  return '';
+/** Builds a version of hearsay from the git history. Returns '' when it is not available. */
+function buildVersion(commit) {
+  note(`building hearsay at ${commit}, unless that was done before`);
+  const args = ['--import', './test/helpers/typescript.mjs', 'scripts/release/build.ts', commit];
+  const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
+  if (status === 0) return stdout.trim();
+  return status === EXIT_NO_COMMIT
+    ? miss(['upgrade'], `commit ${commit} is not in the history here (git fetch --unshallow brings it)`, false)
+    : miss(['upgrade'], `hearsay at ${commit} does not build`, CI);
 }
 
 function which(name) {
@@ -330,7 +321,7 @@ function runSuites() {
     memberlist: goPeer,
     mixed: goPeer,
     serf,
-    upgrade: settled,
+    upgrade: released,
     tools,
     installs: tools,
     attack: !options.baseline,
@@ -353,6 +344,7 @@ function runSuites() {
       INTEROP_TOOLS: tools,
       INTEROP_PROMETHEUS: prometheus,
       INTEROP_SETTLED: settled,
+      INTEROP_RELEASED: released,
       INTEROP_UWS: uws,
       INTEROP_KUBERNETES: kubernetes,
       INTEROP_CHROMIUM: chromium,

@@ -1,0 +1,37 @@
+// Builds a commit from the git history below out/, without the addon, and prints its folder.
+//
+//   node --import ./test/helpers/typescript.mjs scripts/release/build.ts COMMIT
+//
+// Exits with 3 when the history does not have the commit.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const EXIT_NO_COMMIT = 3;
+
+/** Returns the folder of the build; undefined when the history does not have the commit. */
+export function buildCommit(commit: string): string | undefined {
+  const folder = join(ROOT, 'out', 'commits', commit);
+  const done = join(folder, '.built');
+  if (existsSync(done)) return folder;
+  const archive = spawnSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 30 });
+  if (archive.status !== 0) return undefined;
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  execFileSync('tar', ['-x', '-C', folder], { input: archive.stdout });
+  // Standard output is for the folder alone.
+  const run = (command: string, ...args: string[]): unknown =>
+    execFileSync(command, args, { cwd: folder, stdio: ['ignore', 2, 2] });
+  run('npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error');
+  run(process.execPath, 'scripts/build.mjs');
+  writeFileSync(done, '');
+  return folder;
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const folder = buildCommit(process.argv[2] ?? '');
+  if (folder === undefined) process.exit(EXIT_NO_COMMIT);
+  console.log(folder);
+}

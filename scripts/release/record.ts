@@ -1,0 +1,32 @@
+// Records a released commit in test/released/: `make record-release COMMIT=...`. It builds the commit, lists
+// its public names, and lets it write a file of each stored format and read it again.
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { buildCommit, ROOT } from './build.ts';
+import { namesOf } from './names.ts';
+import { readAgent, writeAgent } from './stored-agent.ts';
+import { readMap, writeMap } from './stored-map.ts';
+import { PublicTypes } from './types.ts';
+
+const commit = process.argv[2] ?? '';
+const build = /^[0-9a-f]{7,40}$/.test(commit) ? buildCommit(commit) : undefined;
+if (build === undefined) {
+  console.error(`COMMIT: expected the hash of a commit in this history, got ${JSON.stringify(commit)}`);
+  process.exit(2);
+}
+
+const folder = join(ROOT, 'test', 'released', commit);
+rmSync(folder, { recursive: true, force: true });
+mkdirSync(folder, { recursive: true });
+const write = (file: string, text: string): void => writeFileSync(join(folder, file), `${text}\n`);
+
+const names = await namesOf(build);
+write('names.txt', names.join('\n'));
+write('types.txt', new PublicTypes(build).list().join('\n'));
+writeMap(build, join(folder, 'map.snapshot'));
+write('map.expected.json', JSON.stringify(await readMap(build, join(folder, 'map.snapshot')), undefined, 1));
+if (names.includes('command hearsay agent')) {
+  await writeAgent(build, join(folder, 'agent'));
+  write('agent.expected.json', JSON.stringify(await readAgent(build, join(folder, 'agent')), undefined, 1));
+}
+console.log(`recorded test/released/${commit}`);

@@ -1,0 +1,52 @@
+// @module-tag slow
+// The two promises to users of a release: their programs keep working, and their files open whole.
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { ROOT } from '../../scripts/release/build.ts';
+import { namesOf } from '../../scripts/release/names.ts';
+import { readAgent } from '../../scripts/release/stored-agent.ts';
+import { readMap } from '../../scripts/release/stored-map.ts';
+import { PublicTypes } from '../../scripts/release/types.ts';
+
+const FOLDER = join(ROOT, 'test', 'released');
+const RELEASES = readdirSync(FOLDER).filter((name) => /^[0-9a-f]{7,40}$/.test(name));
+
+let types: PublicTypes;
+let names: ReadonlySet<string>;
+beforeAll(async () => {
+  types = new PublicTypes(ROOT);
+  names = new Set(await namesOf(ROOT));
+});
+
+it('both releases are recorded, and a name that does not exist is missed', () => {
+  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0']));
+  const stats = 'hearsay Cluster # stats ()';
+  expect(
+    [`${stats} engine inboxFull`, `${stats} engine absent`, 'hearsay Absent'].map((path) => types.has(path)),
+  ).toEqual([true, false, false]);
+});
+
+describe.each(RELEASES)('release %s', (commit) => {
+  const pathOf = (file: string): string => join(FOLDER, commit, file);
+  const read = (file: string): string => readFileSync(pathOf(file), 'utf8');
+  const linesOf = (file: string): string[] => read(file).trimEnd().split('\n');
+
+  it('every export, method, option, event, stats field and error code is still there', () => {
+    expect(linesOf('types.txt').filter((path) => !types.has(path))).toEqual([]);
+  });
+
+  it('every command, flag, setting, route, warning, metric and make target is still there', () => {
+    expect(linesOf('names.txt').filter((name) => !names.has(name))).toEqual([]);
+  });
+
+  it('its map snapshot opens whole', async () => {
+    expect(await readMap(ROOT, pathOf('map.snapshot'))).toEqual(JSON.parse(read('map.expected.json')));
+  });
+
+  if (existsSync(pathOf('agent'))) {
+    it('the files of its agent open whole', async () => {
+      expect(await readAgent(ROOT, pathOf('agent'))).toEqual(JSON.parse(read('agent.expected.json')));
+    });
+  }
+});
