@@ -6,7 +6,7 @@
 //
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul, bursts
+//                                           consul, bursts, ecosystem
 //     --write         installs, dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -43,12 +43,16 @@ const SUITES = [
   'dashboard',
   'dns',
   'consul',
+  'ecosystem',
 ];
 /** The commit that settled the wire, and the last release. The suite `upgrade` starts from each. */
 const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
 const RELEASED = '2382bf0';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
+/** From conda-forge. docs/consul.md names these versions. */
+const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
+const CONDAS = ['micromamba', 'mamba', 'conda'];
 /** Most characters of a failure that are repeated at the end. */
 const FAILURE_LENGTH_MAX = 1500;
 const CI = ['1', 'true'].includes(process.env.CI ?? '');
@@ -73,6 +77,11 @@ const tools =
 const uws = (wants('uws') || wants('dashboard')) && !options.baseline ? installUws() : '';
 const kubernetes = wants('deploy') && !options.baseline && canContain() ? installValidator() : '';
 const chromium = wants('dashboard') && !options.baseline ? findProgram('dashboard', 'chromium') : '';
+/** The command that runs another in a network namespace with only loopback. Empty when there can be none. */
+const isolated = wants('ecosystem') && !options.baseline ? findIsolation() : [];
+const hashicorp = isolated.length > 0 ? installFromConda('hashicorp', ECOSYSTEM) : '';
+if (isolated.length > 0 && !hashicorp) miss(['ecosystem'], `${ECOSYSTEM.join(', ')}: ${whyNoConda()}`, CI);
+const haproxy = hashicorp ? unpackHaproxy() : '';
 const results = runSuites();
 process.exitCode = summarize(results);
 
@@ -182,7 +191,8 @@ function findDnsPrograms() {
 }
 
 /**
- * Installs uWebSockets.js in its own folder, because it has 90 MB and must not become a dependency. Returns
+ * Installs a third party's copy of uWebSockets.js, pinned and for tests only: the official one is on no
+ * registry. It gets its own folder, because it has 90 MB and must not become a dependency. Returns
  * '' when it does not load here, for example because glibc is too old.
  */
 function installUws() {
@@ -253,19 +263,58 @@ function findPrometheus() {
  * installed; the other tests of the suite run without it.
  */
 function installPrometheusWithConsul() {
-  const folder = join(OUT, 'conda');
-  const program = join(folder, 'bin', 'prometheus');
-  if (existsSync(program)) return program;
-  const conda = ['micromamba', 'mamba', 'conda'].find(which);
-  if (conda) {
-    note('installing prometheus from conda-forge');
-    const from = ['--override-channels', '-c', 'conda-forge', 'prometheus=2.34.0'];
-    run(conda, ['create', '-y', '-q', '-p', folder, ...from], { stdio: 'ignore' });
-    if (existsSync(program)) return program;
+  const programs = installFromConda('conda', ['prometheus=2.34.0']);
+  if (!programs) note(`SKIPPED Prometheus with consul_sd_configs: ${whyNoConda()}`);
+  return programs && join(programs, 'prometheus');
+}
+
+/** Installs packages, each `name=version`. Returns the folder of their programs, or '' when that fails. */
+function installFromConda(name, packages) {
+  const programs = join(OUT, name, 'bin');
+  const isThere = () => packages.every((one) => existsSync(join(programs, one.split('=')[0])));
+  const conda = CONDAS.find(which);
+  if (conda && !isThere()) {
+    note(`installing ${packages.join(', ')} from conda-forge`);
+    const from = ['--override-channels', '-c', 'conda-forge', ...packages];
+    run(conda, ['create', '-y', '-q', '-p', join(OUT, name), ...from], { stdio: 'ignore' });
   }
-  const why = conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
-  note(`SKIPPED Prometheus with consul_sd_configs: ${why}`);
-  return '';
+  return isThere() ? programs : '';
+}
+
+function whyNoConda() {
+  const conda = CONDAS.find(which);
+  return conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
+}
+
+/**
+ * The namespaces also hide the sockets in /run and the cgroups from Nomad, and end all that a test leaves
+ * behind. Users other than root need a user namespace around them.
+ */
+function findIsolation() {
+  if (process.platform === 'linux' && !findProgram('ecosystem', 'ip', 'iproute2')) return [];
+  const flags = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
+  if (process.getuid?.() !== 0) flags.push('--map-root-user');
+  const setUp = 'ip link set lo up && mount -t tmpfs none /run && mount -t tmpfs none /sys/fs/cgroup';
+  const command = ['unshare', ...flags, 'sh', '-c', `${setUp} && TMPDIR=/run "$@"`, 'sh'];
+  if (spawnSync(command[0], [...command.slice(1), 'true']).status === 0) return command;
+  miss(['ecosystem'], 'no network namespace can be made here', CI);
+  return [];
+}
+
+/**
+ * Unpacks Debian's HAProxy and the libraries that are missing for it. Installed, it would start a server.
+ * Returns the folder, or '' when it cannot be fetched.
+ */
+function unpackHaproxy() {
+  const folder = join(OUT, 'haproxy');
+  const program = join(folder, 'usr', 'sbin', 'haproxy');
+  if (existsSync(program)) return folder;
+  note('fetching haproxy');
+  mkdirSync(folder, { recursive: true });
+  const missing = "$(apt-get install -s --no-install-recommends haproxy | sed -n 's/^Inst \\(lib[^ ]*\\).*/\\1/p')";
+  const fetch = `apt-get download -qq haproxy ${missing} && for deb in *.deb; do dpkg-deb -x "$deb" . && rm "$deb"; done`;
+  run('sh', ['-c', `(${fetch}) || { apt-get update -qq && ${fetch}; }`], { cwd: folder, stdio: 'ignore' });
+  return existsSync(program) ? folder : miss(['ecosystem'], "Debian's haproxy could not be fetched", CI);
 }
 
 /**
@@ -332,6 +381,7 @@ function runSuites() {
     dashboard: chromium,
     dns,
     consul: consulGo && consulNpm,
+    ecosystem: haproxy,
   };
   for (const suite of options.suites) {
     if (!ready[suite]) continue;
@@ -352,19 +402,17 @@ function runSuites() {
       INTEROP_CONSUL_GO: consulGo,
       INTEROP_CONSUL_NPM: consulNpm,
       INTEROP_CONSUL_PROMETHEUS: discovery,
+      INTEROP_HASHICORP: hashicorp,
+      INTEROP_HAPROXY: haproxy,
       INTEROP_BASELINE: options.baseline ? '1' : '',
       INTEROP_MIXED_MS: options.mixedMs,
       INTEROP_WRITE: options.write ? '1' : '',
     };
     const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
     const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
-    const status = run(
-      process.execPath,
-      [vitest, ...args, '--reporter=default', '--reporter=json', `--outputFile.json=${file}`],
-      {
-        env,
-      },
-    ).status;
+    const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
+    const [command, ...before] = [...(suite === 'ecosystem' ? isolated : []), process.execPath];
+    const { status } = run(command, [...before, vitest, ...args, ...reporters], { env });
     const tests = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).testResults : [];
     for (const { name, assertionResults, message } of tests) {
       for (const { ancestorTitles, title, status: result, duration, failureMessages } of assertionResults) {

@@ -25,8 +25,10 @@ export function infoCommand(): Command {
     .action(async (flags: InfoFlags) => {
       const agent = await connect(flags);
       const { Stats, DebugConfig } = await agent.json<Self>('GET', '/v1/agent/self');
-      if (flags.format === 'json') printJson(flags.settings ? DebugConfig : Stats);
-      else if (flags.settings) process.stdout.write(settingRows(DebugConfig));
+      // With --consul-compat there are also some fields of Consul.
+      const settings = Object.fromEntries(Object.entries(DebugConfig).filter(([, { from }]) => from !== undefined));
+      if (flags.format === 'json') printJson(flags.settings ? settings : Stats);
+      else if (flags.settings) process.stdout.write(settingRows(settings));
       else process.stdout.write(statRows(Stats));
     });
 }

@@ -1,4 +1,4 @@
-import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../registry/record.ts';
+import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../registry/record.ts';
 import { Registry, type RegistryHost, type RegistryOptions } from '../registry/registry.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
@@ -25,7 +25,7 @@ const OPTIONS: MapOptions = {
   ownerTtlMs: 120_000,
   // So a member that lists millions of services cannot fill the memory of others. Closed instances count for
   // some minutes.
-  limits: { keyBytes: 256, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
+  limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
 };
 
 /** Makes the registry of a cluster. Warns once when failures will be detected late. */

@@ -5,6 +5,8 @@ import type { Meta, ServiceStatus } from './types.ts';
 
 /** Most bytes of a record, which is everything that an instance announces. */
 export const RECORD_BYTES_MAX = 1024;
+/** Most bytes of the key of a record: its name, port and id. */
+export const KEY_BYTES_MAX = 256;
 /** Most instances that one member may register. Others ignore further ones. */
 export const INSTANCES_MAX = 1000;
 /** The most that an SRV record can carry. */

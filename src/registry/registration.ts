@@ -11,6 +11,7 @@ import {
   encodeRecord,
   isHost,
   isObject,
+  KEY_BYTES_MAX,
   keyOf,
   type ServiceRecord,
   WEIGHT_MAX,
@@ -26,8 +27,6 @@ import type { Meta, ServiceStatus } from './types.ts';
 const SPREAD_MS = 2000;
 /** An explanation must fit into one packet. */
 const PROBLEM_CHARACTERS = 300;
-/** The longest key of a map. */
-const KEY_BYTES_MAX = 1024;
 const ID = /^\P{Cc}{1,255}$/u;
 
 /** The description of an instance for register(). */
@@ -197,7 +196,7 @@ export function toAnnounced(announcement: Announcement, since: number): ServiceR
   if (typeof id !== 'string' || !ID.test(id))
     problems.push(`id: expected up to 255 characters on one line, got ${JSON.stringify(id)}`);
   if (bytesOf(keyOf({ name, port, id })).length > KEY_BYTES_MAX)
-    problems.push(`name and id: expected at most ${KEY_BYTES_MAX} bytes together`);
+    problems.push(`name, port and id: expected at most ${KEY_BYTES_MAX} bytes together`);
   return checked({ name, id, host, port, tags, meta, weight }, since, problems);
 }
 

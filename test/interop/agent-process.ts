@@ -11,11 +11,14 @@ export const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.
 /** `hearsay agent` as an operator runs it, on loopback. */
 export class AgentProcess {
   readonly log: EventLog<string>;
+  /** Path of its unix socket. */
+  readonly socket: string;
   readonly #child: ChildProcess;
   readonly #folder = mkdtempSync(join(tmpdir(), 'hearsay-agent-'));
 
   private constructor(name: string, args: readonly string[], environment: readonly string[]) {
     this.log = new EventLog(`hearsay agent ${name}`);
+    this.socket = join(this.#folder, 'hearsay', `${name}.sock`);
     // Each agent has a folder of its own for its socket, so none finds another one by itself.
     const env = [...environment, `XDG_RUNTIME_DIR=${this.#folder}`, process.execPath, MAIN, 'agent'];
     this.#child = startChild('env', [...env, '--name', name, '--log-format', 'text', ...args], (line) =>

@@ -1,6 +1,8 @@
+import { formatHostPort } from '../../util/address.ts';
 import { coordinatesOf } from '../consul/coordinates.ts';
 import { consulVersion, nodeIdOf } from '../consul/shapes.ts';
 import type { AgentContext } from '../context.ts';
+import { dnsAddress } from '../dns/dns.ts';
 import { json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { toConsul } from './member-shape.ts';
@@ -31,9 +33,16 @@ export function selfRoute(agent: AgentContext): Route {
         Coord: coordinates.find(({ Node }) => Node === cluster.name)?.Coord,
         Member: isConsulCompat(agent) ? withConsulTags(cluster.self, Datacenter) : toConsul(cluster.self),
         Meta: cluster.self.tags,
-        DebugConfig: agent.settings,
+        DebugConfig: { ...agent.settings, ...(isConsulCompat(agent) && consulSettings(agent)) },
         Stats: { ...stats, agent: { ...stats['agent'], services: String(services.services.length) } },
       });
     },
   };
+}
+
+/** What Nomad reads of Consul's settings. -1 is a port that is off. */
+function consulSettings({ settings }: AgentContext): object {
+  const dns = dnsAddress({ dns: settings['dns']?.value as string | undefined, consulCompat: true });
+  const DNSAddrs = dns ? ['tcp', 'udp'].map((protocol) => `${protocol}://${formatHostPort(dns.host, dns.port)}`) : [];
+  return { ConnectEnabled: false, GRPCPort: -1, DNSPort: dns?.port ?? -1, DNSAddrs };
 }

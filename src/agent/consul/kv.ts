@@ -61,7 +61,8 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
           const advice = 'Ask for a longer beginning, or for the names alone with ?keys';
           throw new HttpError(413, `The keys that begin so have more than ${ANSWER_BYTES_MAX} bytes. ${advice}.`);
         }
-        if (isEmptyList(answer)) return { ...answer, status: 404, body: '' };
+        // As in Consul, the list of all keys exists even when it is empty.
+        if (isEmptyList(answer) && !(key === '' && isOn(query, 'keys'))) return { ...answer, status: 404, body: '' };
         if (isList || !isOn(query, 'raw')) return answer;
         const headers = { ...answer.headers, 'content-type': 'application/octet-stream' };
         return { ...answer, headers, body: readEntry(map, key)?.value ?? '' };

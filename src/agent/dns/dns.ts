@@ -10,6 +10,11 @@ import { DnsServer } from './server.ts';
 /** The port of Consul's agents. */
 const PORT = 8600;
 
+/** Where DNS listens. undefined: the settings want none. */
+export function dnsAddress({ dns, consulCompat }: Pick<Settings, 'dns' | 'consulCompat'>) {
+  return dns === 'off' || (dns === undefined && !consulCompat) ? undefined : addressOf(dns ?? String(PORT), PORT);
+}
+
 /**
  * Starts the DNS server of an agent. undefined: the settings want none. Rejects with ERR_BIND_FAILED when
  * the address of the settings is taken.
@@ -18,8 +23,9 @@ export async function startDns(
   agent: AgentContext,
   { dns, dnsTtl, consulCompat }: Pick<Settings, 'dns' | 'dnsTtl' | 'consulCompat'>,
 ): Promise<DnsServer | undefined> {
-  if (dns === 'off' || (dns === undefined && !consulCompat)) return undefined;
-  const { host, port } = addressOf(dns ?? String(PORT), PORT);
+  const address = dnsAddress({ dns, consulCompat });
+  if (!address) return undefined;
+  const { host, port } = address;
   const { cluster, catalog, log } = agent;
   const responder = new Responder(new Names(cluster, catalog, systemClock(true)), {
     domains: consulCompat ? ['consul', 'hearsay'] : ['hearsay'],

@@ -232,6 +232,7 @@ describe('nothing is skipped in silence', () => {
     [{ dataDir: join(sample('bom.json'), 'data') }, 'bom.json is no folder'],
     [{ httpCertificate: sample('bom.json'), httpKey: sample('bom.json') }, 'the certificate is no use'],
     [{ checks: { name: 'c', ttl: '1s', service_id: 'none' } }, 'there is no service none'],
+    [{ services: { name: 'a'.repeat(200) } }, 'name, port and id: expected at most 256 bytes'],
     [{ services: { name: 'a', meta: { text: 'x'.repeat(2000) } } }, 'tags and meta: expected at most'],
   ])('what would stop the start is a problem beforehand (%#)', (flags, problem) => {
     expect(read({ flags }).problems).toEqual([expect.stringContaining(problem)]);
