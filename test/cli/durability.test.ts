@@ -41,6 +41,21 @@ describe('an acknowledged KV write', () => {
     expect(await b.get('/v1/kv/app/limit?raw')).toBe('100');
   });
 
+  it('has a warning when no other agent confirms it, and is there when that one runs again', async () => {
+    // With this profile the paused agent stays a member for some seconds.
+    const a = await start('a', '--profile', 'lan');
+    const b = await startSaving('b', '--profile', 'lan', '--join', a.address);
+    await a.ask('PUT', '/v1/kv/first', '1');
+    await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), PATIENCE);
+    b.program.signal('SIGSTOP');
+    const answer = await a.ask('PUT', '/v1/kv/key', 'v').finally(() => b.program.signal('SIGCONT'));
+    expect([answer.status, answer.headers.get('x-hearsay-warning')]).toEqual([
+      200,
+      'no other agent has confirmed it yet',
+    ]);
+    await vi.waitUntil(async () => (await b.get('/v1/kv/key?raw')) === 'v', PATIENCE);
+  });
+
   it('and a deletion are on disk when the only agent is killed at once, twice in a row', async () => {
     let a = await startSaving('a');
     for (const key of ['gone', 'kept']) await a.ask('PUT', `/v1/kv/${key}`, 'v');
