@@ -18,7 +18,7 @@ import type { Dormant } from './store-types.ts';
  *   "hearsay map 1\n"
  *   { kind u8 | length u32 LE | body | XXH3 of all bytes of the file before it, u64 LE } ...
  */
-export const SNAPSHOT_VERSION = 1;
+const SNAPSHOT_VERSION = 1;
 const MAGIC = bytesOf(`hearsay map ${SNAPSHOT_VERSION}\n`);
 /** The first line of a snapshot of any version is at most this long. */
 export const MAGIC_BYTES_MAX = 32;

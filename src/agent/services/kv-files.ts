@@ -34,7 +34,7 @@ export class KvFiles {
   }
 
   /** Resolves with true when the present state of these keys is on disk. */
-  async save(keys: readonly string[]): Promise<boolean> {
+  save(keys: readonly string[]): Promise<boolean> {
     for (const key of keys) this.#keys.set(key, ++this.#writes);
     this.#recent.changed();
     return this.#recent.save();

@@ -11,7 +11,7 @@ import type { LocalServices } from './local-services.ts';
 
 const FILE = 'services.json';
 /** The version of the file's format. */
-export const SERVICES_FORMAT = 1;
+const SERVICES_FORMAT = 1;
 
 /** What the file holds: all that programs have registered. */
 interface Kept {
