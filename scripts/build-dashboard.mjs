@@ -13,8 +13,6 @@ export async function buildDashboard(root, folder) {
     bundle: true,
     minify: true,
     format: 'esm',
-    splitting: true,
-    chunkNames: '[name]-[hash]',
     target: ['chrome123', 'firefox120', 'safari17.5'],
     legalComments: 'none',
     outdir: folder,

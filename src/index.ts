@@ -6,6 +6,7 @@ export type {
   AskOptions,
   ClusterAdmin,
   Coordinate,
+  DrainOptions,
   News,
   PruneOptions,
   Reachability,

@@ -27,3 +27,12 @@ groups:
         annotations:
           summary: 'Members of {{ $labels.job }} that have failed: {{ $value }}.'
           description: '`hearsay members` names them. Members that were taken away on purpose: `hearsay prune`.'
+
+      # Only agents have this metric. It is 0 also after the last instance has crashed.
+      - alert: HearsayServiceDown
+        expr: max by (job, service_name) (hearsay_service_up) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.service_name }} has no passing instance in {{ $labels.job }}.'
+          description: '`hearsay services NAME` says why. If its members were taken away on purpose: `hearsay prune`.'

@@ -49,6 +49,8 @@ export class Operations {
   /** Resolves when members were looked for once. The agent is ready then, also when nobody was found. */
   async start(settings: Settings): Promise<void> {
     if (settings.metrics !== undefined) await this.#listen(settings.metrics);
+    // An agent can show that an instance has crashed only if it knew the instance before.
+    void this.#agent.catalog.open().catch(() => undefined);
     this.#dns = await startDns(this.#agent, settings);
     await this.#finder.start();
   }

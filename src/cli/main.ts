@@ -56,6 +56,10 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'remove it again',
       load: async () => (await import('./register.ts')).deregisterCommand(),
     },
+    drain: {
+      summary: "take a member's service instances out of rotation, or put them back",
+      load: async () => (await import('./services.ts')).drainCommand(),
+    },
     watch: {
       summary: 'list the instances of a service, then tell each change',
       load: async () => (await import('./watch.ts')).watchCommand(),

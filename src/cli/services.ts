@@ -1,70 +1,103 @@
 import type { Command } from 'commander';
-import type { ServiceSummary } from '../agent/view/messages.ts';
+import { type AgentClient, AgentRefused } from '../agent/client.ts';
+import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../agent/view/messages.ts';
 import { formatHostPort } from '../util/address.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 import { EXIT_FAILED } from './options.ts';
-import { printJson } from './output.ts';
+import { complain, printJson, printLines } from './output.ts';
 import { alignedRows } from './table.ts';
-import { Terminal } from './terminal.ts';
+import { many, Terminal } from './terminal.ts';
 
-export interface ConsulInstance {
-  readonly Node: { readonly Node: string };
-  readonly Service: {
-    readonly ID: string;
-    readonly Address: string;
-    readonly Port: number;
-    readonly Tags: readonly string[];
-  };
-  readonly Checks: readonly { readonly Status: string; readonly Output: string }[];
-}
+/** Instances whose members are asked why they do not pass. */
+const REASONS_MAX = 20;
 
 export function servicesCommand(): Command {
   return clientCommand(
     'services',
-    'Lists the services that programs have registered, and those of their instances that have a problem.\nEnds with 1 when no member offers the service that you name.',
+    'Lists the services, and those of their instances that have a problem.\nExits with 1 when a service has no passing instance, also after its last one has crashed.',
     'hearsay services\nhearsay services web',
   )
-    .argument('[service]', 'list all instances of this one')
+    .argument('[service]', 'list all instances of this one, and why they do not pass')
     .action(async (service: string | undefined, flags: ClientFlags) => {
       const agent = await connect(flags);
-      if (service === undefined) {
-        const services = await agent.json<readonly ServiceSummary[]>('GET', '/v1/hearsay/services');
-        if (flags.format === 'json') printJson(services);
-        else process.stdout.write(serviceRows(services));
-        return;
-      }
-      const path = `/v1/health/service/${encodeURIComponent(service)}`;
-      const instances = await agent.json<readonly ConsulInstance[]>('GET', path);
-      if (flags.format === 'json') printJson(instances);
-      else process.stdout.write(instanceRows(instances));
-      if (instances.length > 0) return;
-      process.stderr.write(
-        `hearsay: no member offers ${JSON.stringify(service)}. \`hearsay services\` lists what there is\n`,
-      );
-      process.exitCode = EXIT_FAILED;
+      const problems = await (service === undefined ? showAll(agent, flags) : showOne(agent, service, flags));
+      for (const problem of problems) complain(problem);
+      if (problems.length > 0) process.exitCode = EXIT_FAILED;
     });
 }
 
-function serviceRows(services: readonly ServiceSummary[]): string {
-  const { red } = new Terminal().color;
-  const rows = services.flatMap(({ name, instances, passing, problems }) => [
-    [name, passing === instances ? `${instances} pass` : `${passing} of ${instances} pass`],
-    ...problems.map(({ member, address, port, status }) => [`  ${member}`, status, formatHostPort(address, port)]),
+const isDownText = (name: string): string => `${JSON.stringify(name)} has no passing instance`;
+
+/** Returns what is wrong. */
+async function showAll(agent: AgentClient, { format }: ClientFlags): Promise<string[]> {
+  const services = await agent.json<readonly ServiceSummary[]>('GET', '/v1/hearsay/services');
+  const rows = services.flatMap(({ name, isDown, instances, passing, problems }) => [
+    [name, passing === instances ? `${instances} pass` : `${passing} of ${instances} pass`, isDown ? 'down' : ''],
+    ...problems.map((one) => [`  ${one.member}`, one.status, addressOf(one.address, one.port)]),
   ]);
-  return alignedRows(rows, (text) => (text === 'critical' ? red(text) : text));
+  if (format === 'json') printJson(services);
+  else process.stdout.write(paintedRows(rows));
+  return services.filter(({ isDown }) => isDown).map(({ name }) => isDownText(name));
 }
 
-/** The reason for a problem is there when the agent that answers runs the checks. */
-function instanceRows(instances: readonly ConsulInstance[]): string {
-  return alignedRows(instances.map((one) => [...instanceCells(one), onOneLine(one.Checks.at(-1)?.Output ?? '')]));
+/** Returns what is wrong. JSON is the answer of Consul's API, which has no instances of failed members. */
+async function showOne(agent: AgentClient, name: string, { format }: ClientFlags): Promise<string[]> {
+  if (format === 'json') printJson(await agent.json('GET', `/v1/health/service/${encodeURIComponent(name)}`));
+  const service = await agent
+    .json<ServiceDetails>('GET', `/v1/hearsay/services/${encodeURIComponent(name)}`)
+    .catch((error) => {
+      if (!(error instanceof AgentRefused) || error.status !== 404) throw error;
+    });
+  if (!service) return [`no member offers ${JSON.stringify(name)}. \`hearsay services\` lists what there is`];
+  if (format === 'text') {
+    const rows = service.instances.map(async (one, i) => {
+      const reason = i < REASONS_MAX ? await reasonOf(agent, one) : '';
+      return [one.member, addressOf(one.address, one.port), one.status, one.tags.join(','), reason];
+    });
+    process.stdout.write(paintedRows(await Promise.all(rows)));
+  }
+  return service.isDown ? [isDownText(name)] : [];
 }
 
-function onOneLine(text: string): string {
-  return text.replace(/\s+/g, ' ').trim();
+async function reasonOf(agent: AgentClient, { id, status }: ServiceInstance): Promise<string> {
+  if (status === 'passing') return '';
+  if (status === 'failed') return 'its member has failed';
+  try {
+    const { output } = await agent.json<CheckOutput>('GET', `/v1/hearsay/check/${encodeURIComponent(id)}`);
+    return output.replace(/\s+/g, ' ').trim();
+  } catch (error) {
+    if (error instanceof AgentRefused) return error.message;
+    throw error;
+  }
 }
 
-/** Member, address, health and tags of an instance. */
-export function instanceCells({ Node, Service, Checks }: ConsulInstance, status = Checks.at(-1)?.Status): string[] {
-  const { Address, Port, Tags } = Service;
-  return [Node.Node, Port === 0 ? Address : formatHostPort(Address, Port), status ?? '', Tags.join(',')];
+function paintedRows(rows: readonly (readonly string[])[]): string {
+  const { red } = new Terminal().color;
+  return alignedRows(rows, (text, column) =>
+    column > 0 && ['critical', 'failed', 'down'].includes(text) ? red(text) : text,
+  );
+}
+
+/** A service may listen nowhere. */
+export function addressOf(host: string, port: number): string {
+  return port === 0 ? host : formatHostPort(host, port);
+}
+
+export function drainCommand(): Command {
+  return clientCommand(
+    'drain',
+    "Takes a member's service instances out of rotation, also those that a program has registered. They keep running, and stay drained until --undo or until their process restarts.",
+    'hearsay drain web-3\nhearsay drain web-3 mail\nhearsay drain web-3 --undo',
+  )
+    .argument('<member>', 'name of the member that runs them')
+    .argument('[service]', 'only the instances of this service')
+    .option('--undo', 'put them back')
+    .action(async (member: string, service: string | undefined, flags: ClientFlags & { readonly undo?: boolean }) => {
+      const agent = await connect(flags);
+      const query = { service, undo: flags.undo ? '' : undefined };
+      const path = `/v1/hearsay/drain/${encodeURIComponent(member)}`;
+      const answer = await agent.json<{ readonly instances: number }>('PUT', path, { query });
+      if (flags.format === 'json') printJson(answer);
+      else printLines([`${many(answer.instances, 'instance')} of ${member} ${flags.undo ? 'put back' : 'drained'}`]);
+    });
 }

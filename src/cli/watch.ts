@@ -1,8 +1,19 @@
 import type { Command } from 'commander';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { printJsonText } from './output.ts';
-import { type ConsulInstance, instanceCells } from './services.ts';
+import { addressOf } from './services.ts';
 import { alignedRows } from './table.ts';
+
+interface ConsulInstance {
+  readonly Node: { readonly Node: string };
+  readonly Service: {
+    readonly ID: string;
+    readonly Address: string;
+    readonly Port: number;
+    readonly Tags: readonly string[];
+  };
+  readonly Checks: readonly { readonly Status: string }[];
+}
 
 interface WatchFlags extends ClientFlags {
   readonly tag?: string;
@@ -53,4 +64,9 @@ function print(instances: readonly ConsulInstance[], { format }: WatchFlags, as?
       printJsonText(JSON.stringify({ member, address, status, tags: one.Service.Tags }));
     }
   }
+}
+
+/** Member, address, health and tags of an instance. */
+function instanceCells({ Node, Service, Checks }: ConsulInstance, status = Checks.at(-1)?.Status): string[] {
+  return [Node.Node, addressOf(Service.Address, Service.Port), status ?? '', Service.Tags.join(',')];
 }

@@ -4,11 +4,21 @@ import { type Coordinate, DIMENSIONS } from '../layers/vivaldi.ts';
 import type { Clock } from '../util/clock.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
-import { functionArgument, msArgument, optionsArgument, signalArgument, targetsArgument } from './arguments.ts';
-import { complaint } from './describe.ts';
+import {
+  booleanArgument,
+  functionArgument,
+  msArgument,
+  optionsArgument,
+  signalArgument,
+  targetArgument,
+  targetsArgument,
+} from './arguments.ts';
+import { complaint, describe } from './describe.ts';
 import type { HostLink } from './link.ts';
 import type { Member } from './member.ts';
 import { pairsOf } from './nearest.ts';
+import { answerOperator, isSuspicionReport, type OperatorHost, type OperatorQuestion } from './operator-questions.ts';
+import type { Questions } from './questions.ts';
 import type { SuspicionReport } from './suspicion-report.ts';
 
 export type { Agreement } from '../layers/reports.ts';
@@ -58,6 +68,13 @@ export interface AskOptions {
   readonly timeoutMs?: number;
 }
 
+export interface DrainOptions {
+  /** Only the instances of this service. Default: all. */
+  readonly service?: string;
+  /** Put them back. */
+  readonly undo?: boolean;
+}
+
 export interface PruneOptions {
   /** Only these members. Default: all that have failed. */
   readonly names?: readonly (Member | string)[];
@@ -79,16 +96,19 @@ const KINDS = {
 const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind]));
 
 /**
- * Questions of operators to a cluster. The engines answer them, not the programs, so a busy program does not
- * matter.
+ * Questions of operators to a cluster. The engines answer most of them, so a busy program does not matter;
+ * suspicionAt(), mapNames() and drain() need the application thread of the member that is asked.
  */
 export class ClusterAdmin {
   readonly #call: HostLink['call'];
   readonly #clock: () => Clock;
+  readonly #questions: Questions;
 
-  constructor(call: HostLink['call'], clock: () => Clock) {
+  constructor(call: HostLink['call'], clock: () => Clock, questions: Questions, host: OperatorHost) {
     this.#call = call;
     this.#clock = clock;
+    this.#questions = questions;
+    questions.operator = (question) => answerOperator(host, () => this.suspicions(), question);
   }
 
   /**
@@ -136,6 +156,42 @@ export class ClusterAdmin {
    */
   suspicions(): Promise<readonly SuspicionReport[]> {
     return this.#call('suspicions');
+  }
+
+  /**
+   * The latest suspicion of `suspect` as `member` saw it. Ask the member that declared it dead. undefined:
+   * that member remembers none, does not answer, or runs an older release.
+   */
+  async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
+    const name = targetArgument('suspect', suspect);
+    const [report] = (await this.#ask([targetArgument('member', member)], { what: 'suspicion', name })).values();
+    return isSuspicionReport(report) && report.name === name ? report : undefined;
+  }
+
+  /** The names of the replicated maps that these members have open, in order. */
+  async mapNames(members: readonly (Member | string)[]): Promise<string[]> {
+    const answers = await this.#ask(targetsArgument('members', members), { what: 'maps' });
+    return [...new Set([...answers.values()].flat().filter((name) => typeof name === 'string'))].sort();
+  }
+
+  /**
+   * Takes the service instances of a member out of rotation, or with `undo` puts them back. They stay drained
+   * until then, or until their process restarts. Returns how many there are. Rejects with ERR_TIMEOUT when
+   * the member does not answer, and with ERR_LAYER_UNKNOWN when it cannot do this.
+   */
+  async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
+    const name = targetArgument('member', member);
+    const { service, undo } = optionsArgument(options, ['service', 'undo']);
+    if (service !== undefined && typeof service !== 'string') throw invalid(complaint('service', service, 'a name'));
+    const answers = await this.#ask([name], { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
+    const count = answers.get(name);
+    if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
+    if (!answers.has(name)) throw new HearsayError('ERR_TIMEOUT', `drain: ${describe(name)} does not answer`);
+    throw new HearsayError('ERR_LAYER_UNKNOWN', `drain: ${describe(name)} is no member whose version can do this`);
+  }
+
+  #ask(to: readonly string[], question: OperatorQuestion): Promise<Map<string, unknown>> {
+    return this.#clock().during(this.#questions.askOperator(to, question, TIMEOUT_MS));
   }
 
   /** Pings all living members, also those of memberlist and Serf: 2,000 per second, each up to five times. */

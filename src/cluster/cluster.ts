@@ -425,6 +425,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly admin = new ClusterAdmin(
     (name, ...args) => this.#call(name, ...args),
     () => this.#clock,
+    this.#questions,
+    { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] },
   );
 
   /** The keys of this node. rotate() changes those of all members. */

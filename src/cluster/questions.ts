@@ -56,6 +56,8 @@ export class Questions {
   explainer: ((instance: string) => string) | undefined;
   /** Saves the keys after another member has changed them. */
   keySaver: (() => Promise<void>) | undefined;
+  /** Answers the JSON of an operator's question. undefined: it does not know the question. */
+  operator: ((question: unknown) => Promise<unknown>) | undefined;
   /** Number of questions that the handler has not answered yet. */
   #open = 0;
 
@@ -110,6 +112,15 @@ export class Questions {
     throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
   }
 
+  /** Asks members a question of ClusterAdmin. undefined is the answer of a member that does not know it. */
+  async askOperator(to: readonly string[], question: object, timeoutMs: number): Promise<Map<string, unknown>> {
+    const request = { to, about: ABOUT.operator, data: bytesOf(JSON.stringify(question)), timeoutMs };
+    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    return new Map(
+      answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOf(data) : undefined]),
+    );
+  }
+
   /** Receives a question for this thread: its id (f64), its subject (u8) and the data. */
   async receive(layer: 'messages' | 'broadcast', from: string, event: Uint8Array): Promise<void> {
     const id = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
@@ -119,7 +130,9 @@ export class Questions {
         ? await this.#answer({ from, data: asked })
         : event[8] === ABOUT.keys
           ? await this.#saveKeys()
-          : this.#explain(event[8], asked);
+          : event[8] === ABOUT.operator
+            ? await this.#answerOperator(asked)
+            : this.#explain(event[8], asked);
     // When the node stops, nobody waits for the answer.
     await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
   }
@@ -137,6 +150,12 @@ export class Questions {
     if (about !== ABOUT.services || !this.explainer)
       return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
     return { outcome: OUTCOME.answer, data: bytesOf(this.explainer(textOf(instance))) };
+  }
+
+  async #answerOperator(question: Uint8Array): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+    const answer = await this.operator?.(jsonOf(question)).catch(() => undefined);
+    if (answer === undefined) return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
+    return { outcome: OUTCOME.answer, data: bytesOf(JSON.stringify(answer)) };
   }
 
   async #answer(question: Question): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
@@ -165,6 +184,14 @@ export class Questions {
 /** True for the notice of another member that it had declared this one dead. The engine has answered it. */
 export function isDeathNotice(event: Uint8Array): boolean {
   return event[8] === ABOUT.declaredDead;
+}
+
+function jsonOf(data: Uint8Array): unknown {
+  try {
+    return JSON.parse(textOf(data));
+  } catch {
+    return undefined;
+  }
 }
 
 function failed(why: string): { readonly outcome: number; readonly data: Uint8Array } {

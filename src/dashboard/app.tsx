@@ -98,7 +98,7 @@ const SHOW: Readonly<Record<View, (known: Picture) => preact.JSX.Element>> = {
   members: (known) => <MembersView picture={known} />,
   failures: (known) => <FailuresView picture={known} />,
   spread: (known) => <SpreadView picture={known} />,
-  services: () => <ServicesView />,
+  services: (known) => <ServicesView picture={known} />,
   data: (known) => <MapsView picture={known} />,
   network: (known) => <NetworkView picture={known} />,
   traffic: (known) => <TrafficView picture={known} />,

@@ -5,7 +5,6 @@ const NAMES = [
   'paper',
   'ink',
   'soft',
-  'line',
   'alive',
   'alive-ink',
   'suspect',

@@ -62,6 +62,8 @@ export class Registration implements AsyncDisposable {
   #said: ServiceStatus = 'passing';
   #reason = '';
   #isChecked = true;
+  /** An operator has drained it. */
+  #isHeld = false;
   #isTold = false;
   #isClosed = false;
 
@@ -98,7 +100,10 @@ export class Registration implements AsyncDisposable {
    * read it with explain().
    */
   get problem(): string {
-    return [this.#reason, this.#checker?.problem].filter(Boolean).join('; ').slice(0, PROBLEM_CHARACTERS);
+    return [this.#isHeld && 'drained by an operator', this.#reason, this.#checker?.problem]
+      .filter(Boolean)
+      .join('; ')
+      .slice(0, PROBLEM_CHARACTERS);
   }
 
   /** For the registry: announces the instance after its first check. */
@@ -143,6 +148,12 @@ export class Registration implements AsyncDisposable {
     if (map.peers.length > 0) await clock.during(new Promise<void>((resolve) => clock.after(SPREAD_MS, resolve)));
   }
 
+  /** For the cluster: an operator drains the instance, or puts it back. */
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
+    this.#updateStatus();
+  }
+
   /** Removes the instance from the registry. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
@@ -163,7 +174,7 @@ export class Registration implements AsyncDisposable {
   }
 
   #updateStatus(): void {
-    const status = worse(this.#said, this.#isChecked ? 'passing' : 'critical');
+    const status = this.#isHeld ? 'draining' : worse(this.#said, this.#isChecked ? 'passing' : 'critical');
     if (this.#isClosed || status === this.#record.status) return;
     this.#record = { ...this.#record, status };
     if (this.#isTold) this.#write();

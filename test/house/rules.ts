@@ -87,7 +87,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
     modules: ['node:*', 'jsonc-parser', 'ws', 'uWebSockets.js'],
   },
   // Runs in a browser. It knows only the format of the agent's messages.
-  dashboard: { rooms: ['agent'], modules: ['preact', 'preact/hooks', '@preact/signals', 'uplot'] },
+  dashboard: { rooms: ['agent'], modules: ['preact', 'preact/hooks', '@preact/signals'] },
   cli: {
     rooms: [...PORT, ...ENGINE, 'loadtest', 'state', 'transport', 'pool', 'cluster', 'sim', 'agent', 'root'],
     modules: ['node:*', 'commander', 'nanotar', 'picocolors'],

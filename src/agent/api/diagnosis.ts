@@ -32,6 +32,18 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
     },
     {
       method: 'GET',
+      path: '/v1/hearsay/suspicions/:name',
+      access: 'read',
+      summary: 'Asks another member for its latest suspicion of this one. null: it has none, or does not answer.',
+      query: { at: 'The member to ask, such as the one that declared it dead. Default: this agent.' },
+      handle: ({ params: { name = '' }, query }) =>
+        refusing(async () => {
+          const report = await admin.suspicionAt(query.get('at') || cluster.name, name);
+          return json(report ? view.withId(report) : null);
+        }),
+    },
+    {
+      method: 'GET',
       path: '/v1/hearsay/spread',
       access: 'read',
       summary: 'Shows how the latest news reached the members. null: there was none lately.',

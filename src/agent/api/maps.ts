@@ -3,17 +3,21 @@ import type { Clock } from '../../util/clock.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
+import { readEntry } from '../services/kv-store.ts';
 import type { MapEntries, MapEntry, MapSummary } from '../view/messages.ts';
 import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
+const KV_MAP = 'hearsay.kv';
 /** Maps that viewers can have opened here: each takes memory. */
 const OPENED_MAX = 16;
 const SYNC_MS = 2000;
 /** Members with which a map is compared, and how often. Equal maps exchange some hundred bytes. */
 const COMPARED = 3;
 const COMPARE_MS = 10_000;
+/** Random members that are asked for the names of their maps. */
+const ASKED = 32;
 
 /** What is known of a map beside its contents. */
 interface Watched {
@@ -49,6 +53,17 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
         }),
     },
     {
+      method: 'GET',
+      path: '/v1/hearsay/map-names',
+      access: 'read',
+      summary: `Asks up to ${ASKED} random members for the names of their replicated maps.`,
+      handle: () =>
+        refusing(async () => {
+          const others = cluster.members().filter(({ isSelf, extended }) => extended && !isSelf);
+          return json(await cluster.admin.mapNames(sampleOf(others, ASKED)));
+        }),
+    },
+    {
       method: 'POST',
       path: '/v1/hearsay/maps/:name',
       // What it shows one may read anyway.
@@ -72,7 +87,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       query: { prefix: 'Only keys that begin with this.', after: 'Only keys after this one: the last of a page.' },
       handle: ({ params, query }) => {
         const map = openMap(cluster, params['name'] as string);
-        return json(pageOf(map.records(), query.get('prefix') ?? '', query.get('after') ?? ''));
+        return json(pageOf(shownRecords(map), query.get('prefix') ?? '', query.get('after') ?? ''));
       },
     },
   ];
@@ -95,11 +110,25 @@ async function summarize(map: ClusterMap, watched: Watched, clock: Clock): Promi
 }
 
 async function compare(map: ClusterMap, watched: Watched): Promise<void> {
-  const peers = [...map.peers].sort(() => Math.random() - 0.5).slice(0, COMPARED);
+  const peers = sampleOf(map.peers, COMPARED);
   const reports = await Promise.allSettled(peers.map((peer) => map.exchange(peer)));
   const complete = reports.flatMap((one) => (one.status === 'fulfilled' && one.value.isComplete ? [one.value] : []));
   watched.compared = complete.length;
   watched.same = complete.filter(({ stats }) => stats.entriesSent + stats.entriesApplied === 0).length;
+}
+
+function sampleOf<T>(all: readonly T[], count: number): T[] {
+  const rest = [...all];
+  return Array.from(
+    { length: Math.min(count, all.length) },
+    () => rest.splice(Math.floor(Math.random() * rest.length), 1)[0] as T,
+  );
+}
+
+/** The KV store keeps numbers behind each value. */
+function* shownRecords(map: ClusterMap): Generator<MapRecord> {
+  for (const record of map.records())
+    yield map.name === KV_MAP ? { ...record, value: readEntry(map, record.key)?.value ?? record.value } : record;
 }
 
 /** The next entries by key. It looks at each record once, and keeps no more than a page. */

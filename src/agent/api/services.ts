@@ -1,23 +1,56 @@
-import type { Cluster, Instance, Registry, ServiceStatus } from '../../index.ts';
+import { zoneNameOf } from '../../cluster/zone-name.ts';
+import type { Instance } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
-import type { CheckOutput, ServiceInstance, ServiceSummary } from '../view/messages.ts';
+import { isOn } from '../http/query.ts';
+import type { ServiceState } from '../services/service-health.ts';
+import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../view/messages.ts';
 import { refusing } from './actions.ts';
 
 const PROBLEMS_MAX = 100;
 /** The worst first. */
-const ORDER: readonly ServiceStatus[] = ['critical', 'draining', 'warning', 'passing'];
+const ORDER: readonly ServiceInstance['status'][] = ['failed', 'critical', 'draining', 'warning', 'passing'];
 
 /** The services of the cluster, for people who look for a fault. */
-export function serviceRoutes({ cluster, catalog }: AgentContext): readonly Route[] {
+export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
+  const summarize = (service: ServiceState): ServiceSummary => {
+    const all = instancesOf(service);
+    const problems = all.filter(({ status }) => status !== 'passing');
+    const members = [...new Set(all.map(({ member }) => member))].flatMap((name) => cluster.member(name) ?? []);
+    return {
+      name: service.name,
+      isDown: service.isDown,
+      instances: all.length,
+      passing: all.length - problems.length,
+      zones: [...new Set(members.flatMap((member) => zoneNameOf(member) ?? []))].sort(),
+      problems: problems.slice(0, PROBLEMS_MAX),
+    };
+  };
   return [
     {
       method: 'GET',
       path: '/v1/hearsay/services',
       access: 'read',
-      summary: 'Counts the instances of each service, and lists those with a problem.',
-      handle: () => refusing(async () => json(summarize(await catalog.open(), cluster))),
+      summary: 'Counts the instances of each service, and lists those with a problem, also those of failed members.',
+      handle: () =>
+        refusing(async () => {
+          await catalog.open();
+          return json(catalog.health.all.map(summarize));
+        }),
+    },
+    {
+      method: 'GET',
+      path: '/v1/hearsay/services/:name',
+      access: 'read',
+      summary: 'Lists all instances of a service, the worst first.',
+      handle: ({ params: { name = '' } }) =>
+        refusing(async () => {
+          await catalog.open();
+          const service = catalog.health.of(name);
+          if (!service) throw new HttpError(404, `There is no service ${JSON.stringify(name)}.`);
+          return json({ name, isDown: service.isDown, instances: instancesOf(service) } satisfies ServiceDetails);
+        }),
     },
     {
       method: 'GET',
@@ -28,28 +61,35 @@ export function serviceRoutes({ cluster, catalog }: AgentContext): readonly Rout
         refusing(async () => {
           const registry = await catalog.open();
           const id = params['id'] as string;
-          const instance = registry.allNames.flatMap((name) => registry.all(name)).find((one) => one.id === id);
+          const instance = catalog.instances.find((one) => one.id === id);
           if (!instance) throw new HttpError(404, `There is no service instance ${JSON.stringify(id)}.`);
           return json({ output: await registry.explain(instance) } satisfies CheckOutput);
+        }),
+    },
+    {
+      method: 'PUT',
+      path: '/v1/hearsay/drain/:member',
+      access: 'write',
+      summary: "Takes a member's service instances out of rotation, also those that its program has registered.",
+      query: { service: 'Only the instances of this service.', undo: 'Puts them back.' },
+      handle: ({ params: { member = '' }, query }) =>
+        refusing(async () => {
+          const [service, undo] = [query.get('service') || undefined, isOn(query, 'undo')];
+          const instances = await cluster.admin.drain(member, { undo, ...(service && { service }) });
+          if (instances === 0) {
+            const what = service === undefined ? 'service' : `instance of ${JSON.stringify(service)}`;
+            throw new HttpError(404, `${JSON.stringify(member)} runs no ${what}.`);
+          }
+          log.info({ member, service, instances }, undo ? 'instances were put back' : 'instances were drained');
+          return json({ instances });
         }),
     },
   ];
 }
 
-function summarize(registry: Registry, cluster: Cluster): ServiceSummary[] {
-  const zones = new Map(cluster.members().map(({ name, tags }) => [name, tags['zone'] ?? tags['dc'] ?? '']));
-  return registry.allNames.map((name) => {
-    const all = registry.all(name);
-    const problems = all.filter(({ status }) => status !== 'passing');
-    problems.sort((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status));
-    return {
-      name,
-      instances: all.length,
-      passing: all.length - problems.length,
-      zones: [...new Set(all.map(({ member }) => zones.get(member) ?? ''))].sort(),
-      problems: problems.slice(0, PROBLEMS_MAX).map(toInstance),
-    };
-  });
+function instancesOf({ instances, lost }: ServiceState): ServiceInstance[] {
+  const all = [...lost.map((one) => ({ ...toInstance(one), status: 'failed' as const })), ...instances.map(toInstance)];
+  return all.sort((a, b) => ORDER.indexOf(a.status) - ORDER.indexOf(b.status) || (a.id < b.id ? -1 : 1));
 }
 
 export function toInstance({ id, name, member, host, port, status, since, tags }: Instance): ServiceInstance {

@@ -1,4 +1,5 @@
-import type { Cluster, ClusterEvent } from '../../index.ts';
+import type { ClusterEvent } from '../../index.ts';
+import { formatHostPort } from '../../util/address.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import type { AgentContext, LogLevel, LogLine } from '../context.ts';
 import { jsonLines } from '../http/answers.ts';
@@ -6,9 +7,10 @@ import type { Route } from '../http/port.ts';
 import { choiceOf, isOn } from '../http/query.ts';
 import { LOG_LEVELS, readableLine } from '../log.ts';
 import type { LiveEventKind } from '../view/messages.ts';
+import { instanceText } from '../view/text.ts';
 import { type StateName, stateOf } from './state.ts';
 
-/** Log lines that wait for a slow reader. Beyond them the oldest are dropped. */
+/** Lines that wait for a slow reader. Beyond them the oldest are dropped. */
 const LINES_MAX = 1024;
 const TEXT = { 'content-type': 'text/plain; charset=utf-8' };
 
@@ -22,7 +24,7 @@ export interface EventLine {
   readonly address: string;
   readonly state?: StateName;
   readonly tags?: Readonly<Record<string, string>>;
-  /** Text of a message. */
+  /** Text of a message; for a check, the instance as `name:port`. */
   readonly text?: string;
 }
 
@@ -43,14 +45,15 @@ const KINDS: Readonly<Record<ToldEvent['type'], LiveEventKind>> = {
 };
 
 /** Answers that go on until the client goes: one JSON on each line. */
-export function streamRoutes({ cluster, log }: AgentContext): readonly Route[] {
+export function streamRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
   return [
     {
       method: 'GET',
       path: '/v1/hearsay/events',
       access: 'read',
-      summary: 'Tells what happens to members, and the messages of programs, as long as the client stays.',
-      handle: ({ caller: { signal } }) => jsonLines(eventLines(cluster, cluster.events({ signal }))),
+      summary:
+        'Tells what happens to members and to the checks of services, and the messages of programs, as long as the client stays.',
+      handle: ({ caller: { signal } }) => jsonLines(eventLines({ cluster, catalog }, signal)),
     },
     {
       method: 'GET',
@@ -69,13 +72,30 @@ export function streamRoutes({ cluster, log }: AgentContext): readonly Route[] {
   ];
 }
 
-async function* eventLines(cluster: Cluster, events: AsyncIterable<ClusterEvent>): AsyncGenerator<EventLine> {
+async function* eventLines(
+  { cluster, catalog }: Pick<AgentContext, 'cluster' | 'catalog'>,
+  signal: AbortSignal,
+): AsyncGenerator<EventLine> {
+  const lines = new EventBuffer<EventLine>(LINES_MAX, () => undefined);
+  const forget = catalog.health.follow((instance) => {
+    const { member: name, ownStatus: kind, host, port } = instance;
+    lines.push({ at: Date.now(), kind, name, address: formatHostPort(host, port), text: instanceText(instance) });
+  });
+  // This ends when the client goes, and when the cluster stops.
+  const followMembers = async (): Promise<void> => {
+    for await (const event of cluster.events({ signal })) {
+      if (event.type !== 'layer' && !('zone' in event))
+        lines.push({ at: Date.now(), kind: KINDS[event.type], ...detailsOf(event) });
+    }
+  };
+  const end = (): void => {
+    forget();
+    lines.close();
+  };
+  followMembers().then(end, end);
   // Who reads the members after this line misses no change.
   yield { at: Date.now(), kind: 'listening', name: cluster.name, address: cluster.self.address };
-  for await (const event of events) {
-    if (event.type === 'layer' || 'zone' in event) continue;
-    yield { at: Date.now(), kind: KINDS[event.type], ...detailsOf(event) };
-  }
+  yield* lines;
 }
 
 function detailsOf(event: ToldEvent): Omit<EventLine, 'at' | 'kind'> {

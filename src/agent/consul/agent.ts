@@ -37,11 +37,12 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
   const health = (found: readonly LocalService[], request: HttpRequest, toBody: (all: object[]) => unknown) => {
     const checksOf = ({ definition }: LocalService) => services.checksOf(definition.id);
     const checks = found.flatMap(checksOf);
-    const status = found.length === 0 ? 404 : HTTP_STATUS[worstOf(checks)];
+    const isDrained = found.some(({ registration }) => registration.status === 'draining');
+    const status = found.length === 0 ? 404 : HTTP_STATUS[isDrained ? 'critical' : worstOf(checks)];
     if (request.query.get('format')?.toLowerCase() === 'text' || request.headers['accept']?.startsWith('text/plain'))
-      return { ...text('', status), body: found.length === 0 ? '' : aggregated(checks) };
+      return { ...text('', status), body: found.length === 0 ? '' : aggregated(checks, isDrained) };
     const entries = found.map((one) => ({
-      AggregatedStatus: aggregated(checksOf(one)),
+      AggregatedStatus: aggregated(checksOf(one), one.registration.status === 'draining'),
       Service: toService(one.definition),
       Checks: checksOf(one).map((running) => toLocalCheck(running)),
     }));
@@ -213,8 +214,10 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
   ];
 }
 
-function aggregated(checks: readonly RunningCheck[]): string {
-  return checks.some(({ definition }) => definition.way.type === 'fixed') ? 'maintenance' : worstOf(checks);
+function aggregated(checks: readonly RunningCheck[], isDrained: boolean): string {
+  return isDrained || checks.some(({ definition }) => definition.way.type === 'fixed')
+    ? 'maintenance'
+    : worstOf(checks);
 }
 
 function isEnabled(query: URLSearchParams): boolean {

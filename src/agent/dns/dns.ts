@@ -41,8 +41,6 @@ export async function startDns(
       onFault: (err) => log.error({ err }, 'a fault of DNS'),
     });
     agent.metricSources.push(() => responder.metrics());
-    // It needs a moment, and the first client should not wait for it.
-    void catalog.open().catch(() => undefined);
     log.info(
       { address: formatHostPort(server.host, server.port) },
       `DNS finds services and members, such as ${cluster.name}.node.hearsay`,

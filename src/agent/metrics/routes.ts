@@ -6,6 +6,7 @@ import type { AgentContext } from '../context.ts';
 import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { type CompatName, compatMetrics } from './compat.ts';
 import { metricsToJson } from './json.ts';
+import { serviceMetrics } from './services.ts';
 
 /** `/metrics`, and Consul's path for the same. */
 export function metricsRoutes(context: AgentContext): Route[] {
@@ -18,6 +19,7 @@ export function metricsRoutes(context: AgentContext): Route[] {
       gauge('hearsay_leaves', 'Leaves that are attached to this node.', await countLeaves(context.cluster)),
       ...zoneMetrics(await context.cluster.zones()),
       gauge('hearsay_unsaved_files', 'Files of the agent that cannot be written.', context.files.problems.length),
+      ...serviceMetrics(context.catalog.health.all),
       ...context.metricSources.flatMap((source) => source()),
       ...(like === undefined ? [] : compatMetrics(like, stats)),
     ];

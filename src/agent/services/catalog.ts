@@ -1,5 +1,6 @@
 import { zoneNameOf } from '../../cluster/zone-name.ts';
 import type { Cluster, Instance, Member, Registry } from '../../index.ts';
+import { ServiceHealth } from './service-health.ts';
 
 /** Where members without a zone are. Consul has the same name for it. */
 export const DATACENTER = 'dc1';
@@ -9,12 +10,12 @@ const FIRST_MS = 2000;
 const MAP = 'hearsay.services';
 
 /**
- * Nodes and services of the whole cluster with their health. HTTP and DNS answer from it. The registry is
- * opened with the first question, so an agent that nobody asks pays nothing for it.
+ * Nodes and services of the whole cluster with their health. HTTP and DNS answer from it.
  */
 export class Catalog {
   /** Resolves when somebody has opened it. */
   readonly whenOpened: Promise<Registry>;
+  readonly health: ServiceHealth;
   readonly #cluster: Cluster;
   #isOpen: (registry: Registry) => void = () => undefined;
   #opening: Promise<Registry> | undefined;
@@ -24,6 +25,7 @@ export class Catalog {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    this.health = new ServiceHealth(cluster);
     this.whenOpened = new Promise((resolve) => {
       this.#isOpen = resolve;
     });
@@ -98,6 +100,7 @@ export class Catalog {
 
   async #open(): Promise<Registry> {
     const registry = this.#cluster.registry();
+    this.health.track(registry);
     // It answers with what it has, when the others are slow.
     const isHere = this.#cluster.map(MAP).synced({ signal: AbortSignal.timeout(FIRST_MS) });
     await isHere.catch(() => undefined);

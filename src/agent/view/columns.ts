@@ -122,7 +122,9 @@ export class Columns {
       const id = this.idOf(name);
       const row = this.#rows[id];
       const trip = Math.round(100 * ms);
-      if (!row || Math.abs(trip - row.trip) <= TRIP_SHARE * row.trip) continue;
+      // The estimate for a member that is gone only follows the drift of our own coordinate.
+      if (!row || row.state === 'f' || row.state === 'l' || Math.abs(trip - row.trip) <= TRIP_SHARE * row.trip)
+        continue;
       row.trip = trip;
       changed.push([id, trip]);
     }
@@ -173,20 +175,24 @@ export class Columns {
     this.#empty++;
   }
 
-  #setState(row: Row, { name, status, stalled }: Member, since: (name: string) => number): boolean {
+  #setState(row: Row, { name, status, stalled, startedAt }: Member, since: (name: string) => number): boolean {
     const state = status === 'alive' && stalled ? 'b' : STATES[status];
     if (state === row.state) return false;
-    if (row.state === FORGOTTEN) this.#empty--;
+    const isNew = row.state === FORGOTTEN;
+    if (isNew) this.#empty--;
     row.state = state;
-    row.since = since(name);
+    // A member may have been alive long before this agent heard of it.
+    row.since = isNew && state === 'a' ? Math.min(startedAt ?? since(name), since(name)) : since(name);
     return true;
   }
 
-  #setDetails(row: Row, { address, tags, extended, versions }: Member): boolean {
+  #setDetails(row: Row, { address, tags, extended, versions, startedAt }: Member): boolean {
     const { zones, services, versions: versionTexts } = this.#dictionaries;
     const zone = zones.place(tags['zone'] ?? tags['dc'] ?? '');
     const service = services.place(tags['service'] ?? tags['role'] ?? '');
-    const version = versionTexts.place(extended ? 'hearsay' : `memberlist ${versions[2]}`);
+    const version = versionTexts.place(
+      extended ? `hearsay${startedAt === undefined ? ', older release' : ''}` : `memberlist ${versions[2]}`,
+    );
     if (row.address === address && row.zone === zone && row.service === service && row.version === version)
       return false;
     Object.assign(row, { address, zone, service, version });

@@ -1,3 +1,4 @@
+import { latestEvents } from './events.ts';
 import type { LiveEvent, LiveEventKind, Snapshot } from './messages.ts';
 
 export const EVENTS_MAX = 512;
@@ -23,7 +24,7 @@ export class History {
   }
 
   add(events: readonly LiveEvent[]): void {
-    this.#events = [...this.#events, ...events].slice(-EVENTS_MAX);
+    this.#events = latestEvents([...this.#events, ...events], EVENTS_MAX);
     for (const { at, kind } of events) {
       const counted = COUNTED[kind];
       if (counted === undefined) continue;

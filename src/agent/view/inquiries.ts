@@ -3,6 +3,11 @@ import type { Clock } from '../../util/clock.ts';
 
 /** Time between two looks. */
 const LOOK_MS = 10_000;
+/**
+ * The same after the number of members has changed by more than a share, so that the answers no longer fit.
+ */
+const LOOK_AGAIN_MS = 1000;
+const CHANGED_SHARE = 0.01;
 /** While a member has time left to answer, others may confirm the suspicion at any moment. */
 const WAITING_MS = 250;
 
@@ -19,6 +24,9 @@ export class Inquiries {
   readonly #clock: Clock;
   readonly #isWatched: () => boolean;
   readonly #onNews: () => void;
+  readonly #living: () => number;
+  /** How many members lived when they were asked whether they agree. */
+  #askedOf = 0;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
@@ -28,19 +36,26 @@ export class Inquiries {
   /** Suspicions that had not ended when the engine was asked last. */
   waiting: readonly SuspicionReport[] = [];
 
-  /** `onNews`: something is there to be taken. */
-  constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onNews: () => void) {
+  /** `onNews`: something is there to be taken. `living`: the number of living members. */
+  constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onNews: () => void, living: () => number) {
+    this.#living = living;
     this.#cluster = cluster;
     this.#clock = clock;
     this.#isWatched = isWatched;
     this.#onNews = onNews;
   }
 
+  /** The agreement is about other members than there are now. */
+  get isOutdated(): boolean {
+    return Math.abs(this.#living() - this.#askedOf) > CHANGED_SHARE * this.#askedOf;
+  }
+
   /** To be called often: it asks again when the last answers are old. */
   async look(): Promise<void> {
     const now = this.#clock.now();
-    if (now - this.#lookedAt < LOOK_MS) return;
+    if (now - this.#lookedAt < (this.isOutdated ? LOOK_AGAIN_MS : LOOK_MS)) return;
     this.#lookedAt = now;
+    const living = this.#living();
     const { admin } = this.#cluster;
     const [stats, trips, agreement] = await Promise.all([
       this.#answerOf(this.#cluster.stats()),
@@ -49,7 +64,7 @@ export class Inquiries {
     ]);
     this.health = stats?.health ?? this.health;
     this.#trips = trips;
-    if (agreement) this.agreement = { ...agreement, at: this.#clock.wallMs() };
+    if (agreement) [this.agreement, this.#askedOf] = [{ ...agreement, at: this.#clock.wallMs() }, living];
     this.#onNews();
   }
 

@@ -28,7 +28,10 @@ export interface MemberColumns {
   readonly zone: readonly number[];
   /** Place in `services`: the tag `service` or `role`; 0 is ''. */
   readonly service: readonly number[];
-  /** Place in `versions`: `hearsay 0.2.0`, `memberlist 5`. */
+  /**
+   * Place in `versions`: `hearsay`, `hearsay, older release` or `memberlist 5`. No release number is
+   * gossiped.
+   */
   readonly version: readonly number[];
   /** Estimated round trip from the agent in hundredths of a millisecond; -1 when it is not known. */
   readonly trip: readonly number[];
@@ -87,7 +90,9 @@ export interface Summary {
   readonly health: number;
   /** Zones that no member of the agent's zone reaches. Undefined when there is none. */
   readonly lostZones?: readonly string[];
-  /** Undefined until members were asked. They are asked while somebody looks. */
+  /** Services without a passing instance: how many, and the first 16. Undefined when there is none. */
+  readonly downServices?: { readonly count: number; readonly names: readonly string[] };
+  /** Undefined until the present members were asked. They are asked while somebody looks. */
   readonly agreement?: Agreement;
 }
 
@@ -114,6 +119,11 @@ export type LiveEventKind =
   | 'blocked'
   | 'unblocked'
   | 'conflict'
+  // The checks of a service instance have this result now. The text names the instance.
+  | 'passing'
+  | 'warning'
+  | 'critical'
+  | 'draining'
   | 'message'
   | 'log';
 
@@ -178,7 +188,8 @@ export interface MemberDetails {
 
 /**
  * `GET /v1/hearsay/suspicions`: the suspicions of the last hour, latest first. Each answers "why was it
- * declared dead?", or "why was it not?".
+ * declared dead?", or "why was it not?". `GET /v1/hearsay/suspicions/:name?at=` is the latest suspicion of
+ * a member as the member `at` saw it, or null.
  */
 export interface Suspicion {
   readonly id: number;
@@ -230,6 +241,9 @@ export interface CheckOutput {
  */
 export interface ServiceSummary {
   readonly name: string;
+  /** No instance passes its checks. */
+  readonly isDown: boolean;
+  /** With those of failed members. */
   readonly instances: number;
   readonly passing: number;
   /** Names of the zones that have an instance. */
@@ -238,20 +252,29 @@ export interface ServiceSummary {
   readonly problems: readonly ServiceInstance[];
 }
 
+/** `GET /v1/hearsay/services/:name`. */
+export interface ServiceDetails {
+  readonly name: string;
+  readonly isDown: boolean;
+  /** The worst first. */
+  readonly instances: readonly ServiceInstance[];
+}
+
 export interface ServiceInstance {
   readonly service: string;
   readonly id: string;
   readonly member: string;
   readonly address: string;
   readonly port: number;
-  readonly status: 'passing' | 'warning' | 'critical' | 'draining';
+  /** `failed`: its member has failed. */
+  readonly status: 'passing' | 'warning' | 'critical' | 'draining' | 'failed';
   readonly since: number;
   readonly tags: readonly string[];
 }
 
 /**
  * `GET /v1/hearsay/maps`: the replicated maps that this agent has open. `POST /v1/hearsay/maps/:name` opens
- * one of other members, and answers its summary.
+ * one of other members, and answers its summary. `GET /v1/hearsay/map-names` has the names of those.
  */
 export interface MapSummary {
   readonly name: string;

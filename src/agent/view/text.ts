@@ -1,3 +1,5 @@
+import type { Instance } from '../../index.ts';
+
 /** Characters of a value or message that viewers see. */
 const TEXT_MAX = 200;
 
@@ -6,4 +8,9 @@ export function beginningOf(data: Uint8Array): string | undefined {
   const start = data.subarray(0, TEXT_MAX);
   // No text has characters below the tabulator.
   return start.some((byte) => byte < 9) ? undefined : Buffer.from(start).toString();
+}
+
+/** `mail:25`. */
+export function instanceText({ name, port }: Instance): string {
+  return port === 0 ? name : `${name}:${port}`;
 }

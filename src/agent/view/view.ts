@@ -7,6 +7,7 @@ import { saidTags } from '../api/member-shape.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel, HttpServer, Viewer } from '../http/port.ts';
 import { Columns } from './columns.ts';
+import { latestEvents } from './events.ts';
 import { EVENTS_MAX, History } from './history.ts';
 import { Inquiries } from './inquiries.ts';
 import type {
@@ -19,7 +20,7 @@ import type {
   Summary,
   Suspicion,
 } from './messages.ts';
-import { beginningOf } from './text.ts';
+import { beginningOf, instanceText } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
 /** Changes are put together for this long. The first one after a quiet time goes out at once. */
@@ -32,8 +33,8 @@ const HEARTBEAT_MS = 2000;
 const SNAPSHOT_MS = 1000;
 /** Changes since the snapshot that are kept for new viewers. */
 const RECENT_MAX = 64;
-/** Members that do not agree, of which viewers hear. */
-const BEHIND_MAX = 16;
+/** Members that do not agree, and services that are down, of which viewers hear the names. */
+const NAMED_MAX = 16;
 
 const KINDS: Readonly<Partial<Record<ClusterEvent['type'], LiveEventKind>>> = {
   join: 'joined',
@@ -105,6 +106,17 @@ export class View implements Channel {
       clock,
       () => this.#viewers > 0,
       () => this.#scheduleNews(),
+      () => this.#living(),
+    );
+    agent.catalog.health.follow(
+      (instance) =>
+        this.#add({
+          at: clock.wallMs(),
+          kind: instance.ownStatus,
+          name: instance.member,
+          text: instanceText(instance),
+        }),
+      () => this.#scheduleNews(),
     );
     void this.#follow();
     this.#schedule(0);
@@ -165,7 +177,7 @@ export class View implements Channel {
       tags: saidTags(member),
       version: this.#columns.dictionaries.versions[version] ?? '',
       ...(trip < 0 ? {} : { tripMs: trip / 100 }),
-      events: this.#history.events.filter((event) => event.id === id),
+      events: this.#history.events.filter((event) => event.id === id && event.kind !== 'message'),
     };
   }
 
@@ -227,7 +239,6 @@ export class View implements Channel {
   #change(): void {
     if (this.#agent.cluster.isStopped) return;
     const at = this.#clock.wallMs();
-    if (this.#viewers > 0) void this.#inquiries.look();
     const members = this.#columns.update(
       this.#agent.cluster.members({ all: true }),
       (name) => this.#since.get(name) ?? at,
@@ -238,11 +249,12 @@ export class View implements Channel {
     const trips = this.#columns.updateTrips(this.#inquiries.takeTrips());
     const suspicions = this.#inquiries.takeSuspicions();
     const summary = this.#summarize();
+    if (this.#viewers > 0) void this.#inquiries.look();
     const news: Omit<Change, 'run' | 'number' | 'at'> = {
       ...members,
       ...(trips.length > 0 ? { trips } : {}),
       ...(isDeepStrictEqual(summary, this.#summary) ? {} : { summary }),
-      ...(events.length > 0 ? { events: events.slice(-EVENTS_MAX) } : {}),
+      ...(events.length > 0 ? { events: latestEvents(events, EVENTS_MAX) } : {}),
       ...(suspicions.length > 0 ? { suspicions: suspicions.map((one) => this.withId(one)) } : {}),
     };
     this.#summary = summary;
@@ -282,6 +294,7 @@ export class View implements Channel {
   #summarize(): Summary {
     const columns = this.#columns;
     const blocked = columns.count('b');
+    const { down } = this.#agent.catalog.health;
     return {
       alive: columns.count('a') + blocked,
       suspected: columns.count('s'),
@@ -290,18 +303,23 @@ export class View implements Channel {
       blocked,
       health: this.#inquiries.health,
       ...(this.#lostZones.size > 0 && { lostZones: [...this.#lostZones].sort() }),
+      ...(down.length > 0 && { downServices: { count: down.length, names: down.slice(0, NAMED_MAX) } }),
       ...this.#describeAgreement(),
     };
   }
 
+  #living(): number {
+    return this.#columns.count('a') + this.#columns.count('b') + this.#columns.count('s');
+  }
+
   #describeAgreement(): Pick<Summary, 'agreement'> {
     const { agreement } = this.#inquiries;
-    if (!agreement) return {};
+    if (!agreement || this.#inquiries.isOutdated) return {};
     const { at, asked, answered, differ, behind } = agreement;
     // Those that only have not heard the latest news yet agree, too.
     const agree = answered - differ;
     const ids = behind.map((name) => this.#columns.idOf(name)).filter((id) => id >= 0);
-    return { agreement: { at, asked, answered, agree, behind: ids.slice(0, BEHIND_MAX) } };
+    return { agreement: { at, asked, answered, agree, behind: ids.slice(0, NAMED_MAX) } };
   }
 
   /** -1 when there is no such member. */

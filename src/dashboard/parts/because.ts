@@ -8,6 +8,11 @@ export function witnesses({ steps }: Suspicion): readonly string[] {
   return steps.filter(({ kind }) => kinds.includes(kind)).map(({ by }) => by);
 }
 
+/** The member that declared it dead, when this one has seen nothing of the suspicion. */
+export function declarer(suspicion: Suspicion): string | undefined {
+  return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
+}
+
 /** The answer to "why was it declared dead?", in one sentence or two. */
 export function because(suspicion: Suspicion, now: number): string {
   const { outcome, steps } = suspicion;
@@ -15,14 +20,13 @@ export function because(suspicion: Suspicion, now: number): string {
   const [first = ''] = who;
   const end = steps.at(-1);
   if (who.length === 0) {
-    const by = end?.by ? `${end.by} said so` : 'Another member said so';
-    return `${by}. This member had not noticed anything before.`;
+    return `${end?.by || 'Another member'} declared it dead. This member heard of that before it suspected anything.`;
   }
-  const start = `${who.length === 1 ? first || 'A member' : many(who.length, 'member')} got no answer from it`;
+  const start = `${who.length === 1 ? first || 'A member' : many(who.length, 'member')} got no answer to repeated probes`;
   const after = span(end?.afterMs ?? 0);
   if (outcome === 'waiting')
     return `${start}. It is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
-  if (outcome === 'answered') return `${start}, but it spoke up ${after} later. It was never declared dead.`;
+  if (outcome === 'answered') return `${start}, but it answered ${after} later. It was never declared dead.`;
   if (outcome === 'left') return `${start}. ${after} later it was known that it had left on purpose.`;
-  return `${start}, and it said nothing for ${after}.`;
+  return `${start}, and it was suspected. After that it had another ${after} to refute the suspicion, and did not.`;
 }

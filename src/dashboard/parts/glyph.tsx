@@ -21,6 +21,10 @@ const SHAPES: Readonly<Record<Shape, JSX.Element>> = {
   unblocked: TICK,
   updated: line('M2 4H10M2 8H10', 'soft', 1.5),
   conflict: line('M6 1v7M6 9.500v2', 'failed', 2.5),
+  passing: TICK,
+  warning: line('M6 1v7M6 9.500v2', 'suspect', 2.5),
+  critical: line('M2 2 10 10M10 2 2 10', 'failed', 3),
+  draining: line('M2 2H10V10H2Z', 'left', 1.5),
   message: RING,
   log: line('M2 3H10M2 6H10M2 9H7', 'soft', 1.5),
 };

@@ -23,6 +23,10 @@ export const SHORT_WORDS: Readonly<Record<LiveEventKind, string>> = {
   blocked: 'application stuck',
   unblocked: 'works again',
   conflict: 'name taken twice',
+  passing: 'check passes',
+  warning: 'check warns',
+  critical: 'check fails',
+  draining: 'instance drained',
   message: 'sent a message',
   log: 'log',
 };
@@ -37,6 +41,10 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   blocked: 'answers, but its application is stuck',
   unblocked: 'works again: its application runs',
   conflict: 'shares its name with another member',
+  passing: 'check passes',
+  warning: 'check warns',
+  critical: 'check fails',
+  draining: 'instance out of rotation',
   message: 'sent a message',
   log: '',
 };

@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import { latestEvents } from '../../agent/view/events.ts';
 import type { AgentInfo, Change, LiveEvent, Snapshot, Summary, Suspicion } from '../../agent/view/messages.ts';
 import { Members, renewed } from './members.ts';
 
@@ -66,7 +67,8 @@ export class Picture {
       this.events.push(event);
       count(this, event);
     }
-    if (this.events.length > EVENTS_KEPT + 300) this.events.splice(0, this.events.length - EVENTS_KEPT);
+    if (this.events.length > EVENTS_KEPT + 300)
+      this.events.splice(0, this.events.length, ...latestEvents(this.events, EVENTS_KEPT));
     return next;
   }
 

@@ -1,4 +1,4 @@
-import type { Agreement } from '../../agent/view/messages.ts';
+import type { Agreement, Summary } from '../../agent/view/messages.ts';
 import { age, many, num } from '../text.ts';
 import { SILENCE_MS } from './follow.ts';
 import type { Counts } from './members.ts';
@@ -11,6 +11,16 @@ export interface Phrase {
 
 /** More than this share of the members is trouble of the whole cluster, not of single members. */
 const MANY = 0.01;
+
+/** A service that is down comes before all else, and a cluster that has one is not called healthy. */
+export function withServices(phrases: readonly Phrase[], down: Summary['downServices']): readonly Phrase[] {
+  if (!down) return phrases;
+  const { count, names } = down;
+  const who = count > 2 ? many(count, 'service') : names.join(' and ');
+  const trouble = phrases.find(({ tone }) => tone !== undefined);
+  const rest = trouble ? [{ ...trouble, text: ` ${trouble.text.replace(/^not /, 'Not ')}` }] : [];
+  return [{ text: `${who} ${count === 1 ? 'has' : 'have'} no passing instance.`, tone: 'bad' }, ...rest];
+}
 
 /**
  * The two answers: is the cluster healthy, and does everybody agree? `silentMs`: how long nothing was heard.

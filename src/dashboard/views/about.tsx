@@ -53,9 +53,9 @@ export function About({ picture, id }: { readonly picture: Picture; readonly id:
             <dl class="facts">
               <dt>Address</dt>
               <dd>{address}</dd>
-              <dt>Version</dt>
+              <dt>Runs</dt>
               <dd>{version}</dd>
-              {id !== picture.agent.self && (
+              {id !== picture.agent.self && state !== 'f' && state !== 'l' && (
                 <>
                   <dt>Round trip</dt>
                   <dd>{tripMs === undefined ? 'not known' : `about ${short(tripMs)} ms`}</dd>

@@ -11,15 +11,17 @@ import { go, search } from '../state/shell.ts';
 import { clock } from '../text.ts';
 
 const KINDS = {
-  all: 'All',
+  all: 'Cluster',
   failures: 'Failures',
+  checks: 'Checks',
   moves: 'Joins and leaves',
   applications: 'Applications',
   messages: 'Messages',
 } as const;
 type Kind = keyof typeof KINDS;
 const MEMBERS_OF: Readonly<Record<Exclude<Kind, 'all'>, readonly LiveEventKind[]>> = {
-  failures: ['suspected', 'answered', 'failed', 'conflict'],
+  failures: ['suspected', 'answered', 'failed', 'conflict', 'critical'],
+  checks: ['passing', 'warning', 'critical', 'draining'],
   moves: ['joined', 'left', 'updated'],
   applications: ['blocked', 'unblocked'],
   messages: ['message', 'log'],
@@ -38,8 +40,9 @@ export function EventsView({ picture }: { readonly picture: Picture }) {
   const { members, events } = picture;
   const text = search.value.toLowerCase();
   const isWanted = (event: LiveEvent): boolean =>
-    (kind.value === 'all' || MEMBERS_OF[kind.value].includes(event.kind)) &&
-    (text === '' || `${members.names[event.id]} ${members.zones[event.id]}`.toLowerCase().includes(text));
+    (kind.value === 'all' ? event.kind !== 'message' : MEMBERS_OF[kind.value].includes(event.kind)) &&
+    (text === '' ||
+      `${members.names[event.id]} ${members.zones[event.id]} ${event.text ?? ''}`.toLowerCase().includes(text));
   const wanted = events.filter(isWanted);
   const held = heldAt.value;
   const shown = held === undefined ? wanted : wanted.filter(({ at }) => at <= held);

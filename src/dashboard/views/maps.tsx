@@ -10,16 +10,51 @@ import { formatRoute } from '../state/route.ts';
 import { go, route } from '../state/shell.ts';
 import { age, num, size } from '../text.ts';
 
+/** The maps that hearsay itself uses, and what they hold. */
+const INTERNAL: Readonly<Record<string, string>> = {
+  'hearsay.services': 'internal: the records behind Services',
+  'hearsay.kv': 'the KV store',
+};
+
 /** Replicated maps: which there are, whether their copies are equal, and what is in one. */
 export function MapsView({ picture }: { readonly picture: Picture }) {
   const maps = useAnswer<readonly MapSummary[]>('maps', () => 5000);
+  const names = useAnswer<readonly string[]>('map-names', () => 30_000, picture.summary.alive);
+  const trouble = useSignal('');
+  // The agent has no copy of a map that only programs use, until somebody wants to see it.
+  const open = async (name: string): Promise<void> => {
+    try {
+      await ask(`maps/${encodeURIComponent(name)}`, { method: 'POST' });
+      go('data', name);
+      trouble.value = '';
+      maps.again();
+    } catch (error) {
+      trouble.value = error instanceof Error ? error.message : String(error);
+    }
+  };
+  const others = (names.value ?? []).filter((name) => maps.value?.every((map) => map.name !== name));
   return (
     <>
       <div class="bar">
         <h2>Replicated maps</h2>
         <span class="soft">Every member that opens a map holds all of it.</span>
-        <OpenMap name={picture.agent.name} onOpen={maps.again} />
+        <OpenMap agent={picture.agent.name} open={open} />
       </div>
+      {trouble.value && <p class="warn">{trouble.value}</p>}
+      {others.length > 0 && (
+        <p>
+          Other members have{' '}
+          {others.map((name, i) => (
+            <span key={name}>
+              {i > 0 && ', '}
+              <button type="button" class="link" onClick={() => open(name)}>
+                <b>{name}</b>
+              </button>
+            </span>
+          ))}
+          . <span class="soft">Open one, and {picture.agent.name} gets a copy of it.</span>
+        </p>
+      )}
       <Part what="The list of maps" answer={maps}>
         {(all) => (all.length > 0 ? <Maps maps={all} /> : <Empty />)}
       </Part>
@@ -27,24 +62,16 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
   );
 }
 
-/** The agent has no copy of a map that only programs use, until somebody wants to see it. */
-function OpenMap({ name: agent, onOpen }: { readonly name: string; onOpen(): void }) {
+/** In a large cluster only some members are asked for their maps, so a name can also be typed. */
+function OpenMap({ agent, open }: { readonly agent: string; open(name: string): Promise<void> }) {
   const name = useSignal('');
-  const trouble = useSignal('');
-  const open = async (event: Event): Promise<void> => {
+  const submit = (event: Event): void => {
     event.preventDefault();
-    if (name.value === '') return;
-    try {
-      await ask(`maps/${encodeURIComponent(name.value)}`, { method: 'POST' });
-      go('data', name.value);
-      name.value = trouble.value = '';
-      onOpen();
-    } catch (error) {
-      trouble.value = error instanceof Error ? error.message : String(error);
-    }
+    if (name.value !== '') void open(name.value);
+    name.value = '';
   };
   return (
-    <form class="push" onSubmit={open}>
+    <form class="push" onSubmit={submit}>
       <input
         class="search"
         placeholder="Name of another map"
@@ -57,7 +84,6 @@ function OpenMap({ name: agent, onOpen }: { readonly name: string; onOpen(): voi
       <button type="submit" class="link" title={`${agent} gets a copy of it`}>
         Open
       </button>
-      {trouble.value && <p class="warn">{trouble.value}</p>}
     </form>
   );
 }
@@ -74,8 +100,12 @@ function Empty() {
   );
 }
 
-function Maps({ maps }: { readonly maps: readonly MapSummary[] }) {
-  const open = maps.find(({ name }) => name === route.value.item) ?? maps[0];
+/** The maps of programs come first, and the records of the registry are shown only on request. */
+function Maps({ maps: all }: { readonly maps: readonly MapSummary[] }) {
+  const isInternal = ({ name }: MapSummary): number => Number(Object.hasOwn(INTERNAL, name));
+  const maps = all.toSorted((a, b) => isInternal(a) - isInternal(b));
+  const usual = maps.find((map) => !isInternal(map) || (map.name === 'hearsay.kv' && map.keys > 0));
+  const open = maps.find(({ name }) => name === route.value.item) ?? usual;
   return (
     <>
       <table>
@@ -95,6 +125,7 @@ function Maps({ maps }: { readonly maps: readonly MapSummary[] }) {
                 <a class="link" href={formatRoute({ view: 'data', item: name })}>
                   <b>{name}</b>
                 </a>
+                {Object.hasOwn(INTERNAL, name) && <span class="soft"> {INTERNAL[name]}</span>}
               </td>
               <td class="num">{num(keys)}</td>
               <td class="num">{size(bytes)}</td>

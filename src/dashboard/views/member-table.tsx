@@ -12,6 +12,8 @@ import { age, short } from '../text.ts';
 /** Up to so many members there is room for words, and for the last hour of each. */
 export const FEW = 40;
 const ROW_HEIGHT = 36;
+/** Members of which an agent hears this soon after its start were there before, ms. */
+const JOIN_MS = 10_000;
 
 interface TableProps {
   readonly picture: Picture;
@@ -24,6 +26,8 @@ export function MemberTable({ picture, isWanted }: TableProps) {
   const { members } = picture;
   const body = useRef<HTMLTableSectionElement>(null);
   const isFew = members.count <= FEW;
+  // A column that says the same of all says nothing.
+  const isMixed = members.dictionaries.versions.filter(Boolean).length > 1;
   const all = orderMembers(members)
     .groups.flatMap(({ ids }) => ids)
     .filter((id) => members.states[id] !== '-' && (isWanted?.(id) ?? true));
@@ -45,13 +49,13 @@ export function MemberTable({ picture, isWanted }: TableProps) {
           ) : (
             <th class="wide">Address</th>
           )}
-          <th class="wide num">Version</th>
+          {isMixed && <th class="wide num">Runs</th>}
         </tr>
       </thead>
       <tbody ref={body}>
         {space(from)}
         {rows.map((id, i) => (
-          <Row key={id} picture={picture} id={id} index={(isFew ? 0 : from) + i + 2} isFew={isFew} />
+          <Row key={id} picture={picture} id={id} index={(isFew ? 0 : from) + i + 2} isFew={isFew} isMixed={isMixed} />
         ))}
         {space(all.length - to)}
       </tbody>
@@ -64,13 +68,17 @@ interface RowProps {
   readonly id: number;
   readonly index: number;
   readonly isFew: boolean;
+  readonly isMixed: boolean;
 }
 
-function Row({ picture, id, index, isFew }: RowProps) {
+function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   const { members, agent, events } = picture;
   const state = members.states[id] ?? 'a';
   const name = members.names[id] ?? '';
-  const trip = members.trips[id];
+  const trip = state === 'f' || state === 'l' ? undefined : members.trips[id];
+  const since = members.since[id] ?? 0;
+  // Only members of this release say when they started. Others may have been there before the agent.
+  const isAtLeast = state === 'a' && members.versions[id] !== 'hearsay' && since < agent.startedAt + JOIN_MS;
   const length = lifeLength(agent.startedAt, now.value);
   return (
     <tr aria-rowindex={index}>
@@ -82,7 +90,10 @@ function Row({ picture, id, index, isFew }: RowProps) {
       </td>
       <td class="cut">
         <Glyph shape={SHAPE_OF[state]} /> {STATE_WORDS[state]}{' '}
-        <span class={isFew ? 'small soft below' : 'soft wide'}>for {age(now.value - (members.since[id] ?? 0))}</span>
+        <span class={isFew ? 'small soft below' : 'soft wide'}>
+          for {isAtLeast && 'at least '}
+          {age(now.value - since)}
+        </span>
       </td>
       <td class="num">
         {id === agent.self ? <span class="soft">this one</span> : trip === undefined ? '–' : `${short(trip)} ms`}
@@ -98,7 +109,7 @@ function Row({ picture, id, index, isFew }: RowProps) {
       ) : (
         <td class="wide">{members.addresses[id]}</td>
       )}
-      <td class="wide num">{members.versions[id]}</td>
+      {isMixed && <td class="wide num">{members.versions[id]}</td>}
     </tr>
   );
 }

@@ -104,7 +104,10 @@ function Matrix({ network: { zones, trips, usual } }: { readonly network: Networ
     return (
       <>
         <h2>Between zones</h2>
-        <p class="soft">All members are in one zone. The tag “zone” names another one.</p>
+        <p class="soft">
+          There are no two zones to compare. <code>hearsay agent --zone NAME</code>, or the option <code>zone</code> of
+          a program, puts a member into one.
+        </p>
       </>
     );
   const marked: string[] = [];

@@ -1,21 +1,29 @@
 import { useSignal } from '@preact/signals';
-import type { CheckOutput, ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
+import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph, type Shape } from '../parts/glyph.tsx';
+import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
+import { go, route } from '../state/shell.ts';
 import { many, num } from '../text.ts';
 
 const STATUS: Readonly<Record<ServiceInstance['status'], readonly [Shape, string]>> = {
   passing: ['alive', 'passes'],
   warning: ['blocked', 'warning'],
   critical: ['failed', 'fails its check'],
-  draining: ['left', 'is leaving'],
+  draining: ['left', 'is drained'],
+  failed: ['failed', 'its member has failed'],
 };
 const SHOWN = 2;
 const MARKS_MAX = 12;
+const LISTED_MAX = 200;
+const COLOURS = { failed: 'failed', critical: 'failed', draining: 'left', warning: 'suspect', passing: 'alive' };
 
-export function ServicesView() {
-  const services = useAnswer<readonly ServiceSummary[]>('services', () => 5000);
+export function ServicesView({ picture }: { readonly picture: Picture }) {
+  // The table follows the headline at once.
+  const down = JSON.stringify(picture.summary.downServices);
+  const services = useAnswer<readonly ServiceSummary[]>('services', () => 5000, down);
+  const open = services.value?.find(({ name }) => name === route.value.item);
   return (
     <>
       <div class="bar">
@@ -25,7 +33,56 @@ export function ServicesView() {
       <Part what="The list of services" answer={services}>
         {(all) => (all.length > 0 ? <Table services={all} /> : <Empty />)}
       </Part>
+      {open && <Instances service={open} />}
     </>
+  );
+}
+
+/** All instances of one service. */
+function Instances({ service: { name, instances, passing } }: { readonly service: ServiceSummary }) {
+  const details = useAnswer<ServiceDetails>(
+    `services/${encodeURIComponent(name)}`,
+    () => 5000,
+    `${passing}/${instances}`,
+  );
+  return (
+    <section class="entries">
+      <div class="bar">
+        <h2 class="name">Instances of {name}</h2>
+        <button type="button" class="soft push" onClick={() => go('services')}>
+          Close
+        </button>
+      </div>
+      <Part what="The list of instances" answer={details}>
+        {({ instances: all }) => (
+          <table>
+            <thead>
+              <tr>
+                <th>Instance</th>
+                <th>Address</th>
+                <th class="wide">Tags</th>
+              </tr>
+            </thead>
+            <tbody>
+              {all.slice(0, LISTED_MAX).map((instance) => (
+                <tr key={instance.id}>
+                  <td>
+                    <Instance instance={instance} />
+                  </td>
+                  <td>{instance.address}</td>
+                  <td class="wide">{instance.tags.join(', ')}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        )}
+      </Part>
+      {instances > LISTED_MAX && (
+        <p class="soft">
+          And {num(instances - LISTED_MAX)} more. <code>hearsay services NAME</code> lists all.
+        </p>
+      )}
+    </section>
   );
 }
 
@@ -46,6 +103,7 @@ function Empty() {
 }
 
 function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
+  const hasZones = services.some(({ zones }) => zones.length > 0);
   const most = Math.max(...services.map(({ instances }) => instances));
   return (
     <table>
@@ -55,44 +113,51 @@ function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
           <th class="num">Passing</th>
           <th class="wide bars">Instances</th>
           <th>Not passing</th>
-          <th class="wide num">Zones</th>
+          {hasZones && <th class="wide num">Zones</th>}
         </tr>
       </thead>
       <tbody>
-        {services.map((service) => (
-          <Row key={service.name} service={service} most={most} />
-        ))}
+        {services
+          .toSorted((a, b) => Number(b.isDown) - Number(a.isDown))
+          .map((service) => (
+            <Row key={service.name} service={service} most={most} hasZones={hasZones} />
+          ))}
       </tbody>
     </table>
   );
 }
 
-function Row({ service, most }: { readonly service: ServiceSummary; readonly most: number }) {
-  const { name, instances, passing, problems, zones } = service;
+interface RowProps {
+  readonly service: ServiceSummary;
+  /** The most instances that any service has. */
+  readonly most: number;
+  readonly hasZones: boolean;
+}
+
+function Row({ service, most, hasZones }: RowProps) {
+  const { name, isDown, instances, passing, problems, zones } = service;
   const isOpen = useSignal(false);
   const shown = isOpen.value ? problems : problems.slice(0, SHOWN);
   const failing = instances - passing;
   // The marks after the bar need some space.
   const width = (passing / most) * 86;
   return (
-    <tr>
+    <tr aria-selected={name === route.value.item}>
       <td>
-        <b>{name}</b>
+        <a class="link" href={formatRoute({ view: 'services', item: name })}>
+          <b class={isDown ? 'bad' : undefined}>{name}</b>
+        </a>
+        {isDown && <span class="bad"> is down</span>}
       </td>
-      <td class="num">{num(passing)}</td>
+      <td class={isDown ? 'num bad' : 'num'}>
+        {num(passing)} of {num(instances)}
+      </td>
       <td class="wide">
         <svg width="100%" height="20" aria-hidden="true">
           <rect y="5" width={`${width}%`} height="10" fill="var(--alive)" />
           <svg x={`${width}%`} aria-hidden="true">
             {problems.slice(0, MARKS_MAX).map(({ id, status }, i) => (
-              <rect
-                key={id}
-                x={4 + i * 6}
-                y="5"
-                width="4"
-                height="10"
-                fill={`var(--${status === 'critical' ? 'failed' : status === 'draining' ? 'left' : 'suspect'})`}
-              />
+              <rect key={id} x={4 + i * 6} y="5" width="4" height="10" fill={`var(--${COLOURS[status]})`} />
             ))}
           </svg>
         </svg>
@@ -100,7 +165,7 @@ function Row({ service, most }: { readonly service: ServiceSummary; readonly mos
       <td>
         {failing === 0 && <span class="soft">none</span>}
         {shown.map((instance) => (
-          <Problem key={instance.id} instance={instance} />
+          <Instance key={instance.id} instance={instance} />
         ))}
         {failing > shown.length && (
           <button
@@ -115,13 +180,13 @@ function Row({ service, most }: { readonly service: ServiceSummary; readonly mos
           </button>
         )}
       </td>
-      <td class="wide num">{zones.length > 0 ? many(zones.length, 'zone') : ''}</td>
+      {hasZones && <td class="wide num">{zones.length > 0 ? many(zones.length, 'zone') : ''}</td>}
     </tr>
   );
 }
 
-/** An instance that does not pass. What its check said is asked of its own member when the line is opened. */
-function Problem({ instance: { id, member, port, status } }: { readonly instance: ServiceInstance }) {
+/** What the check of an instance said is asked of its own member when the line is opened. */
+function Instance({ instance: { id, member, port, status } }: { readonly instance: ServiceInstance }) {
   const isOpen = useSignal(false);
   const [shape, words] = STATUS[status];
   return (
@@ -133,17 +198,19 @@ function Problem({ instance: { id, member, port, status } }: { readonly instance
       <span class="soft">
         :{port} {words}
       </span>{' '}
-      <button
-        type="button"
-        class="soft link"
-        aria-expanded={isOpen.value}
-        onClick={() => {
-          isOpen.value = !isOpen.value;
-        }}
-      >
-        why?
-      </button>
-      {isOpen.value && <Output id={id} member={member} />}
+      {status !== 'passing' && status !== 'failed' && (
+        <button
+          type="button"
+          class="soft link"
+          aria-expanded={isOpen.value}
+          onClick={() => {
+            isOpen.value = !isOpen.value;
+          }}
+        >
+          why?
+        </button>
+      )}
+      {isOpen.value && status !== 'failed' && <Output id={id} member={member} />}
     </div>
   );
 }

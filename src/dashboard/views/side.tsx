@@ -20,6 +20,18 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
   const { members, suspicions, summary, agent } = picture;
   const open = (id: number) => () => go('members', members.names[id]);
   const lines: JSX.Element[] = [];
+  for (const name of summary.downServices?.names ?? []) {
+    lines.push(
+      <Line
+        key={`service ${name}`}
+        shape="critical"
+        end={<span class="bad">no passing instance</span>}
+        onClick={() => go('services', name)}
+      >
+        {name}
+      </Line>,
+    );
+  }
   for (const id of summary.agreement?.behind ?? []) {
     lines.push(
       <Line key={`d${id}`} shape="blocked" end={<span class="warn">does not agree</span>} onClick={open(id)}>
@@ -87,7 +99,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
 /** The latest events, those of one cause in one line. */
 export function Latest({ picture }: { readonly picture: Picture }) {
   const { members, events } = picture;
-  const about = events.slice(-LATEST_FROM).filter(({ id, kind }) => id >= 0 && kind !== 'log');
+  const about = events.filter(({ id, kind }) => id >= 0 && kind !== 'log' && kind !== 'message').slice(-LATEST_FROM);
   const groups = together(
     about,
     ({ at }) => at,

@@ -1,5 +1,6 @@
 import type { Suspicion, SuspicionStep } from '../../agent/view/messages.ts';
-import { because } from '../parts/because.ts';
+import { useAnswer } from '../parts/answer.tsx';
+import { because, declarer } from '../parts/because.ts';
 import { ticks } from '../parts/scale.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -7,6 +8,8 @@ import { many, span } from '../text.ts';
 
 /** Members that fail within this time in one zone have something in common, ms. */
 const TOGETHER_MS = 5000;
+/** Two members that date a failure within this time mean the same one, ms. Their clocks may differ. */
+const SAME_MS = 60_000;
 /** Height of the picture of the time that is left, and of a line for a member. */
 const HIGH = 120;
 const LANE = 28;
@@ -21,8 +24,33 @@ interface StoryProps {
   readonly width: number;
 }
 
-/** One suspicion: a sentence, a picture of the time that was left to answer, and the steps. */
-export function Story({ picture, story, all, width }: StoryProps) {
+/** One suspicion. When another member has found the failure, that member is asked what it saw. */
+export function Story(props: StoryProps) {
+  const by = declarer(props.story);
+  return by === undefined ? <Told {...props} /> : <Hearsay {...props} by={by} />;
+}
+
+function Hearsay({ by, ...props }: StoryProps & { readonly by: string }) {
+  const { id, name, startedAt } = props.story;
+  const path = `suspicions/${encodeURIComponent(name)}?at=${encodeURIComponent(by)}`;
+  const { value } = useAnswer<Suspicion | null>(path, () => 0, startedAt);
+  // Its latest suspicion may be another one than that which we heard of.
+  const endedAt = value ? value.startedAt + (value.steps.at(-1)?.afterMs ?? 0) : 0;
+  const isSame = value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS;
+  return (
+    <>
+      <Told {...props} story={value && isSame ? { ...value, id, startedAt } : props.story} />
+      {value !== undefined && (
+        <p class="small soft">
+          {isSame ? `This is what ${by} saw.` : `${by} was asked for its side, and has none to tell.`}
+        </p>
+      )}
+    </>
+  );
+}
+
+/** A sentence, a picture of the time that was left to answer, and the steps. */
+function Told({ picture, story, all, width }: StoryProps) {
   const { name, outcome, startedAt } = story;
   const { zones } = picture.members;
   const zone = zones[story.id];
@@ -79,7 +107,7 @@ function Step({ step: { kind, by, leftMs } }: { readonly step: SuspicionStep }) 
     case 'suspected':
       return (
         <>
-          {who} pinged it and got no answer. <b>Suspected.</b> It has {span(leftMs)} to answer.
+          {who} probed it repeatedly and got no answer. <b>Suspected.</b> It has {span(leftMs)} to answer.
         </>
       );
     case 'confirmed':
@@ -117,7 +145,7 @@ function TimeLeft({ story, width }: { readonly story: Suspicion; readonly width:
   const shown = Math.max(end * 1.06, longestMs / 8);
   const gutter = Math.min(168, width * 0.4);
   const isWide = width > 500;
-  // A little of the time before: the member was alive then.
+  // A little of the time before, in which the probes went unanswered.
   const before = shown * 0.06;
   const x = (ms: number): number => Math.round(gutter + ((ms + before) / (shown + before)) * (width - gutter - 8));
   const y = (leftMs: number): number => Math.round(14 + HIGH * (1 - leftMs / longestMs));
@@ -159,8 +187,7 @@ function TimeLeft({ story, width }: { readonly story: Suspicion; readonly width:
       <text y={lane(0) + 4} class="ink">
         {name}
       </text>
-      <path d={`M${gutter} ${lane(0)}H${x(0) - 4}`} class="was-alive" />
-      <path d={`M${x(0)} ${lane(0)}H${x(end)}`} class="was-silent" />
+      <path d={`M${gutter} ${lane(0)}H${x(end)}`} class="was-silent" />
       {outcome === 'failed' && <path d={`M${x(end) - 5} ${lane(0) - 5}l10 10m0-10l-10 10`} class="mark-failed" />}
       {outcome === 'answered' && <path d={`M${x(end)} ${lane(0)}H${width - 8}`} class="was-alive" />}
       {witnesses.map(({ by, afterMs }, i) => (

@@ -4,7 +4,7 @@ import { ask } from '../http/client.ts';
 import { serve } from './serve.ts';
 
 test('services of another member are listed in the shapes of Consul, and a change wakes who waits for it', async () => {
-  const [first, second] = await startNodes(['a', 'b'], { tags: { zone: 'north' } });
+  const [first, second] = await startNodes(['a', 'b'], { zone: 'north' });
   if (!first || !second) throw new Error('two nodes were expected');
   const registry = second.registry();
   const web = await registry.register({ name: 'web', port: 8080, tags: ['v2'], meta: { build: 7 } });
@@ -27,6 +27,7 @@ test('services of another member are listed in the shapes of Consul, and a chang
   expect(JSON.parse((await ask(server, '/v1/hearsay/services')).text)).toEqual([
     {
       name: 'web',
+      isDown: true,
       instances: 1,
       passing: 0,
       zones: ['north'],

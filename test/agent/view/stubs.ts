@@ -1,4 +1,5 @@
 import type { AgentContext } from '../../../src/agent/context.ts';
+import { ServiceHealth } from '../../../src/agent/services/service-health.ts';
 import type { Agreement, ClusterEvent, Member, MemberStatus, SuspicionReport } from '../../../src/index.ts';
 import type { Clock } from '../../../src/util/clock.ts';
 import { EventBuffer } from '../../../src/util/event-buffer.ts';
@@ -85,6 +86,7 @@ export class StubCluster {
       incarnation: 1,
       versions: [1, 5, 2, 0, 0, 0],
       extended: true,
+      startedAt: Number.MAX_SAFE_INTEGER,
       stalled: false,
       ...details,
     } as Member;
@@ -127,5 +129,6 @@ export class StubCluster {
 }
 
 export function contextOf(cluster: StubCluster): AgentContext {
-  return { cluster, version: '1.2.3', startedAt: 0, settings: {}, state: 'ready' } as unknown as AgentContext;
+  const catalog = { health: new ServiceHealth(cluster as never) };
+  return { cluster, catalog, version: '1.2.3', startedAt: 0, settings: {}, state: 'ready' } as unknown as AgentContext;
 }

@@ -2,6 +2,7 @@ import type {
   MapEntries,
   MapSummary,
   Network,
+  ServiceDetails,
   ServiceInstance,
   ServiceSummary,
   Traffic,
@@ -19,6 +20,7 @@ export function inventServices(members: readonly Invented[]): ServiceSummary[] {
     return [
       {
         name,
+        isDown: problems.length === own.length,
         instances: own.length,
         passing: own.length - problems.length,
         zones: [...new Set(own.map(({ zone }) => DICTIONARIES.zones[zone] ?? ''))],
@@ -28,6 +30,11 @@ export function inventServices(members: readonly Invented[]): ServiceSummary[] {
   });
 }
 
+export function inventInstances(members: readonly Invented[], name: string): ServiceDetails {
+  const own = members.filter(({ service, state }) => DICTIONARIES.services[service] === name && state !== 'l');
+  return { name, isDown: false, instances: own.map((member) => toInstance(member, name)) };
+}
+
 function toInstance({ name: member, address, since, state }: Invented, service: string): ServiceInstance {
   return {
     service,
@@ -35,7 +42,7 @@ function toInstance({ name: member, address, since, state }: Invented, service: 
     member,
     address: address.split(':')[0] ?? '',
     port: 8080,
-    status: state === 'f' ? 'critical' : 'warning',
+    status: state === 'a' ? 'passing' : state === 'f' ? 'critical' : 'warning',
     since,
     tags: [],
   };

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { WebSocketServer } from 'ws';
 import type { Change } from '../../../src/agent/view/messages.ts';
-import { inventEntries, inventMaps, inventNetwork, inventServices, inventTraffic } from './answers.ts';
+import { inventEntries, inventInstances, inventMaps, inventNetwork, inventServices, inventTraffic } from './answers.ts';
 import type { InventedCluster } from './cluster.ts';
 
 const HEARTBEAT_MS = 1000;
@@ -100,11 +100,13 @@ function answer(cluster: InventedCluster, method: string, path: string, query: U
     case 'member':
       return cluster.details(name, now);
     case 'suspicions':
-      return cluster.suspicions(now);
+      return name ? null : cluster.suspicions(now);
     case 'spread':
       return method === 'POST' ? cluster.sendRumor(now) : (cluster.spread(query.get('news') ?? '', now) ?? null);
     case 'services':
-      return inventServices(members);
+      return name ? inventInstances(members, name) : inventServices(members);
+    case 'map-names':
+      return ['sessions', 'settings'];
     case 'check':
       return { output: `GET /health: 503 Service Unavailable\n{"database":"no connection","instance":"${name}"}` };
     case 'maps':

@@ -12,7 +12,19 @@ tests:
       - { series: 'hearsay_health_score{job="web",instance="b"}', values: '0 0 0 4x7' }
       - { series: 'hearsay_members_checksum{job="web",instance="a"}', values: '4294967295x10' }
       - { series: 'hearsay_members_checksum{job="web",instance="b"}', values: '4294967295x2 7x7' }
+      - { series: 'hearsay_service_up{job="web",instance="a",service_name="mail"}', values: '1 1 0x8' }
+      - { series: 'hearsay_service_up{job="web",instance="b",service_name="mail"}', values: '1 1 1 0x7' }
+      - { series: 'hearsay_service_up{job="web",instance="a",service_name="db"}', values: '1x10' }
+      - { series: 'hearsay_service_up{job="web",instance="b",service_name="db"}', values: '1 1 1 0x7' }
     alert_rule_test:
+      - { eval_time: 3m, alertname: HearsayServiceDown }
+      - eval_time: 5m
+        alertname: HearsayServiceDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: web, service_name: mail }
+            exp_annotations:
+              summary: mail has no passing instance in web.
+              description: '`hearsay services NAME` says why. If its members were taken away on purpose: `hearsay prune`.'
       - { eval_time: 2m, alertname: HearsayMembersDisagree }
       - { eval_time: 2m, alertname: HearsayMembersFailed }
       - eval_time: 6m

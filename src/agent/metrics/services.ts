@@ -1,0 +1,24 @@
+import { gauge } from '../../metrics/metric.ts';
+import type { Metric } from '../../metrics/text.ts';
+import type { ServiceState } from '../services/service-health.ts';
+
+/** Services with series of their own. Any member can invent services, so those that are down come first. */
+const SERVICES_MAX = 1000;
+/** Not `service`, which Kubernetes' service discovery gives to every target. */
+const LABEL = 'service_name';
+
+export function serviceMetrics(all: readonly ServiceState[]): Metric[] {
+  const services = all.toSorted((a, b) => Number(b.isDown) - Number(a.isDown)).slice(0, SERVICES_MAX);
+  const samples = services.flatMap(({ name, instances, lost }) => {
+    const counts = { passing: 0, warning: 0, critical: 0, draining: 0, failed: lost.length };
+    for (const { status } of instances) counts[status]++;
+    return Object.entries(counts).map(([status, value]) => ({ labels: { [LABEL]: name, status }, value }));
+  });
+  return [
+    gauge('hearsay_service_up', 'Whether a service has an instance that passes its checks: 1 or 0.', [
+      LABEL,
+      Object.fromEntries(services.map(({ name, isDown }) => [name, Number(!isDown)])),
+    ]),
+    { name: 'hearsay_service_instances', type: 'gauge', help: 'Instances of a service, by status.', samples },
+  ];
+}

@@ -1,0 +1,121 @@
+import type { Cluster, Instance, Registry } from '../../index.ts';
+
+/** Changes are compared together after this time, ms, because a service may have thousands of instances. */
+const SETTLE_MS = 100;
+
+/** A service as an operator sees it. */
+export interface ServiceState {
+  readonly name: string;
+  /** Those of living members, whatever their status. */
+  readonly instances: readonly Instance[];
+  /** Those whose member has failed. The registry no longer has them. */
+  readonly lost: readonly Instance[];
+  /** No instance passes its checks. A member that is only suspected does not make it so. */
+  readonly isDown: boolean;
+}
+
+/** Hears that the checks of an instance have another result. */
+export type CheckListener = (instance: Instance) => void;
+
+interface Tracked {
+  instances: ReadonlyMap<string, Instance>;
+  hasPassing: boolean;
+  /** The oldest first. */
+  readonly lost: Map<string, Instance>;
+}
+
+/**
+ * Remembers the instances that failed members took with them, so that a service does not vanish when its last
+ * instance crashes. One is remembered until its member is back, pruned or forgotten, or until a new instance
+ * of the service takes its place.
+ */
+export class ServiceHealth {
+  readonly #cluster: Pick<Cluster, 'member'>;
+  readonly #services = new Map<string, Tracked>();
+  readonly #dirty = new Set<string>();
+  readonly #listeners = new Set<{ readonly changed: () => void; readonly checked: CheckListener }>();
+  #registry: Registry | undefined;
+
+  constructor(cluster: Pick<Cluster, 'member'>) {
+    this.#cluster = cluster;
+  }
+
+  /** Follows this registry from now on. */
+  track(registry: Registry): void {
+    this.#registry = registry;
+    for (const name of registry.allNames) this.#touch(name);
+    registry.follow((name) => this.#touch(name));
+  }
+
+  /** `changed`: any service has changed. Returns a function that ends this. */
+  follow(checked: CheckListener, changed: () => void = () => undefined): () => void {
+    const listener = { changed, checked };
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** All services, by name. */
+  get all(): ServiceState[] {
+    return this.#names().map((name) => this.#stateOf(name) as ServiceState);
+  }
+
+  /** Names of the services that are down. */
+  get down(): string[] {
+    return this.#names().filter((name) => !this.#services.get(name)?.hasPassing);
+  }
+
+  /** undefined: there is no service of this name. */
+  of(name: string): ServiceState | undefined {
+    this.#names();
+    return this.#stateOf(name);
+  }
+
+  #stateOf(name: string): ServiceState | undefined {
+    const { instances, lost, hasPassing } = this.#services.get(name) ?? {};
+    return (
+      instances && lost && { name, instances: [...instances.values()], lost: [...lost.values()], isDown: !hasPassing }
+    );
+  }
+
+  /** Brings everything up to date first. */
+  #names(): string[] {
+    this.#settle();
+    for (const [name, { instances, lost }] of this.#services) {
+      for (const [id, instance] of lost) if (!this.#hasFailed(instance)) lost.delete(id);
+      if (instances.size + lost.size === 0) this.#services.delete(name);
+    }
+    return [...this.#services.keys()].sort();
+  }
+
+  #touch(name: string): void {
+    if (this.#dirty.size === 0) setTimeout(() => this.#settle(), SETTLE_MS).unref();
+    this.#dirty.add(name);
+  }
+
+  #settle(): void {
+    const names = [...this.#dirty];
+    this.#dirty.clear();
+    for (const name of names) this.#compare(name);
+    if (names.length > 0) for (const { changed } of this.#listeners) changed();
+  }
+
+  #compare(name: string): void {
+    const all = this.#registry?.all(name) ?? [];
+    const { instances: before, lost } = this.#services.get(name) ?? { instances: undefined, lost: new Map() };
+    const instances = new Map(all.map((one) => [one.id, one]));
+    for (const [id, one] of before ?? []) if (!instances.has(id) && this.#hasFailed(one)) lost.set(id, one);
+    for (const one of all) {
+      const known = before?.get(one.id);
+      if (!known && !lost.delete(one.id)) lost.delete(lost.keys().next().value);
+      if (one.ownStatus === (known?.ownStatus ?? 'passing')) continue;
+      for (const { checked } of this.#listeners) checked(one);
+    }
+    const hasPassing = all.some(({ ownStatus }) => ownStatus === 'passing');
+    if (instances.size + lost.size > 0) this.#services.set(name, { instances, lost, hasPassing });
+    else this.#services.delete(name);
+  }
+
+  #hasFailed({ member }: Instance): boolean {
+    return this.#cluster.member(member)?.status === 'dead';
+  }
+}

@@ -1,0 +1,10 @@
+import type { LiveEventKind } from './messages.ts';
+
+/** Programs may send any number of messages, and those must not push out what happened to the cluster. */
+const MESSAGES_MAX = 64;
+
+/** The latest events, oldest first: at most `max`, of which few are messages. */
+export function latestEvents<T extends { readonly kind: LiveEventKind }>(events: readonly T[], max: number): T[] {
+  let surplus = events.filter(({ kind }) => kind === 'message').length - MESSAGES_MAX;
+  return events.filter(({ kind }) => kind !== 'message' || surplus-- <= 0).slice(-max);
+}

@@ -1,0 +1,32 @@
+import { afterAll, expect, test } from 'vitest';
+import { Machine } from './machine.ts';
+
+const machine = new Machine();
+afterAll(() => machine.end());
+const run = (...args) => machine.run(args);
+const eventually = (...args) => expect.poll(() => run(...args), { timeout: 30_000 });
+
+test('services and drain tell an operator what is down and why, also after a crash', async () => {
+  await machine.agent('one');
+  const two = await machine.agent('two');
+  await run('register', 'mail', '--port', '25', '--agent', 'two');
+  await eventually('services').toEqual({ code: 0, output: 'mail  1 pass\n' });
+
+  expect(await run('drain', 'two', 'web')).toEqual({ code: 1, output: 'hearsay: "two" runs no instance of "web".\n' });
+  expect(await run('drain', 'two')).toEqual({ code: 0, output: '1 instance of two drained\n' });
+  const down = 'hearsay: "mail" has no passing instance\n';
+  await eventually('services', 'mail').toEqual({
+    code: 1,
+    output: `two  127.0.0.1:25  draining    drained by an operator\n${down}`,
+  });
+  await run('drain', 'two', '--undo');
+  await eventually('services', 'mail').toEqual({ code: 0, output: 'two  127.0.0.1:25  passing\n' });
+
+  two.signal('SIGKILL');
+  await eventually('services').toEqual({
+    code: 1,
+    output: `mail   0 of 1 pass  down\n  two  failed       127.0.0.1:25\n${down}`,
+  });
+  await run('prune');
+  await eventually('services').toEqual({ code: 0, output: '' });
+});
