@@ -3,9 +3,6 @@ import { keysIn } from './input/secrets.ts';
 import { readText, type Warn } from './input/text.ts';
 import type { Settings } from './settings/table.ts';
 
-/** Versions of the protocol that a pool of Serf agents speaks. */
-const SERF_VERSIONS = { min: 2, max: 5, current: 4 };
-
 /** Who looks in the morning sees what failed in the night. Serf keeps them as long. */
 const KEEP_GONE_MS = 24 * 3600 * 1000;
 
@@ -24,7 +21,7 @@ export function clusterOptions(settings: Settings, seeds: readonly string[], log
     label,
     allowedCidrs,
     tuning: { keepGoneMs: KEEP_GONE_MS, ...tuning },
-    delegateVersions: serfPool ? SERF_VERSIONS : undefined,
+    serfPool,
     keys: keys.length > 0 ? keys : undefined,
     verifyIncoming: settings.verifyIncoming,
     verifyOutgoing: settings.verifyOutgoing,

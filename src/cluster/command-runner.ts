@@ -14,6 +14,7 @@ import { checkBroadcast, checkLeafMessage, deliveryOf } from './delivery.ts';
 import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from './key-rotation.ts';
 import type { HostCommandName, HostCommands } from './link.ts';
 import { callRoll } from './roll-call.ts';
+import { REFUSED, type SerfPool } from './serf-pool.ts';
 import type { ClusterStats } from './stats.ts';
 import { reportSuspicions, steadyEpoch } from './suspicion-report.ts';
 import { joinFailed, targetAddress, unknownTarget } from './targets.ts';
@@ -36,6 +37,7 @@ export interface CommandDriver {
   readonly engine: GossipEngine;
   readonly keyring: Keyring;
   readonly clock: Clock;
+  readonly pool?: SerfPool | undefined;
   /** Calls the engine, then does what it asks for. */
   turn<T>(step: (nowMs: number) => T): T;
   resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
@@ -149,11 +151,20 @@ export class CommandRunner {
     join: async (seeds) => {
       const { joined, problems } = await this.join(seeds);
       if (joined === 0) throw joinFailed(seeds, problems);
+      if (await this.#driver.pool?.isRefused()) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
       return joined;
     },
     leave: async (timeoutMs) => {
+      const { clock, pool } = this.#driver;
       this.#driver.leaving();
-      return (await this.#run((engine, now) => engine.leave(now), timeoutMs)).ok;
+      let leftMs = timeoutMs;
+      if (pool) {
+        const beganMs = clock.now();
+        await pool.leave(timeoutMs / 2 || Number.POSITIVE_INFINITY);
+        if (this.#isClosed) return false;
+        leftMs &&= Math.max(1, leftMs - (clock.now() - beganMs));
+      }
+      return (await this.#run((engine, now) => engine.leave(now), leftMs)).ok;
     },
     setMeta: async (meta, timeoutMs) => (await this.#run((engine, now) => engine.setMeta(now, meta), timeoutMs)).ok,
     broadcast: async (data, options) => {
@@ -216,8 +227,11 @@ export class CommandRunner {
           .filter(({ status, statusSinceMs }) => status === STATUS.dead && now - statusSinceMs >= olderThanMs)
           .map(({ name }) => name),
       ),
-    giveUp: async (names) =>
-      this.#driver.turn((now) => names.filter((name) => this.#driver.engine.giveUp(now, name)).length),
+    giveUp: async (names) => {
+      const gone = this.#driver.turn((now) => names.filter((name) => this.#driver.engine.giveUp(now, name)));
+      this.#driver.pool?.forceLeave(gone);
+      return gone.length;
+    },
     barrier: async () => undefined,
     stats: async () => this.#driver.stats(),
     addKey: async (key) => {

@@ -10,6 +10,7 @@ import { REJECT } from '../wire/constants.ts';
 import type { HostSink } from './link.ts';
 import type { HostSettings } from './options.ts';
 import { isOwnIp } from './place.ts';
+import { REFUSED } from './serf-pool.ts';
 import { formatProblems } from './targets.ts';
 
 /**
@@ -194,6 +195,10 @@ export class Complaints {
       : rejoinIntervalMs > 0 && waitedMs < QUIET_MS;
     if (joined > 0 || this.#hasMet) this.#noteOtherKeys(outcome);
     else if (!isPatient) this.#noteAlone(outcome);
+  }
+
+  noteRefused(): void {
+    this.#warn('HEARSAY_JOIN_REFUSED', {}, `${REFUSED}.`);
   }
 
   /** A seed that is not running is normal, but one with other keys will never answer. */

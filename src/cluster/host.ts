@@ -30,6 +30,7 @@ import type { HostHooks, HostSettings } from './options.ts';
 import { advertisedAddress, isSelf, withName } from './place.ts';
 import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
+import { REFUSED, SerfPool } from './serf-pool.ts';
 import type { SharedArenas } from './shared-table.ts';
 import { StallWatch } from './stall-watch.ts';
 import { type ClusterStats, statsOfEngine } from './stats.ts';
@@ -62,6 +63,7 @@ export class ClusterHost {
   #timer: NodeJS.Timeout | undefined;
   #stallWatch: StallWatch | undefined;
   #rejoiner: Rejoiner | undefined;
+  #pool: SerfPool | undefined;
   #arenas: SharedArenas | undefined;
   #members: MemberList | undefined;
   #complaints!: Complaints;
@@ -121,7 +123,7 @@ export class ClusterHost {
       this.#complaints = new Complaints(this.#sink, settings, self);
       const resolve = (seeds: readonly string[]) =>
         findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
-      const config = engineConfig(settings, this.#hooks, self, this.#keyring, layers, this.#outbox);
+      const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;
@@ -129,7 +131,9 @@ export class ClusterHost {
       this.#engine = new GossipEngine(config, kernels);
       this.#members = new MemberList(this.#engine, kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
+      this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
       const commands = new CommandRunner({
+        pool: this.#pool,
         engine: this.#engine,
         keyring: this.#keyring,
         clock: systemClock(false),
@@ -160,6 +164,7 @@ export class ClusterHost {
       this.#stopped = true;
       clearTimeout(this.#timer);
       this.#rejoiner?.stop();
+      this.#pool?.stop();
       this.#commands?.close();
       this.#driver?.stop();
     }
@@ -268,6 +273,7 @@ export class ClusterHost {
   }
 
   #onEvent(event: GossipEvent): void {
+    if (this.#pool?.takes(event)) return;
     this.#rejoiner?.onEvent(event);
     if (event.type === 'done') this.#commands?.onDone(event);
     else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
@@ -277,6 +283,28 @@ export class ClusterHost {
 
   async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
     if ((await this.#commands?.isConflictReal(event)) && this.#complaints.isNews(event)) this.#outbox.push([event]);
+  }
+
+  /** In a Serf pool, the user state of a push/pull is Serf's. */
+  #engineHooks(): HostHooks {
+    if (!this.#settings.serfPool) return this.#hooks;
+    return {
+      ...this.#hooks,
+      localState: () => (this.#pool as SerfPool).localState(),
+      mergeRemoteState: (state) => this.#pool?.mergeRemoteState(state),
+    };
+  }
+
+  #makePool({ rngSeed }: HostSettings): SerfPool {
+    return new SerfPool(
+      {
+        engine: this.#engine,
+        clock: systemClock(false),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+      },
+      () => this.#complaints.noteRefused(),
+    );
   }
 
   #makeRejoiner({ rejoinIntervalMs, rngSeed, seeds, unref }: HostSettings, resolve: Seeds['resolve']): Rejoiner {
@@ -332,6 +360,10 @@ export class ClusterHost {
         'ERR_NAME_CONFLICT',
         `name: the node at ${namesake} also has the name ${JSON.stringify(name)}; give each node its own name`,
       );
+    }
+    if (await this.#pool?.isRefused()) {
+      if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
+      return { ...outcome, joined: 0 };
     }
     if (requireJoin && joined > 0 && !(await commands.untilSeen(answered))) {
       this.#assertRunning();

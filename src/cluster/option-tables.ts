@@ -20,6 +20,7 @@ export const OPTIONS: Record<keyof ClusterOptions, true> = {
   allowedCidrs: true,
   protocolVersion: true,
   delegateVersions: true,
+  serfPool: true,
   thread: true,
   backend: true,
   workerFile: true,

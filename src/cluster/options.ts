@@ -94,8 +94,13 @@ export interface ClusterOptions {
   readonly allowedCidrs?: readonly string[];
   /** Protocol version of memberlist, 1 to 5. Default 2. */
   readonly protocolVersion?: number;
-  /** Version range of the application. Serf clusters need { min: 2, max: 5, current: 4 }. Default all 0. */
+  /** Version range of the application. Default all 0; with `serfPool` those of Serf. */
   readonly delegateVersions?: { readonly min: number; readonly max: number; readonly current: number };
+  /**
+   * True: be a member of a pool of Serf or Consul agents. The node sends and understands Serf's join and
+   * leave intents, so that leave() shows there as `left` (docs/interop.md). Default false.
+   */
+  readonly serfPool?: boolean;
   /**
    * Where the engine runs. Default 'worker': in its own thread, so that others do not suspect a busy
    * application.
@@ -168,6 +173,7 @@ export interface HostSettings {
   readonly allowedCidrs: readonly string[];
   readonly protocolVersion: number;
   readonly delegateVersions: { readonly min: number; readonly max: number; readonly current: number };
+  readonly serfPool: boolean;
   readonly backend: 'auto' | 'native' | 'js' | undefined;
   /** URL; '' when it is unknown. */
   readonly workerFile: string;

@@ -16,6 +16,7 @@ import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { META_BYTES_MAX, NAME_BYTES_MAX } from '../wire/constants.ts';
 import { Keyring } from '../wire/keyring.ts';
+import { SERF_VERSIONS } from '../wire/serf.ts';
 import { isZoneName, zoneTags } from '../wire/zone.ts';
 import {
   dataProblem,
@@ -96,6 +97,9 @@ class OptionReader {
     const profile = this.#choice('profile', Object.keys(PROFILES) as ProfileName[], profileFor(this.#given['tuning']));
     const backend = this.#given['backend'] === undefined ? undefined : this.#choice('backend', BACKENDS, 'auto');
     this.#signalAndLogger();
+    const serfPool = this.#boolean('serfPool', false);
+    if (serfPool && (hooks.localState || hooks.mergeRemoteState))
+      this.#problems.push('serfPool: expected no localState and no mergeRemoteState, because Serf uses that state');
     const settings: HostSettings = {
       name,
       naming: this.#given['name'] === undefined ? 'host' : 'given',
@@ -113,7 +117,8 @@ class OptionReader {
       label: this.#text('label', '', 0, LABEL_BYTES_MAX),
       allowedCidrs: this.#allowedCidrs(),
       protocolVersion: this.#integer('protocolVersion', 2, PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MAX),
-      delegateVersions: this.#delegateVersions(),
+      delegateVersions: this.#delegateVersions(serfPool ? SERF_VERSIONS : { min: 0, max: 0, current: 0 }),
+      serfPool,
       backend,
       workerFile: this.#workerFile(),
       transport,
@@ -298,19 +303,18 @@ class OptionReader {
     return [...cidrs];
   }
 
-  #delegateVersions(): HostSettings['delegateVersions'] {
+  #delegateVersions(fallback: HostSettings['delegateVersions']): HostSettings['delegateVersions'] {
     const versions = this.#given['delegateVersions'];
-    const none = { min: 0, max: 0, current: 0 };
-    if (versions === undefined) return none;
+    if (versions === undefined) return fallback;
     if (!isRecord(versions)) {
       this.#refuse('delegateVersions', versions, '{ min, max, current }');
-      return none;
+      return fallback;
     }
     this.#problems.push(...unknownKeys('delegateVersions.', versions, VERSIONS));
     const bad = VERSIONS.filter((part) => !isIntegerWithin(versions[part], 0, 255));
     for (const part of bad) this.#refuse(`delegateVersions.${part}`, versions[part], 'a whole number from 0 to 255');
-    if (bad.length > 0) return none;
-    const { min, max, current } = versions as unknown as typeof none;
+    if (bad.length > 0) return fallback;
+    const { min, max, current } = versions as unknown as typeof fallback;
     if (min <= max && (current < min || current > max))
       this.#refuse('delegateVersions.current', current, `a version from min (${min}) to max (${max})`);
     return { min, max, current };

@@ -1,4 +1,5 @@
 import { STATUS } from '../wire/constants.ts';
+import { SERF_VERSIONS } from '../wire/serf.ts';
 
 const VSN_BYTES = 6;
 
@@ -33,7 +34,7 @@ export class VersionCheck {
       this.#understood++;
       return true;
     }
-    this.#stranger ??= `its members speak ${describe(theirs)}, this node ${describe(this.#own)}`;
+    this.#stranger ??= `its members speak ${describe(theirs)}, this node ${describe(this.#own)}${advice(theirs)}`;
     return false;
   }
 
@@ -55,6 +56,11 @@ function understandEachOther(a: Uint8Array, b: Uint8Array): boolean {
 function speaks(speaker: Uint8Array, listener: Uint8Array, range: number): boolean {
   const spoken = speaker[range + 2] as number;
   return spoken >= (listener[range] as number) && spoken <= (listener[range + 1] as number);
+}
+
+function advice([, , , min, max]: Uint8Array): string {
+  const isSerf = min === SERF_VERSIONS.min && max === SERF_VERSIONS.max;
+  return isSerf ? '. To join a pool of Serf or Consul, set `serfPool` (agent: --serf-pool)' : '';
 }
 
 function describe(vsn: Uint8Array): string {

@@ -47,6 +47,7 @@ export type ErrorCode = (typeof ERROR_CODES)[number];
 export const WARNING_CODES = [
   'HEARSAY_NO_SEED',
   'HEARSAY_ONLY_SEED',
+  'HEARSAY_JOIN_REFUSED',
   'HEARSAY_NAME_TAKEN',
   'HEARSAY_UNREACHABLE',
   'HEARSAY_UDP_BLOCKED',
