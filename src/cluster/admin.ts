@@ -4,6 +4,7 @@ import { type Coordinate, DIMENSIONS } from '../layers/vivaldi.ts';
 import type { Clock } from '../util/clock.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../util/options.ts';
 import {
   booleanArgument,
   functionArgument,
@@ -181,7 +182,7 @@ export class ClusterAdmin {
    */
   async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
     const name = targetArgument('member', member);
-    const { service, undo } = optionsArgument(options, ['service', 'undo']);
+    const { service, undo } = optionsArgument(options, { service: AS_IS, undo: BOOLEAN });
     if (service !== undefined && typeof service !== 'string') throw invalid(complaint('service', service, 'a name'));
     const answers = await this.#ask([name], { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
     const count = answers.get(name);
@@ -228,12 +229,12 @@ export class ClusterAdmin {
    * Returns how many were given up. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
    */
   async prune(options: PruneOptions = {}): Promise<number> {
-    const { names, olderThanMs, signal, onProgress } = optionsArgument(options, [
-      'names',
-      'olderThanMs',
-      'signal',
-      'onProgress',
-    ]);
+    const { names, olderThanMs, signal, onProgress } = optionsArgument(options, {
+      names: LIST,
+      olderThanMs: MS,
+      signal: AS_IS,
+      onProgress: AS_IS,
+    });
     const wanted = names === undefined ? undefined : new Set(targetsArgument('names', names));
     const aborter = signalArgument('signal', signal);
     const report = functionArgument('onProgress', onProgress as PruneOptions['onProgress']);
@@ -269,7 +270,7 @@ function askArguments(
   options: AskOptions,
   fallback: number | undefined,
 ): { ask: number | undefined; timeoutMs: number } {
-  const { ask = fallback, timeoutMs } = optionsArgument(options, ['ask', 'timeoutMs']);
+  const { ask = fallback, timeoutMs } = optionsArgument(options, { ask: NUMBER, timeoutMs: MS });
   if (ask !== undefined && !isIntegerWithin(ask, 1, Number.MAX_SAFE_INTEGER))
     throw invalid(complaint('ask', ask, 'a whole number from 1 up'));
   return { ask, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };

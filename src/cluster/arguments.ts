@@ -1,8 +1,10 @@
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { unknownKeys } from '../util/misspelling.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { AS_IS, converted, type Forms, NUMBER } from '../util/options.ts';
 import { META_BYTES_MAX } from '../wire/constants.ts';
-import { dataProblem, isAbortSignal, isRecord, parseKey, parseTags, seedProblems, unknownKeys } from './checks.ts';
+import { dataProblem, isAbortSignal, isRecord, parseKey, parseTags, seedProblems } from './checks.ts';
 import { complaint } from './describe.ts';
 
 /**
@@ -81,7 +83,7 @@ export function eventsArguments(options: unknown): {
   readonly signal: AbortSignal | undefined;
   readonly capacity: number;
 } {
-  const { signal, capacity = EVENT_BUFFER_DEFAULT } = optionsArgument(options, ['signal', 'capacity']);
+  const { signal, capacity = EVENT_BUFFER_DEFAULT } = optionsArgument(options, { signal: AS_IS, capacity: NUMBER });
   if (!isIntegerWithin(capacity, 1, Number.MAX_SAFE_INTEGER)) {
     throw invalid(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
   }
@@ -91,12 +93,13 @@ export function eventsArguments(options: unknown): {
 /** Checks the last argument of a method: an object with these keys and no others. */
 export function optionsArgument<K extends string>(
   options: unknown,
-  known: readonly K[],
+  forms: Forms<Record<K, unknown>>,
 ): Readonly<Partial<Record<K, unknown>>> {
+  const known = Object.keys(forms);
   if (!isRecord(options)) throw invalid(complaint('options', options, `an object with ${known.join(', ')}`));
   const unknown = unknownKeys('', options, known);
   if (unknown.length > 0) throw invalid(unknown.join('; '));
-  return options as Readonly<Partial<Record<K, unknown>>>;
+  return converted(options, forms) as Readonly<Partial<Record<K, unknown>>>;
 }
 
 /** The bytes of an encryption key. Throws ERR_KEY_INVALID. */

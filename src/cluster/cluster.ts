@@ -8,6 +8,7 @@ import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { HearsayError } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
+import { BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { ClusterAdmin } from './admin.ts';
 import {
@@ -38,7 +39,7 @@ import type { ClusterMap } from './map.ts';
 import { driveMaps } from './map-host.ts';
 import { ClusterMaps, checkMaps } from './maps.ts';
 import type { Member } from './member.ts';
-import { handleOf, type MemberHandle } from './member-reader.ts';
+import { chooseMembers, handleOf, type MemberHandle } from './member-reader.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './nearest.ts';
 import type { ClusterOptions } from './options.ts';
@@ -221,8 +222,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
   members(options: { readonly all?: boolean } = {}): readonly Member[] {
-    const all = this.#all();
-    return options.all ? all : all.filter((member) => member.status === 'alive' || member.status === 'suspect');
+    return chooseMembers(this.#all(), options);
   }
 
   /**
@@ -261,7 +261,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     data: Uint8Array | string,
     options: { readonly reliable?: boolean } = {},
   ): Promise<void> {
-    const { reliable } = optionsArgument(options, ['reliable']);
+    const { reliable } = optionsArgument(options, { reliable: BOOLEAN });
     const target = targetArgument('to', to);
     await this.#call('send', target, dataArgument('data', data), booleanArgument('reliable', reliable, false));
   }
@@ -340,7 +340,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * packet per member and cycle each way. Without loss the error at 10,000 members is below 0.1 %. Only
    * hearsay members take part. Rejects with ERR_LAYER_FAILED when too many estimates run.
    */
-  async estimate({ cycles }: { readonly cycles?: number } = {}): Promise<number> {
+  async estimate(options: { readonly cycles?: number } = {}): Promise<number> {
+    const { cycles } = readOptions('estimate()', options, { cycles: NUMBER });
     return (await this.#call('layer', 'averaging', 'estimate', { cycles })) as number;
   }
 
@@ -446,7 +447,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * timeout), then stops. `await using` does the same. A second call waits for the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
-    const { timeoutMs, lingerMs } = optionsArgument(options, ['timeoutMs', 'lingerMs']);
+    const { timeoutMs, lingerMs } = optionsArgument(options, { timeoutMs: MS, lingerMs: MS });
     const waitMs = msArgument('timeoutMs', timeoutMs, BROADCAST_TIMEOUT_MS);
     const stayMs = msArgument('lingerMs', lingerMs, 0);
     if (this.#stopping) return this.#stopping;

@@ -4,6 +4,7 @@ import { ASKED } from '../layers/broadcast/question.ts';
 import type { Tally } from '../layers/broadcast/tally.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { AS_IS, MS, NUMBER } from '../util/options.ts';
 import { msArgument, optionsArgument } from './arguments.ts';
 import { complaint } from './describe.ts';
 
@@ -52,7 +53,11 @@ export interface Combined {
 
 /** Checks the options of a question to all. Throws ERR_ARGUMENT_INVALID. */
 export function combineArguments(text: Uint8Array, options: CombineOptions): TreeAskRequest {
-  const { combine, limit = LIMIT_DEFAULT, timeoutMs } = optionsArgument(options, ['combine', 'limit', 'timeoutMs']);
+  const {
+    combine,
+    limit = LIMIT_DEFAULT,
+    timeoutMs,
+  } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS });
   const kind = COMBINE[combine as Combine];
   if (kind === undefined) throw invalid(complaint('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))

@@ -1,6 +1,7 @@
 import type { BroadcastRequest, BroadcastResult } from '../layers/broadcast/index.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES } from '../layers/broadcast/part.ts';
 import { HearsayError } from '../util/errors.ts';
+import { BOOLEAN, choice } from '../util/options.ts';
 import { booleanArgument, optionsArgument } from './arguments.ts';
 import { complaint } from './describe.ts';
 
@@ -16,7 +17,7 @@ export interface BroadcastOptions {
 
 /** Throws ERR_ARGUMENT_INVALID. */
 export function broadcastArguments(options: BroadcastOptions): Omit<BroadcastRequest, 'data'> {
-  const { ack, order = 'none' } = optionsArgument(options, ['ack', 'order']);
+  const { ack, order = 'none' } = optionsArgument(options, { ack: BOOLEAN, order: choice(['none', 'sender']) });
   if (order !== 'none' && order !== 'sender')
     throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('order', order, 'none, sender'));
   return { wantsReport: booleanArgument('ack', ack, true), isOrdered: order === 'sender' };

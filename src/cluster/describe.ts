@@ -1,7 +1,5 @@
 import { isUint8Array } from 'node:util/types';
-
-/** Most characters of a text that appear in a message. */
-const SHOWN_CHARACTERS = 60;
+import { describeText } from '../util/printable.ts';
 
 /** Writes a value for a message: on one line, short, and without throwing. */
 export function describe(value: unknown): string {
@@ -11,12 +9,6 @@ export function describe(value: unknown): string {
   if (Array.isArray(value)) return value.length === 0 ? 'an empty array' : 'an array';
   if (value instanceof Promise) return 'a Promise (await it)';
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
-}
-
-/** Writes a text in quotes and cuts it when it is long. */
-export function describeText(text: string): string {
-  if (text.length <= SHOWN_CHARACTERS) return JSON.stringify(text);
-  return `${JSON.stringify(`${text.slice(0, SHOWN_CHARACTERS)}…`)} (${text.length} characters)`;
 }
 
 /** The line that describes one problem. */

@@ -1,3 +1,4 @@
+import { BOOLEAN } from '../util/options.ts';
 import { booleanArgument, functionArgument, keyArgument, optionsArgument } from './arguments.ts';
 import type { KeyChangeOptions, KeyRotation, KeySurvey } from './key-rotation.ts';
 import type { HostLink } from './link.ts';
@@ -91,5 +92,5 @@ export class ClusterKeys {
 }
 
 function isForced(options: KeyChangeOptions): boolean {
-  return booleanArgument('force', optionsArgument(options, ['force']).force, false);
+  return booleanArgument('force', optionsArgument(options, { force: BOOLEAN }).force, false);
 }

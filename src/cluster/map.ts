@@ -17,6 +17,7 @@ import { MAGIC_BYTES_MAX, newerVersionProblem, type RestoredSnapshot } from '../
 import type { Clock } from '../util/clock.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EventBuffer } from '../util/event-buffer.ts';
+import { AS_IS, NUMBER, readOptions } from '../util/options.ts';
 import { readStart, writeWhole } from './whole-file.ts';
 
 const BUFFER_DEFAULT = 1024;
@@ -198,7 +199,9 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * Changes as an async iterator, with those of this node. Ends when the map is closed, the cluster stops or
    * `signal` aborts.
    */
-  subscribe({ prefix = '', signal, capacity = BUFFER_DEFAULT }: SubscribeOptions = {}): EventBuffer<MapChange> {
+  subscribe(options: SubscribeOptions = {}): EventBuffer<MapChange> {
+    const forms = { prefix: AS_IS, signal: AS_IS, capacity: NUMBER };
+    const { prefix = '', signal, capacity = BUFFER_DEFAULT } = readOptions('map.subscribe()', options, forms);
     if (!Number.isInteger(capacity) || capacity < 1) {
       throw new HearsayError(
         'ERR_ARGUMENT_INVALID',
@@ -254,7 +257,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, and
    * with ERR_MAP_CLOSED when the map is closed in the meantime.
    */
-  synced({ signal }: { readonly signal?: AbortSignal } = {}): Promise<number> {
+  synced(options: { readonly signal?: AbortSignal } = {}): Promise<number> {
+    const { signal } = readOptions('map.synced()', options, { signal: AS_IS });
     const compared = new Promise<number>((resolve, reject) => {
       const finish = (settle: () => void): void => {
         this.#waiting.delete(close);

@@ -1,4 +1,5 @@
 import { HearsayError } from '../util/errors.ts';
+import { BOOLEAN, readOptions } from '../util/options.ts';
 import type { Member } from './member.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
 import { type SharedArenas, SharedTableReader } from './shared-table.ts';
@@ -52,9 +53,14 @@ export class MemberReader {
    * something changes.
    */
   members(options: { readonly all?: boolean } = {}): readonly Member[] {
-    const all = this.#snapshot.of(this.#reader.read());
-    return options.all ? all : all.filter((member) => member.status === 'alive' || member.status === 'suspect');
+    return chooseMembers(this.#snapshot.of(this.#reader.read()), options);
   }
+}
+
+/** What members() returns for its options. */
+export function chooseMembers(members: readonly Member[], options: { readonly all?: boolean }): readonly Member[] {
+  const { all } = readOptions('members()', options, { all: BOOLEAN });
+  return all ? members : members.filter(({ status }) => status === 'alive' || status === 'suspect');
 }
 
 /** The handle of a cluster. Throws ERR_ARGUMENT_INVALID when its members are not in shared memory. */

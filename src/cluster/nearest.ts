@@ -3,6 +3,7 @@ import type { ZoneLine } from '../layers/zones/index.ts';
 import type { MemberInfo } from '../protocol/types.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { AS_IS } from '../util/options.ts';
 import { zoneOf } from '../wire/zone.ts';
 import { optionsArgument } from './arguments.ts';
 import type { Cluster } from './cluster.ts';
@@ -25,7 +26,7 @@ export function pairsOf({ names, rttMs }: Distances): [string, number][] {
 
 /** Checks the arguments of nearest(). Throws ERR_ARGUMENT_INVALID. */
 export function nearestArguments(count: number, options: NearestOptions): Choose {
-  const { filter = () => true } = optionsArgument(options, ['filter']);
+  const { filter = () => true } = optionsArgument(options, { filter: AS_IS });
   if (!isIntegerWithin(count, 1, Number.MAX_SAFE_INTEGER)) {
     throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('count', count, 'a whole number from 1 up'));
   }

@@ -6,6 +6,7 @@ import type { AnswerRequest } from '../layers/messages.ts';
 import { ABOUT, type AskRequest, type AskResult, OUTCOME, QUESTION_BYTES_MAX } from '../layers/questions.ts';
 import { bytesOf, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { MS } from '../util/options.ts';
 import { dataArgument, msArgument, optionsArgument, targetsArgument } from './arguments.ts';
 import { dataProblem } from './checks.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
@@ -68,7 +69,7 @@ export class Questions {
   /** Checks the arguments of Cluster.ask(), in either form. */
   async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
     if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);
-    const { timeoutMs } = optionsArgument(third, ['timeoutMs']);
+    const { timeoutMs } = optionsArgument(third, { timeoutMs: MS });
     const waitMs = msArgument('timeoutMs', timeoutMs, ASK_TIMEOUT_MS);
     return this.#ask(targetsArgument('members', first), dataArgument('data', second), waitMs);
   }

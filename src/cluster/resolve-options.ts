@@ -13,7 +13,9 @@ import { profileFor, TUNING } from '../protocol/tuning.ts';
 import { parseIp } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { unknownKeys } from '../util/misspelling.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import { converted } from '../util/options.ts';
 import { META_BYTES_MAX, NAME_BYTES_MAX } from '../wire/constants.ts';
 import { Keyring } from '../wire/keyring.ts';
 import { SERF_VERSIONS } from '../wire/serf.ts';
@@ -29,20 +31,16 @@ import {
   parseKey,
   parseTags,
   seedProblems,
-  unknownKeys,
 } from './checks.ts';
 import { complaint, describe } from './describe.ts';
 import { engineConfig } from './engine-config.ts';
 import { probeChannel } from './events.ts';
 import type { LayerModule } from './layer-modules.ts';
 import type { Logger } from './logger.ts';
-import { OPTIONS } from './option-tables.ts';
+import { BACKENDS, OPTIONS, THREADS, TRANSPORTS } from './option-tables.ts';
 import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from './options.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
 
-const THREADS = ['worker', 'inline'] as const;
-const BACKENDS = ['auto', 'native', 'js'] as const;
-const TRANSPORTS = ['auto', 'dgram', 'batched'] as const;
 const INLINE_ONLY = ['aliveFilter', 'mergeFilter', 'localState', 'mergeRemoteState'] as const;
 const LOGGER_METHODS: readonly (keyof Logger)[] = ['debug', 'info', 'warn', 'error'];
 const TRANSPORT_METHODS = ['start', 'send', 'flush', 'connect', 'close'];
@@ -65,7 +63,7 @@ export interface ResolvedOptions {
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
 export function resolveOptions(options: ClusterOptions): ResolvedOptions {
   if (!isRecord(options)) throw invalid([`expected an object, got ${describe(options)}`]);
-  return new OptionReader(options).read();
+  return new OptionReader(converted(options, OPTIONS)).read();
 }
 
 function invalid(problems: readonly string[]): HearsayError {

@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises';
-import { parseIp } from '../util/address.ts';
+import { parseAddressParts, parseIp } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { complaint } from './describe.ts';
 
@@ -22,14 +22,8 @@ export interface HostPort {
  * the slash is accepted for compatibility and ignored. Throws ERR_ARGUMENT_INVALID, which names `field`.
  */
 export function parseHostPort(text: string, defaultPort: number, field: string): HostPort {
-  const bare = text.slice(text.indexOf('/') + 1);
-  const bracketed = /^\[([^\]]+)\](?::(\d+))?$/.exec(bare);
-  // Digits alone would be read as an IPv4 address in the old form of a single number.
-  const plain = /^((?!\d+(?::|$))[^:/\s]+)(?::(\d+))?$/.exec(bare);
-  const match = bracketed ?? plain;
-  const host = match?.[1] ?? (parseIp(bare) ? bare : undefined);
-  const port = match?.[2] === undefined ? defaultPort : Number(match[2]);
-  if (!host || port > 65535 || (bracketed && !parseIp(host))) {
+  const { host, port = defaultPort } = parseAddressParts(text.slice(text.indexOf('/') + 1)) ?? {};
+  if (!host) {
     throw new HearsayError(
       'ERR_ARGUMENT_INVALID',
       complaint(field, text, '"host:port" with a port up to 65535 (IPv6 in brackets)'),

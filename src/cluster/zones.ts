@@ -2,6 +2,7 @@ import type { ZoneLine } from '../layers/zones/index.ts';
 import type { MemberInfo } from '../protocol/types.ts';
 import { textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { AS_IS } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import type { Tags } from '../wire/tags.ts';
 import { isZoneName, STARTED_TAG, ZONE_TAG, zoneOf } from '../wire/zone.ts';
@@ -56,7 +57,7 @@ export function withTags(members: readonly Member[], tag: unknown = {}): readonl
 
 /** The oldest of some members. Throws ERR_ARGUMENT_INVALID. */
 export function oldestOf(members: readonly Member[], options: OldestOptions): Member | undefined {
-  const { tag, zone } = optionsArgument(options, ['tag', 'zone']);
+  const { tag, zone } = optionsArgument(options, { tag: AS_IS, zone: AS_IS });
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('zone', zone, 'the name of a zone'));
   // Older releases announce their start only together with a zone, in seconds.

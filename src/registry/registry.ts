@@ -1,6 +1,7 @@
 import type { MapChange, Namespace, ReplicatedMap } from '../state/replicated-map.ts';
 import type { Clock } from '../util/clock.ts';
 import { HearsayError, type WarningCode } from '../util/errors.ts';
+import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import { CallSignals } from './call-signals.ts';
 import { differences } from './changes.ts';
@@ -64,6 +65,15 @@ export interface InstanceFilter {
   readonly near?: boolean;
 }
 
+const FILTER = { tag: AS_IS, near: BOOLEAN };
+const MASS_LOSS = { share: NUMBER, withinMs: MS, keepMs: MS };
+const SERVICE = {
+  port: NUMBER,
+  tags: LIST,
+  weight: NUMBER,
+  check: nested({ tcp: NUMBER, everyMs: MS, timeoutMs: MS }),
+};
+
 /**
  * Service discovery without a server (docs/services.md): every member announces its services, and every
  * member knows all of them.
@@ -91,7 +101,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
   #isEnded = false;
 
   /** Created by Cluster.registry(). */
-  constructor(host: RegistryHost, { massLoss = {} }: RegistryOptions = {}) {
+  constructor(host: RegistryHost, options: RegistryOptions = {}) {
+    const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
     this.#host = host;
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
@@ -125,7 +136,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
    * Throws ERR_ARGUMENT_INVALID, which names the field.
    */
   async register<N extends keyof S & string>(service: ServiceOptions<N, S[N]>): Promise<Registration> {
-    return this.#start(toRecord(service, this.#host.clock.wallMs()), service.check);
+    const read = converted(service, SERVICE);
+    return this.#start(toRecord(read, this.#host.clock.wallMs()), read.check);
   }
 
   /**
@@ -163,7 +175,11 @@ export class Registry<S extends ServicesOf<S> = Services> {
    * The instances that accept calls, as this node knows them now. Reads memory and returns the same array
    * until something changes (except with `near`).
    */
-  instances<N extends keyof S & string>(name: N, { tag, near }: InstanceFilter = {}): readonly Instance<S[N]>[] {
+  instances<N extends keyof S & string>(name: N, options: InstanceFilter = {}): readonly Instance<S[N]>[] {
+    return this.#select(name, readOptions('instances()', options, FILTER));
+  }
+
+  #select<N extends keyof S & string>(name: N, { tag, near }: InstanceFilter): readonly Instance<S[N]>[] {
     const all = this.#directory.list(name, tag) as readonly Instance<S[N]>[];
     return near ? this.#nearestFirst(all) : all;
   }
@@ -171,7 +187,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /**
    * All instances of live members, also those that are draining or whose check fails. For troubleshooting.
    */
-  all<N extends keyof S & string>(name: N, { near }: Pick<InstanceFilter, 'near'> = {}): readonly Instance<S[N]>[] {
+  all<N extends keyof S & string>(name: N, options: Pick<InstanceFilter, 'near'> = {}): readonly Instance<S[N]>[] {
+    const { near } = readOptions('all()', options, { near: BOOLEAN });
     const all = this.#directory.all(name) as Instance<S[N]>[];
     return near ? this.#nearestFirst(all) : all;
   }
@@ -202,17 +219,15 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   async ready<N extends keyof S & string>(
     name: N,
-    {
-      atLeast = 1,
-      signal,
-      ...filter
-    }: InstanceFilter & { readonly atLeast?: number; readonly signal?: AbortSignal } = {},
+    options: InstanceFilter & { readonly atLeast?: number; readonly signal?: AbortSignal } = {},
   ): Promise<readonly Instance<S[N]>[]> {
+    const forms = { ...FILTER, atLeast: NUMBER, signal: AS_IS };
+    const { atLeast = 1, signal, ...filter } = readOptions('ready()', options, forms);
     checkName(name);
     if (!Number.isInteger(atLeast) || atLeast < 1)
       throw invalid(`atLeast: expected a whole number from 1 up, got ${String(atLeast)}`);
     for (;;) {
-      const found = this.instances(name, filter);
+      const found = this.#select(name, filter);
       if (found.length >= atLeast) return found;
       if (await this.#change(name, signal)) continue;
       this.#assertRunning();
@@ -230,12 +245,13 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   async *watch<N extends keyof S & string>(
     name: N,
-    { signal, ...filter }: InstanceFilter & { readonly signal?: AbortSignal } = {},
+    options: InstanceFilter & { readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<InstanceChange<S[N]>, void, undefined> {
+    const { signal, ...filter } = readOptions('watch()', options, { ...FILTER, signal: AS_IS });
     checkName(name);
     let seen: ReadonlyMap<string, Instance<S[N]>> = new Map();
     while (!signal?.aborted && !this.#isEnded) {
-      const change = differences(seen, this.instances(name, filter));
+      const change = differences(seen, this.#select(name, filter));
       if (change) {
         seen = new Map(change.all.map((instance) => [instance.id, instance]));
         yield change;
@@ -296,7 +312,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
 
   #makeGuard(options: MassLossOptions): MassLossGuard {
     const host = this.#host;
-    return new MassLossGuard(options, {
+    return new MassLossGuard(readOptions('massLoss', options, MASS_LOSS), {
       ...host,
       servicesOf: (member) => this.#directory.servicesOf(member),
       keep: (member) => this.#directory.setMember(member),

@@ -1,5 +1,6 @@
 import { formatHostPort } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
+import { AS_IS, choice, readOptions } from '../util/options.ts';
 import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
 import { CallSignals } from './call-signals.ts';
@@ -83,12 +84,13 @@ export class Upstream<M = Meta> {
   /** Created by Registry.upstream(). */
   constructor(
     name: string,
-    { pick = 'round-robin' }: UpstreamOptions,
+    options: UpstreamOptions,
     host: RegistryHost,
     distances: Distances,
     instances: () => readonly Instance<M>[],
     signals = new CallSignals(() => true),
   ) {
+    const { pick = 'round-robin' } = readOptions('upstream()', options, { tag: AS_IS, pick: choice(PICKS) });
     if (!PICKS.includes(pick))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `pick: expected one of ${PICKS.join(', ')}, got ${String(pick)}`);
     this.#name = name;
@@ -106,12 +108,12 @@ export class Upstream<M = Meta> {
    * offered.
    */
   url(path = '/', options: PickOptions = {}): string {
-    return urlOf(this.#choose(options), path);
+    return urlOf(this.#choose('url()', options), path);
   }
 
   /** Chooses an instance for one call. Throws ERR_SERVICE_UNAVAILABLE when none is offered. */
   pick(options: PickOptions = {}): Call<M> {
-    const instance = this.#choose(options);
+    const instance = this.#choose('pick()', options);
     const { id } = instance;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     const signals = this.#signals;
@@ -142,7 +144,8 @@ export class Upstream<M = Meta> {
     };
   }
 
-  #choose({ key }: PickOptions): Instance<M> {
+  #choose(method: string, options: PickOptions): Instance<M> {
+    const { key } = readOptions(method, options, { key: AS_IS });
     const all = this.#candidates();
     if (all.length === 0) {
       throw new HearsayError(

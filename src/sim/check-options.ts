@@ -1,7 +1,9 @@
-import { unknownKeys } from '../cluster/checks.ts';
+import { PROFILES } from '../protocol/config.ts';
 import { HearsayError } from '../util/errors.ts';
+import { unknownKeys } from '../util/misspelling.ts';
+import { AS_IS, asIs, type Forms, readOptions } from '../util/options.ts';
 import { NETWORK_DEFAULTS } from './network.ts';
-import type { SimulationOptions } from './simulation.ts';
+import type { NodeOptions, SimulationOptions } from './simulation.ts';
 
 /** All options. The compiler checks that none is missing. */
 const OPTIONS: Record<keyof SimulationOptions, true> = {
@@ -16,6 +18,16 @@ const OPTIONS: Record<keyof SimulationOptions, true> = {
   trace: true,
   tick: true,
 };
+const NODE_OPTIONS: Forms<NodeOptions> = {
+  tuning: AS_IS,
+  meta: AS_IS,
+  tags: AS_IS,
+  zone: AS_IS,
+  seeds: AS_IS,
+  lacks: AS_IS,
+  clockRate: AS_IS,
+};
+const TUNING = asIs(Object.keys(PROFILES.lan({ name: '', address: { ip: new Uint8Array(4), port: 0 } })));
 /** Options of the network that are shares, from 0 to 1. */
 const SHARES = ['loss', 'duplication', 'reordering', 'brokenStreams'] as const;
 
@@ -24,6 +36,7 @@ const SHARES = ['loss', 'duplication', 'reordering', 'brokenStreams'] as const;
  * would test nothing.
  */
 export function checkOptions({ seed = 1, network = {}, ...others }: SimulationOptions): void {
+  readOptions('tuning', others.tuning, TUNING);
   const problems = [
     ...unknownKeys('', others, Object.keys(OPTIONS)),
     ...unknownKeys('network.', network, Object.keys(NETWORK_DEFAULTS)),
@@ -40,6 +53,11 @@ export function checkOptions({ seed = 1, network = {}, ...others }: SimulationOp
       problems.push(`layers[${i}]: expected { kind, options }, where kind is what the module of the layer exports`);
   }
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', `Simulation options: ${problems.join('; ')}`);
+}
+
+/** Warns of unknown options of a node. */
+export function checkNodeOptions(options: NodeOptions): void {
+  readOptions('tuning', readOptions('addNode()', options, NODE_OPTIONS).tuning, TUNING);
 }
 
 /** Throws ERR_ARGUMENT_INVALID unless this is a valid duration. */

@@ -20,7 +20,7 @@ import { Prng } from '../util/prng.ts';
 import { encodeTags, type Tags } from '../wire/tags.ts';
 import { zoneTags } from '../wire/zone.ts';
 import { Agreement } from './agreement.ts';
-import { checkMs, checkOptions } from './check-options.ts';
+import { checkMs, checkNodeOptions, checkOptions } from './check-options.ts';
 import { EngineMaker } from './engine-maker.ts';
 import { Flow } from './flow.ts';
 import { NETWORK_DEFAULTS, Network, type NetworkOptions, partition, type Rule } from './network.ts';
@@ -209,6 +209,7 @@ export class Simulation {
         `name: expected one that no node has yet, got ${JSON.stringify(name)}`,
       );
     }
+    checkNodeOptions(options);
     const index = this.nodes.size + 1;
     const history = this.#options.history ?? HISTORY;
     const { clockRate = 1, tuning, tags, zone, lacks } = options;

@@ -1,4 +1,5 @@
 import { HearsayError } from '../util/errors.ts';
+import { converted, NUMBER } from '../util/options.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from './reconcile/port.ts';
 import { VALUE_HEAD_BYTES } from './record.ts';
 
@@ -38,9 +39,11 @@ const LIMITS_MAX: MapLimits = {
   totalBytes: 2 ** 40,
 };
 
+const FORMS = Object.fromEntries(Object.keys(MAP_LIMITS).map((name) => [name, NUMBER]));
+
 /** Throws ERR_ARGUMENT_INVALID. */
 export function checkLimits(limits: Partial<MapLimits> = {}): MapLimits {
-  const checked = { ...MAP_LIMITS, ...limits };
+  const checked = { ...MAP_LIMITS, ...converted(limits, FORMS) };
   for (const [name, value] of Object.entries(checked)) {
     const max = LIMITS_MAX[name as keyof MapLimits];
     if (max === undefined) {

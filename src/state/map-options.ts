@@ -1,5 +1,6 @@
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { BOOLEAN, choice, converted, MS, NUMBER } from '../util/options.ts';
 import type { ExchangeMode } from './exchanges.ts';
 import type { MapLimits } from './limits.ts';
 import type { Strategy } from './reconcile/port.ts';
@@ -93,9 +94,16 @@ const NUMBERS = {
 } as const;
 const OTHERS = ['limits', 'strategy', 'mode', 'secret', 'distance', 'isLocal'];
 const MODES: readonly ExchangeMode[] = ['pushPull', 'push', 'pull'];
+const FORMS = {
+  ...Object.fromEntries(Object.keys(NUMBERS).map((name) => [name, name.endsWith('Ms') ? MS : NUMBER])),
+  strategy: choice(Object.keys(STRATEGY_NAMES)),
+  mode: choice(MODES),
+  isLocal: BOOLEAN,
+};
 
 /** Throws ERR_ARGUMENT_INVALID, which lists every problem. */
-export function resolveMapOptions(options: MapOptions): ResolvedMapOptions {
+export function resolveMapOptions(given: MapOptions): ResolvedMapOptions {
+  const options = converted(given, FORMS);
   const problems: string[] = [];
   for (const name of Object.keys(options)) {
     if (!(name in NUMBERS) && !OTHERS.includes(name)) problems.push(`${name}: unknown option of a map`);

@@ -1,5 +1,6 @@
 import { bytesOf, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
+import { AS_IS, MS, readOptions } from '../util/options.ts';
 import { Counter, MapSet, MultiRegister } from './crdts.ts';
 import type { ExchangeReport } from './exchanges.ts';
 import { checkLength } from './limits.ts';
@@ -153,7 +154,8 @@ export class ReplicatedMap {
    * Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order.
    * Changes during the iteration may be missing.
    */
-  *entries({ prefix = '' }: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
+  *entries(options: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
+    const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     const store = this.#store;
     for (const slot of store.all()) {
       const key = store.table.read(slot).key;
@@ -181,7 +183,8 @@ export class ReplicatedMap {
   }
 
   *keys(options: { readonly prefix?: string } = {}): IterableIterator<string> {
-    for (const [key] of this.entries(options)) yield key;
+    const { prefix = '' } = readOptions('map.keys()', options, { prefix: AS_IS });
+    for (const [key] of this.entries({ prefix })) yield key;
   }
 
   /** Number of keys. They are counted at each call. */
@@ -318,7 +321,8 @@ export class ReplicatedMap {
   }
 
   /** The pieces of a snapshot, about ten thousand bytes each. The map may be changed between them. */
-  snapshot({ keys }: SnapshotOptions = {}): IterableIterator<Uint8Array> {
+  snapshot(options: SnapshotOptions = {}): IterableIterator<Uint8Array> {
+    const { keys } = readOptions('map.snapshot()', options, { keys: AS_IS });
     const chosen = keys && Array.from(keys, (key) => recordKey(SPACE.shared, NO_GROUP, bytesOf(key)));
     return snapshotChunks(this.#store, this.name, chosen);
   }
@@ -409,8 +413,9 @@ export class ReplicatedMap {
     return this.#store.get(recordKey(space, group, bytesOf(key)))?.payload.slice();
   }
 
-  #set(space: Space, group: Uint8Array, key: string, value: Uint8Array | string, { ttlMs = 0 }: SetOptions): void {
+  #set(space: Space, group: Uint8Array, key: string, value: Uint8Array | string, options: SetOptions): void {
     this.#assertOpen();
+    const { ttlMs = 0 } = readOptions('map.set()', options, { ttlMs: MS });
     const keyBytes = bytesOf(key);
     checkLength('key', keyBytes.length, this.#store.limits.keyBytes);
     if (typeof value !== 'string' && !(value instanceof Uint8Array)) {

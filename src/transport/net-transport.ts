@@ -1,5 +1,6 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
+import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
@@ -25,6 +26,15 @@ export interface NetTransportOptions extends TcpOptions {
   readonly native?: NativeUdpConstructor | undefined;
 }
 
+const OPTIONS: Forms<NetTransportOptions> = {
+  bind: AS_IS,
+  udp: choice(['auto', 'dgram', 'batched']),
+  native: AS_IS,
+  idleTimeoutMs: MS,
+  streamsAcceptedMax: NUMBER,
+  streamsPerHostMax: NUMBER,
+};
+
 /** UDP for packets and TCP for streams, on one port. */
 export class NetTransport implements Transport {
   /** The UDP socket that is in use. */
@@ -38,7 +48,8 @@ export class NetTransport implements Transport {
   #closing: Promise<void> | undefined;
   readonly #noPackets: PacketStats = newPacketStats();
 
-  constructor(options: NetTransportOptions) {
+  constructor(given: NetTransportOptions) {
+    const options = readOptions('NetTransport', given, OPTIONS);
     this.#options = options;
     this.#native = options.udp === 'dgram' ? undefined : 'native' in options ? options.native : nativeUdp();
     if (options.udp === 'batched' && this.#native === undefined) {

@@ -64,6 +64,7 @@ export const WARNING_CODES = [
   'HEARSAY_SLOW_REGISTRY',
   'HEARSAY_MASS_LOSS',
   'HEARSAY_NATIVE_UNUSABLE',
+  'HEARSAY_UNKNOWN_OPTION',
 ] as const;
 
 export type WarningCode = (typeof WARNING_CODES)[number];

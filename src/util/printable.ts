@@ -1,3 +1,6 @@
+/** Most characters of a text that appear in a message. */
+const SHOWN_CHARACTERS = 60;
+
 /**
  * Texts from the network may contain control characters. A terminal would execute them, so they could hide a
  * member or type something for the reader. This replaces each of them with a replacement character.
@@ -5,4 +8,10 @@
 export function printable(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the ones that are looked for.
   return text.replace(/[\u0000-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g, '\ufffd');
+}
+
+/** Writes a text in quotes and cuts it when it is long. */
+export function describeText(text: string): string {
+  if (text.length <= SHOWN_CHARACTERS) return JSON.stringify(text);
+  return `${JSON.stringify(`${text.slice(0, SHOWN_CHARACTERS)}…`)} (${text.length} characters)`;
 }

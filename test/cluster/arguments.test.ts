@@ -34,8 +34,8 @@ describe('arguments that are refused', () => {
     [
       'send with a text for reliable',
       (c, options) => c.send('a', 'x', options),
-      { reliable: 'yes' },
-      'reliable: expected true or false, got "yes"',
+      { reliable: 'very' },
+      'reliable: expected true or false, got "very"',
     ],
     [
       'join a text',

@@ -43,7 +43,7 @@ describe('options that are refused', () => {
     ['no object', null, 'Cluster options: expected an object, got null'],
     ['a list', [], 'Cluster options: expected an object, got an empty array'],
 
-    ['a text as a boolean', { verifyIncoming: 'false' }, 'verifyIncoming: expected true or false, got "false"'],
+    ['a text as a boolean', { verifyIncoming: 'never' }, 'verifyIncoming: expected true or false, got "never"'],
     ['null as a boolean', { verifyOutgoing: null }, 'verifyOutgoing: expected true or false, got null'],
     ['a number as a boolean', { unref: 1 }, 'unref: expected true or false, got 1'],
     ['requireJoin without seeds', { requireJoin: true }, 'requireJoin: expected seeds to join through, got none'],
@@ -55,8 +55,8 @@ describe('options that are refused', () => {
 
     [
       'a setting of another type',
-      { tuning: { probeIntervalMs: '1s' } },
-      'tuning.probeIntervalMs: expected a number, got "1s"',
+      { tuning: { probeIntervalMs: 'often' } },
+      'tuning.probeIntervalMs: expected a number, got "often"',
     ],
     [
       'a setting out of range',
@@ -68,7 +68,7 @@ describe('options that are refused', () => {
       { tuning: { suspicionMult: 1.5 } },
       'tuning.suspicionMult: expected an integer from 1',
     ],
-    ['a ratio as text', { tuning: { userShareRatio: '0.5' } }, 'tuning.userShareRatio: expected a number, got "0.5"'],
+    ['a ratio as text', { tuning: { userShareRatio: 'half' } }, 'tuning.userShareRatio: expected a number, got "half"'],
     ['a switch that is a number', { tuning: { compression: 0 } }, 'tuning.compression: expected true or false, got 0'],
     ['tuning that is no object', { tuning: 'fast' }, 'tuning: expected an object, got "fast"'],
     [
@@ -97,7 +97,7 @@ describe('options that are refused', () => {
       'delegateVersions.current: expected a version from min (1) to max (2), got 3',
     ],
     ['a network that is none', { allowedCidrs: ['10.0.0.0/8', '10.0.0.0'] }, 'allowedCidrs[1]: expected a network'],
-    ['one network without a list', { allowedCidrs: '10.0.0.0/8' }, 'allowedCidrs: expected an array of networks'],
+    ['networks that are no list', { allowedCidrs: 8 }, 'allowedCidrs: expected an array of networks'],
     [
       'a name to advertise',
       { advertise: 'web-1:7946' },
@@ -116,18 +116,14 @@ describe('options that are refused', () => {
 
     ['a logger without its methods', { logger: { info() {}, error() {} } }, `${NO_LOGGER} one without debug, warn`],
     ['a logger that is true', { logger: true }, `${NO_LOGGER} true`],
-    ['keys that are no list', { keys: HEX }, 'keys: expected an array of keys, got a text'],
+    ['keys that are an empty text', { keys: '' }, 'keys: expected an array of keys, got a text'],
     ['a key of another type', { keys: [42] }, `keys[0]: expected ${KEY_FORMS}, got 42`],
     ['a key of another length', { keys: [KEY, new Uint8Array(5)] }, `keys[1]: expected ${KEY_FORMS}, got 5 bytes`],
     ['a key in hex', { keys: [HEX] }, "got 64 hex characters; pass Buffer.from(hex, 'hex')"],
     ['a short key in hex', { keys: ['A1'.repeat(16)] }, "got 32 hex characters; pass Buffer.from(hex, 'hex')"],
     ['base64 of another length', { keys: ['AAAA'] }, `keys[0]: expected ${KEY_FORMS}, got base64 of 3 bytes`],
     ['a key with a space within', { keys: [`A ${Buffer.from(KEY).toString('base64')}`] }, 'a text that is not base64'],
-    [
-      'one seed without a list',
-      { seeds: '10.0.0.1:7946' },
-      'seeds: expected an array of "host:port", got "10.0.0.1:7946"',
-    ],
+    ['seeds that are no list', { seeds: 7946 }, 'seeds: expected an array of "host:port", got 7946'],
     [
       'a Promise of seeds',
       { seeds: Promise.resolve([]) },
@@ -140,8 +136,8 @@ describe('options that are refused', () => {
     ['a number to bind to', { bind: 7999 }, 'bind: expected "host:port", "host", ":port" or { host, port }, got 7999'],
     [
       'a port of text to bind to',
-      { bind: { port: '7999' } },
-      'bind.port: expected a whole number from 0 to 65535, got "7999"',
+      { bind: { port: 'http' } },
+      'bind.port: expected a whole number from 0 to 65535, got "http"',
     ],
     [
       'a port as text to bind to',
@@ -164,7 +160,7 @@ describe('options that are refused', () => {
       'meta: expected a Uint8Array or text, got an object; use JSON.stringify for objects',
     ],
     ['a number as metadata', { meta: 7 }, 'meta: expected a Uint8Array or text, got 7'],
-    ['tags as a text', { tags: 'role=db' }, `tags: expected an object of texts such as { role: 'web' }, got "role=db"`],
+    ['tags as a text', { tags: 'db' }, `tags: expected an object of texts such as { role: 'web' }, got "db"`],
     ['a number as a tag', { tags: { role: 'db', shard: 7 } }, 'tags.shard: expected a text, got 7'],
     ['tags that are too long', { tags: { role: 'x'.repeat(504) } }, 'has no room for more), got 514 bytes'],
     [
@@ -184,7 +180,7 @@ describe('options that are refused', () => {
       `label: expected a text of 0 to 255 bytes, got "${'l'.repeat(60)}…" (256 characters)`,
     ],
     ['a number as a name', { name: 7 }, 'name: expected a text of 1 to 512 bytes, got 7'],
-    ['a profile that is none', { profile: 'LAN' }, `profile: expected 'lan', 'wan', 'local' or 'fast', got "LAN"`],
+    ['a profile that is none', { profile: 'man' }, `profile: expected 'lan', 'wan', 'local' or 'fast', got "man"`],
     ['a thread that is none', { thread: true }, "thread: expected 'worker' or 'inline', got true"],
     [
       'a time below zero',

@@ -106,6 +106,8 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/state/reconcile/hashes.ts': ['../../kernels/js/hash64.ts'],
   'src/state/snapshot.ts': ['../kernels/js/hash64.ts'],
   'src/state/packing.ts': ['node:zlib'],
+  // It warns of a misspelt option, which changes no result.
+  'src/util/options.ts': ['node:process'],
   // Sends datagrams to a unix socket. Node cannot do this.
   'src/agent/notify/systemd.ts': ['../../kernels/native.ts'],
 };

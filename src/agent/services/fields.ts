@@ -1,6 +1,7 @@
-import { closest, isRecord } from '../../cluster/checks.ts';
+import { isRecord } from '../../cluster/checks.ts';
 import { describe } from '../../cluster/describe.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { closest } from '../../util/misspelling.ts';
 import {
   parseBoolean,
   parseDuration,

@@ -166,12 +166,8 @@ export const KEY: Kind<string> = {
 
 type Values = Readonly<Record<string, number | boolean>>;
 
-/** Values that only a file can give. The library checks them. */
+/** Values that only a file can give. The library converts and checks them. */
 export const VALUES: Kind<Values> = {
-  ...simple('an object of numbers', (given) => {
-    const read = (value: unknown): unknown => parseNumber(value) ?? parseBoolean(value) ?? value;
-    const pairs = isRecord(given) ? Object.entries(given).map(([name, value]) => [name, read(value)]) : undefined;
-    return pairs && (Object.fromEntries(pairs) as Values);
-  }),
+  ...simple('an object of numbers', (given) => (isRecord(given) ? (given as Values) : undefined)),
   merge: (first, second) => ({ ...first, ...second }),
 };

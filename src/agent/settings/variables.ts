@@ -1,4 +1,4 @@
-import { closest } from '../../cluster/checks.ts';
+import { closest } from '../../util/misspelling.ts';
 import { variable } from '../input/text.ts';
 import { allSettings, settingNamed, variableOf } from './table.ts';
 

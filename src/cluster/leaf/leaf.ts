@@ -6,6 +6,7 @@ import { DgramSocket } from '../../transport/udp-dgram.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { ERROR_CODES, HearsayError } from '../../util/errors.ts';
+import { MS } from '../../util/options.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
@@ -189,7 +190,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     data: Uint8Array | string,
     options: { readonly timeoutMs?: number } = {},
   ): Promise<Answers> {
-    const timeoutMs = msArgument('timeoutMs', optionsArgument(options, ['timeoutMs']).timeoutMs, ASK_TIMEOUT_MS);
+    const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, ASK_TIMEOUT_MS);
     const question = { do: 'ask', members: targetsArgument('members', members), timeoutMs } as const;
     const { head, bytes } = parseMixed(await this.#askCore(question, messageArgument('ask', data)));
     const { lengths, errors, silent, unable } = head as {

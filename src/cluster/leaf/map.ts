@@ -1,4 +1,5 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { AS_IS, MS, readOptions } from '../../util/options.ts';
 import { dataArgument, msArgument, optionsArgument } from '../arguments.ts';
 import { type LeafQuestion, parseMixed, piecesOf } from './question.ts';
 
@@ -32,7 +33,7 @@ export class LeafMap {
   }
 
   async set(key: string, value: Uint8Array | string, options: { readonly ttlMs?: number } = {}): Promise<void> {
-    const { ttlMs } = optionsArgument(options, ['ttlMs']);
+    const { ttlMs } = optionsArgument(options, { ttlMs: MS });
     const question = { do: 'set', map: this.name, key } as const;
     const data = dataArgument('value', value);
     await this.#ask(ttlMs === undefined ? question : { ...question, ttlMs: msArgument('ttlMs', ttlMs, 0) }, data);
@@ -48,7 +49,8 @@ export class LeafMap {
   }
 
   /** At most 1 MiB of keys and values, optionally only keys that begin with `prefix`. */
-  async entries({ prefix = '' }: { readonly prefix?: string } = {}): Promise<[key: string, value: Uint8Array][]> {
+  async entries(options: { readonly prefix?: string } = {}): Promise<[key: string, value: Uint8Array][]> {
+    const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     const { head, bytes } = parseMixed(await this.#ask({ do: 'entries', map: this.name, prefix }));
     const lengths = head as [key: string, length: number][];
     const values = piecesOf(

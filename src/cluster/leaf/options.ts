@@ -1,9 +1,11 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { unknownKeys } from '../../util/misspelling.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
+import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../util/options.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../wire/label.ts';
-import { isAbortSignal, isRecord, parseKey, seedProblems, unknownKeys } from '../checks.ts';
+import { isAbortSignal, isRecord, parseKey, seedProblems } from '../checks.ts';
 import { complaint } from '../describe.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). */
@@ -43,21 +45,21 @@ export interface LeafSettings {
   readonly unref: boolean;
 }
 
-const OPTIONS: Record<keyof LeafOptions, true> = {
-  role: true,
-  seeds: true,
-  port: true,
-  name: true,
-  keys: true,
-  label: true,
-  requireJoin: true,
-  signal: true,
-  unref: true,
+const OPTIONS: Forms<LeafOptions> = {
+  role: AS_IS,
+  seeds: LIST,
+  port: NUMBER,
+  name: AS_IS,
+  keys: LIST,
+  label: AS_IS,
+  requireJoin: BOOLEAN,
+  signal: AS_IS,
+  unref: BOOLEAN,
 };
 
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
 export function leafSettings(options: LeafOptions): LeafSettings {
-  const given: Readonly<Record<string, unknown>> = isRecord(options) ? options : {};
+  const given: Readonly<Record<string, unknown>> = isRecord(options) ? converted(options, OPTIONS) : {};
   const { role = 'leaf', bind, zone, ...others } = given;
   const problems = unknownKeys('', others, Object.keys(OPTIONS)).map((problem) => `${problem} (of a leaf)`);
   if (bind !== undefined) problems.push('bind: a leaf has only a `port`');

@@ -1,4 +1,5 @@
 import type { Instance, Meta } from '../../registry/types.ts';
+import { AS_IS, LIST, NUMBER, readOptions } from '../../util/options.ts';
 import type { AskCore } from './map.ts';
 import type { LeafOffers, LeafRegistration } from './offers.ts';
 import { type LeafService, parseMixed } from './question.ts';
@@ -20,7 +21,8 @@ export class LeafRegistry {
   }
 
   /** The instances that accept calls. */
-  async instances<M = Meta>(service: string, { tag }: { readonly tag?: string } = {}): Promise<Instance<M>[]> {
+  async instances<M = Meta>(service: string, options: { readonly tag?: string } = {}): Promise<Instance<M>[]> {
+    const { tag } = readOptions('instances() of a leaf', options, { tag: AS_IS });
     return parseMixed(await this.#ask({ do: 'instances', service, tag })).head as Instance<M>[];
   }
 
@@ -29,6 +31,7 @@ export class LeafRegistry {
    * leaf is attached to them. Rejects with ERR_ARGUMENT_INVALID, which names the field.
    */
   register(service: LeafService): Promise<LeafRegistration> {
-    return this.#offers.register(service);
+    const forms = { name: AS_IS, host: AS_IS, port: NUMBER, tags: LIST, meta: AS_IS, weight: NUMBER };
+    return this.#offers.register(readOptions('register() of a leaf', service, forms));
   }
 }

@@ -1,6 +1,7 @@
 import type { MapOptions } from '../../state/map-options.ts';
 import type { ReplicatedMap } from '../../state/replicated-map.ts';
 import { concatBytes } from '../../util/bytes.ts';
+import { asIs, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { RecordChecker } from '../checkers/records.ts';
 import { LATENCY, lossAt } from '../network.ts';
@@ -63,6 +64,7 @@ function draw(prng: Prng): MapParameters {
  * and nothing may come back.
  */
 export function runMapTrial(seed: number, options: MapTrialOptions = {}): TrialReport {
+  readOptions('runMapTrial()', options, asIs(['backend', 'trace', 'hasLiar']));
   const prng = new Prng(seed ^ 0x6d_61_70_73);
   const parameters = draw(prng);
   const { nodes, loss } = parameters;

@@ -12,6 +12,7 @@ import { tuningOf } from '../../protocol/tuning.ts';
 import { sameEndpoint } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
 import type { HearsayError } from '../../util/errors.ts';
+import { asIs, readOptions } from '../../util/options.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { BoundsChecker } from '../checkers/bounds.ts';
 import { BroadcastChecker } from '../checkers/broadcasts.ts';
@@ -70,6 +71,7 @@ const DRIZZLE_LOSS = 0.05;
  * consequences must not exceed what the formulas predict.
  */
 export function runTrial(seed: number, options: TrialOptions = {}): TrialReport {
+  readOptions('runTrial()', options, asIs(['backend', 'trace']));
   const parameters = drawTrial(seed);
   const { profile, tuning, network } = parameters;
   const { trial, outcome } = play(

@@ -1,5 +1,6 @@
 import { sameEndpoint } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
+import { asIs, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { encodeTags } from '../../wire/tags.ts';
 import { zoneTags } from '../../wire/zone.ts';
@@ -54,6 +55,7 @@ function draw(prng: Prng): ZoneParameters {
  * more. In some trials only the lines fail; then nobody may be suspected at all.
  */
 export function runZoneTrial(seed: number, options: TrialOptions = {}): TrialReport {
+  readOptions('runZoneTrial()', options, asIs(['backend', 'trace']));
   const prng = new Prng(seed ^ 0x7a_6f_6e_65);
   const parameters = draw(prng);
   const { sizes, withoutZone, profile, loss } = parameters;

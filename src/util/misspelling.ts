@@ -1,0 +1,57 @@
+import { describeText } from './printable.ts';
+
+/** For longer keys we do not search for the intended one. */
+const KEY_CHARACTERS_MAX = 60;
+/** Keys with at least this many equal characters at the beginning count as a misspelling of each other. */
+const PREFIX_CHARACTERS = 3;
+const DISTANCE_MAX = 2;
+
+/**
+ * Describes unknown keys, each with the key that was probably intended. `elsewhere` are keys of another
+ * object, with its name in front.
+ */
+export function unknownKeys(
+  prefix: string,
+  given: object,
+  known: readonly string[],
+  elsewhere: readonly string[] = [],
+): string[] {
+  return Object.keys(given)
+    .filter((key) => !known.includes(key))
+    .map((key) => {
+      const meant = closest(key, known) ?? closest(key, elsewhere);
+      const field = `${prefix}${describeText(key).slice(1, -1)}`;
+      return meant === undefined ? `${field}: unknown option` : `${field}: unknown option, did you mean "${meant}"?`;
+    });
+}
+
+export function closest(key: string, known: readonly string[]): string | undefined {
+  if (key.length > KEY_CHARACTERS_MAX) return undefined;
+  const ranked = known
+    .map((candidate) => {
+      const last = candidate.slice(candidate.lastIndexOf('.') + 1);
+      return { candidate, last, distance: distanceOf(key.toLowerCase(), last.toLowerCase()) };
+    })
+    // In a short word, two different letters make another word, not a misspelling.
+    .filter(({ last, distance }) => distance <= Math.min(DISTANCE_MAX, key.length >> 1) || sharesPrefix(key, last))
+    .sort((a, b) => a.distance - b.distance);
+  return ranked[0]?.candidate;
+}
+
+function sharesPrefix(a: string, b: string): boolean {
+  return Math.min(a.length, b.length) >= PREFIX_CHARACTERS && (a.startsWith(b) || b.startsWith(a));
+}
+
+/** Levenshtein's edit distance. */
+function distanceOf(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
+  for (let i = 1; i <= a.length; i++) {
+    const next = [i];
+    for (let j = 1; j <= b.length; j++) {
+      const replaced = (row[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      next.push(Math.min(replaced, (row[j] as number) + 1, (next[j - 1] as number) + 1));
+    }
+    row = next;
+  }
+  return row[b.length] as number;
+}

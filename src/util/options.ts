@@ -1,0 +1,80 @@
+// Options of the library often come from variables and files, so they may be text: '8080', 'true', '1m30s',
+// 'a,b'. A form converts the text that it can read. The caller's checks judge the result.
+import { emitWarning } from 'node:process';
+import type { WarningCode } from './errors.ts';
+import { unknownKeys } from './misspelling.ts';
+import { parseBoolean, parseChoice, parseDuration, parseList, parseNumber, parsePairs } from './parse.ts';
+
+type Form = (value: unknown) => unknown;
+
+/** The form of each option. */
+export type Forms<T> = { readonly [K in keyof T]-?: Form };
+
+const WARNING: WarningCode = 'HEARSAY_UNKNOWN_OPTION';
+/** Keys may come from data, so the memory of warnings is bounded. */
+const WARNED_MAX = 256;
+const warned = new Set<string>();
+
+export const AS_IS: Form = (value) => value;
+export const NUMBER = fromText(parseNumber);
+export const BOOLEAN = fromText(parseBoolean);
+/** For options whose name ends with `Ms`: there a bare number has a unit. */
+export const MS = fromText((text) => parseNumber(text) ?? parseDuration(text));
+/** An empty text stays an error: a variable that is empty by mistake must not turn off encryption. */
+export const LIST = fromText((text) => (parseList(text).length > 0 ? parseList(text) : undefined));
+export const PAIRS = fromText((text) => {
+  const pairs = parsePairs(text);
+  return pairs.length > 0 && pairs.every(([, value]) => value !== undefined) ? Object.fromEntries(pairs) : undefined;
+});
+
+export function choice(choices: readonly string[]): Form {
+  return fromText((text) => parseChoice(text, choices));
+}
+
+export function nested(forms: Readonly<Record<string, Form>>): Form {
+  return (value) => converted(value, forms);
+}
+
+/** The options with their texts converted. The same object when there is nothing to convert. */
+export function converted<T>(options: T, forms: Readonly<Record<string, Form>>): T {
+  if (typeof options !== 'object') return options;
+  let result: T = options;
+  for (const key in options) {
+    const given = options[key];
+    const value = Object.hasOwn(forms, key) ? forms[key]?.(given) : given;
+    if (!Object.is(value, given)) result = { ...result, [key]: value };
+  }
+  return result;
+}
+
+/**
+ * converted(), for a method that must not throw at an unknown option because a release has accepted the call.
+ * It warns instead, once for each method and option.
+ */
+export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
+  if (typeof options === 'object') {
+    for (const key in options)
+      if (!Object.hasOwn(forms, key) && options[key] !== undefined) warnOnce(method, forms, key);
+  } else if (options !== undefined) warnOnce(method, forms, undefined);
+  return converted(options, forms);
+}
+
+/** Forms that convert nothing. */
+export function asIs(names: readonly string[]): Record<string, Form> {
+  return Object.fromEntries(names.map((name) => [name, AS_IS]));
+}
+
+function fromText(parse: (text: string) => unknown): Form {
+  return (value) => (typeof value === 'string' ? (parse(value) ?? value) : value);
+}
+
+/** `key` is undefined when the options are no object. */
+function warnOnce(method: string, forms: object, key: string | undefined): void {
+  const id = `${method} ${key}`;
+  if (warned.has(id) || warned.size >= WARNED_MAX) return;
+  warned.add(id);
+  const known = Object.keys(forms);
+  const [problem] = key === undefined ? ['its options, which are no object'] : unknownKeys('', { [key]: 0 }, known);
+  const list = known.length > 8 ? '' : ` (it has ${known.join(', ')})`;
+  emitWarning(`${method} ignores ${problem}${list}`, { type: 'HearsayWarning', code: WARNING });
+}
