@@ -213,7 +213,7 @@ describe('a registry', () => {
         (error: Error) => error.message,
       );
     expect(await refusal({ name: 'Web', port: 1 })).toContain('name: expected 1 to 63 lower-case letters');
-    const wrong = await refusal({ name: 'web', port: 0, tags: 'v2', weight: 0, meta: 1, prot: 1 });
+    const wrong = await refusal({ name: 'web', port: 0, tags: 2, weight: 0, meta: 1, prot: 1 });
     for (const field of ['port', 'tags', 'weight', 'meta', 'prot']) expect(wrong).toContain(`${field}: `);
     expect(await refusal({ name: 'web', port: 1, meta: { text: 'x'.repeat(1024) } })).toContain('at most 1024 bytes');
     expect(await refusal({ name: 'web', port: 1, check: { http: 1 } })).toContain('check: expected a function, { run');

@@ -3,12 +3,15 @@ import { INSTANCES_MAX, keyOf } from '../../registry/record.ts';
 import type { Registration } from '../../registry/registration.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { complaint } from '../describe.ts';
 import type { LeafQuestion, LeafService } from './question.ts';
 
 /** Most services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
 /** All leaves together must leave room for the services of this member's own program. */
 export const GUEST_SERVICES_MAX = INSTANCES_MAX / 2;
+/** Only the agent announces other names, for programs that were written for Consul. */
+const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 
 /**
  * The services of the leaves that are attached to this member. It announces them, and withdraws them when the
@@ -29,6 +32,8 @@ export class GuestServices {
     { service, status, reason }: Extract<LeafQuestion, { readonly do: 'offer' }>,
     registry: Registry,
   ): Promise<void> {
+    if (!NAME.test(service.name))
+      throw refused(complaint('name', service.name, '1 to 63 letters, digits, hyphens, underscores and dots'));
     const own = this.#of(session);
     const announcement = { ...service, id: name, host: service.host ?? host };
     const key = keyOf(announcement);
