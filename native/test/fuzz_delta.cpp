@@ -97,6 +97,7 @@ class Fixture {
     const uint32_t count =
         any_slots ? input.u8() % (capacity - first + 1) : std::min(capacity, fuzz::Members::kCapacity);
     for (uint32_t i = 0; i < capacity; i++) memory_.set(delta::slotsOffset + 4 * i, any_slots ? input.u8() : i);
+    memory_.set(delta::writesStarts, budget & 1);
     const uint32_t used = kernel_.encode(members_.table, first, count, budget);
     require(used <= count, "used more slots than there are");
     const uint32_t length = memory_.get(delta::outLength);
@@ -243,6 +244,9 @@ class Fixture {
              (offset >= view.scratch && end <= uint64_t{view.scratch} + view.scratch_bytes);
     };
     require(inside(view.word(at + record::nameOffset), view.word(at + record::nameLength)), "span of a name");
+    require(inside(view.word(at + record::fromOffset), view.word(at + record::fromLength)) ||
+                view.word(at + record::fromLength) == 0,
+            "span of a start");
     require(inside(view.word(at + record::ipOffset), view.word(at + record::ipLength)), "span of an address");
     require(inside(view.word(at + record::dataOffset), view.word(at + record::dataLength)), "span of metadata");
     const uint32_t name_length = view.word(at + record::nameLength);

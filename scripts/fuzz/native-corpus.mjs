@@ -65,6 +65,8 @@ const KEYS = [
   'Vsn',
   'State',
   'Nack',
+  'Hb',
+  'Hl',
   'Hs',
   'Algo',
   'Buf',

@@ -11,6 +11,7 @@ import { HearsayError } from '../util/errors.ts';
 import { STATUS } from '../wire/constants.ts';
 import { fingerprintOf, type Keyring } from '../wire/keyring.ts';
 import { checkBroadcast, checkLeafMessage, deliveryOf } from './delivery.ts';
+import { stopped } from './endings.ts';
 import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from './key-rotation.ts';
 import type { HostCommandName, HostCommands } from './link.ts';
 import { callRoll } from './roll-call.ts';
@@ -187,6 +188,7 @@ export class CommandRunner {
     },
     layer: async (layer, command, args) => {
       const outcome = await this.#run((engine, now) => engine.commandLayer(now, layer, command, args));
+      if (!outcome.ok && this.#isClosed) throw stopped();
       if (!outcome.ok) throw new HearsayError('ERR_LAYER_FAILED', `${layer}: ${outcome.detail}`);
       return outcome.value;
     },

@@ -1,9 +1,9 @@
 import { raiseHome } from '../kernels/arenas/member-table.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../kernels/contract.ts';
 import { CODEC, PACKET, TABLE } from '../kernels/layout.ts';
-import { type Address, sameEndpoint } from '../util/address.ts';
+import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
-import { EXT, LEAP_MAX, MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
+import { EXT, MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
 import { encodeDead } from '../wire/messages.ts';
 import { Arrivals } from './arrivals.ts';
 import { ChangeView } from './change-view.ts';
@@ -12,6 +12,7 @@ import { Deaths } from './deaths.ts';
 import type { DirectNews } from './direct-news.ts';
 import type { Dissemination } from './dissemination.ts';
 import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
+import { INCARNATION_MAX, Namesakes } from './namesakes.ts';
 import { NEWS_KEPT } from './news-memory.ts';
 import type { NewsQueue } from './news-queue.ts';
 import { forgetExtensions, RecordView } from './record-view.ts';
@@ -23,17 +24,13 @@ import { Suspicions } from './suspicions.ts';
 import { growTable } from './table-growth.ts';
 import type { Timer } from './timers.ts';
 
-const INCARNATION_MAX = 0xffffffff;
-
-/** Reports that a member knows our name at another address, with this incarnation and STATUS. */
-export type NamesakeReport = (nowMs: number, address: Address, incarnation: number, status: number) => void;
-
 /**
  * Passes records to the member table and acts on the changes: events, news to pass on, suspicions, our own
  * refutations (protocol §9). The table alone decides how a record changes a row. This class alone decides
  * what follows from it.
  */
 export class Membership {
+  readonly namesakes: Namesakes;
   readonly #context: Context;
   readonly #queue: NewsQueue;
   readonly #news: Dissemination;
@@ -51,9 +48,6 @@ export class Membership {
   readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
   #watch: (nowMs: number, slot: number) => void = () => {};
   #onCrowd: () => void = () => {};
-  #onNamesake: NamesakeReport | undefined;
-  /** Reports for it. They wait until all changes are applied, because they can cause other changes. */
-  readonly #namesakes: { readonly other: Address; readonly incarnation: number; readonly status: number }[] = [];
   #onToldDead: ((slot: number, packet: number) => void) | undefined;
   /** Token for the next broadcast about ourselves, see withToken(). */
   #token = 0;
@@ -68,6 +62,7 @@ export class Membership {
 
   constructor(context: Context, queue: NewsQueue, news: Dissemination, direct: DirectNews) {
     this.#direct = direct;
+    this.namesakes = new Namesakes(context, news);
     this.#suspicions = new Suspicions(context, direct);
     this.#arrivals = new Arrivals(context, news);
     this.#deaths = new Deaths(context, news);
@@ -87,11 +82,6 @@ export class Membership {
   /** `report` is called before so many rows change that it is cheaper to search all members afterwards. */
   onCrowd(report: () => void): void {
     this.#onCrowd = report;
-  }
-
-  /** `report` is called for members that know our own name at another address. */
-  onNamesake(report: NamesakeReport): void {
-    this.#onNamesake = report;
   }
 
   /**
@@ -359,9 +349,7 @@ export class Membership {
       this.#watch(nowMs, slot);
     }
     this.#queue.relay();
-    if (this.#namesakes.length > 0)
-      for (const { other, incarnation, status } of this.#namesakes.splice(0))
-        this.#onNamesake?.(nowMs, other, incarnation, status);
+    this.namesakes.flush(nowMs);
     return count - arrived;
   }
 
@@ -430,11 +418,11 @@ export class Membership {
         break;
       }
       case CHANGE_KIND.refute:
-        if (this.#isOfNamesake(record, STATUS.suspect)) {
-          this.#onContested(record, slot, urgency);
+        if (this.namesakes.isOfNamesake(record, STATUS.suspect)) {
+          this.namesakes.onContested(record, slot, urgency);
           break;
         }
-        if (this.#isOfNamesake(record, STATUS.dead)) this.#reportNamesake(record, STATUS.dead);
+        if (this.namesakes.isOfNamesake(record, STATUS.dead)) this.namesakes.report(record, STATUS.dead);
         // This is our own news that comes back. An answer would now overtake it.
         if (this.#isReturning) break;
         stats.refutations++;
@@ -444,7 +432,7 @@ export class Membership {
         break;
       case CHANGE_KIND.conflict:
         stats.conflicts++;
-        if (record !== undefined) this.#conflict(record, slot, urgency);
+        if (record !== undefined) this.namesakes.onConflict(record, slot, urgency);
         break;
       case CHANGE_KIND.reap:
         stats.membersReaped++;
@@ -501,42 +489,6 @@ export class Membership {
     this.#emitMember(type, slot);
     if (this.#isOneOfMany) newsMemory.noteOneOfMany(nowMs, more);
     else newsMemory.noteChange(nowMs, type, roster.name(slot), more);
-  }
-
-  #conflict(record: RecordView, slot: number, urgency: number): void {
-    const { config, emit, roster } = this.#context;
-    if (roster.isSelf(slot)) this.#onContested(record, slot, urgency);
-    else emit({ type: 'conflict', member: roster.info(slot), other: record.address(config.address.port) });
-  }
-
-  /** True when a member sent its state, and in it our name has this status at another address. */
-  #isOfNamesake(record: RecordView | undefined, status: number): record is RecordView {
-    if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
-    const { config, self } = this.#context;
-    // A row of a delta exchange that is not alive has no address.
-    return record.addrLength > 0 && !sameEndpoint(record.address(config.address.port), self.address);
-  }
-
-  /** Another member knows our name as alive at another address. */
-  #onContested(record: RecordView, slot: number, urgency: number): void {
-    // Until it is clear who has our name, pass on what the others believe, not our own claim. Our claim would
-    // be a conflict for each of them.
-    this.#news.relayAlive(record, slot, this.#namesakeIncarnation(record), urgency);
-    this.#reportNamesake(record, STATUS.alive);
-  }
-
-  #reportNamesake(record: RecordView, status: number): void {
-    const other = record.address(this.#context.config.address.port);
-    this.#namesakes.push({ other, incarnation: this.#namesakeIncarnation(record), status });
-  }
-
-  /**
-   * The incarnation that others know for our name. As in the member table, it is at most LEAP_MAX above ours,
-   * so that a lie cannot raise us to the largest incarnation.
-   */
-  #namesakeIncarnation(record: RecordView): number {
-    const { roster } = this.#context;
-    return Math.min(record.number, roster.incarnation(roster.selfSlot) + LEAP_MAX, INCARNATION_MAX);
   }
 
   /**

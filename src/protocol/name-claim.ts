@@ -54,6 +54,7 @@ export class NameClaim implements Waiting {
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #streamPing: StreamPing;
+  readonly #onWon: (nowMs: number) => void;
   /** Callbacks for the end of the claim. */
   readonly #waiting: ((nowMs: number) => void)[] = [];
   #stage: number = STAGE.settled;
@@ -73,7 +74,13 @@ export class NameClaim implements Waiting {
    */
   #empty: Address | undefined;
 
-  constructor({ context, membership, outbox, sequences }: ProbeParts, streamPing: StreamPing) {
+  /** `onWon` is called when the name is ours again. Until then, all gossip for us went to the old address. */
+  constructor(
+    { context, membership, outbox, sequences }: ProbeParts,
+    streamPing: StreamPing,
+    onWon: (nowMs: number) => void,
+  ) {
+    this.#onWon = onWon;
     this.#context = context;
     this.#membership = membership;
     this.#outbox = outbox;
@@ -138,6 +145,7 @@ export class NameClaim implements Waiting {
     if (token !== this.#token) return;
     if (this.#stage === STAGE.ending) {
       this.#membership.reappear(nowMs);
+      this.#onWon(nowMs);
       this.#decide(nowMs, STAGE.settled);
     } else if (this.#stage === STAGE.reviving) this.#announceEnd(nowMs);
     else if (this.#questions < QUESTIONS) this.#askAgain(nowMs);

@@ -23,6 +23,7 @@ import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layers.ts';
 import { Mail } from './mail.ts';
 import { Membership } from './membership.ts';
+import { Moves } from './moves.ts';
 import { NameClaim } from './name-claim.ts';
 import { Newcomers } from './newcomers.ts';
 import { NewsMemory } from './news-memory.ts';
@@ -186,8 +187,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const pace = new ProbePace(context, rounds);
   const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct, rounds };
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
-  const nameClaim = new NameClaim(probing, streamPing);
-  membership.onNamesake((...claim) => nameClaim.onContested(...claim));
+  const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));
+  const moves = new Moves(context, membership, pings, pushPull);
+  membership.namesakes.watcher = {
+    onOwnName: (...claim) => nameClaim.onContested(...claim),
+    onMoved: (...move) => moves.check(...move),
+  };
   const phi = new PhiMonitor(probing);
   const ring = new RingProber(probing, streamPing);
   membership.onChange((nowMs, slot) => {

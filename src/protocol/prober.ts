@@ -352,6 +352,7 @@ export class Prober {
       stats.probesAcked++;
       stats.probesAckedByStream++;
       this.#context.reachability.onStreamAck();
+      if (this.#isSameMember(probe)) this.#membership.onHeard(probe.slot);
       this.#succeed(nowMs, probe);
       return;
     }

@@ -378,11 +378,14 @@ export class RingProber {
       return;
     }
     const isStranger = strangers.isStranger(probe.slot);
+    const wasWary = strangers.isWary;
     strangers.onSilence(probe.slot);
     if (probe.relaysAsked > 0 && probe.nacks === 0) {
       // Nobody answered at all. The fault is probably ours, or the others do not know this stranger.
       stats.ringProbesDoubted++;
       if (!isStranger) awareness.apply(1);
+      // Without UDP from the start, all members would look invented.
+      else if (!wasWary && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
       return;
     }
     if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
@@ -435,6 +438,7 @@ export class RingProber {
       if (!isAnswered) return onSilence();
       stats.probesAckedByStream++;
       reachability.onStreamAck();
+      this.#membership.onHeard(probe.slot);
       this.#tcpOnly = probe;
       if (this.#probes.get(probe.seqNo) === probe) this.#endProbe(probe);
       this.#watchAgain(timers.nowMs, probe.slot);

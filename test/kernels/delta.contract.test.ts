@@ -44,6 +44,15 @@ function sealed(block: Uint8Array): Uint8Array {
 }
 
 describe.each(ENGINES)('delta, $name', (engine) => {
+  test('a block for an older release has no starts', () => {
+    const { rig } = filled(engine, 100);
+    const slots = rig.used();
+    expect(slots.some((slot) => rig.rowAt(slot).startedMs !== 0)).toBe(true);
+    const copy = new SyncRig(engine, OPTIONS);
+    copy.table.merge(1, rig.codec, 0, read(rig, rig.codec, rig.encode(slots, 32768, false)[0] as Uint8Array), 0);
+    expect(new Set(copy.used().map((slot) => copy.rowAt(slot).startedMs))).toEqual(new Set([0]));
+  });
+
   test('rows are read from a block as they were written', () => {
     const { rig } = filled(engine, 300);
     const slots = rig.used();
@@ -53,9 +62,9 @@ describe.each(ENGINES)('delta, $name', (engine) => {
     const copy = new SyncRig(engine, OPTIONS);
     expect(copy.table.merge(1, rig.codec, 0, slots.length, 0)).toBe(slots.length);
     for (const slot of slots) {
-      const { name, status, incarnation, vsn, port, ip, meta, ext, layers } = rig.rowAt(slot);
+      const { name, status, incarnation, vsn, port, ip, meta, ext, layers, startedMs } = rig.rowAt(slot);
       if (status !== 0) expect(copy.row(name)).toBeUndefined();
-      else expect(copy.row(name)).toMatchObject({ status, incarnation, vsn, port, ip, meta, ext, layers });
+      else expect(copy.row(name)).toMatchObject({ status, incarnation, vsn, port, ip, meta, ext, layers, startedMs });
     }
     // Members that are not alive are only news for a table that knows them.
     copy.merge(

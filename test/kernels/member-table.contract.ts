@@ -89,6 +89,7 @@ export function memberTableContract(engine: TableEngine): void {
         generation: 1,
         ext: word(1),
         layers: 0,
+        startedMs: 0,
         vsn: VSN,
         port: 800,
         ip: [10, 0, 0, 9],

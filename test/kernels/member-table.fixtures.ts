@@ -1,6 +1,7 @@
 import { createInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { createMemberTableArena, type MemberTableArenaOptions } from '../../src/kernels/arenas/member-table.ts';
 import { createPacketCodecArena } from '../../src/kernels/arenas/packet-codec.ts';
+import { metaEnd, startOf } from '../../src/kernels/arenas/profile.ts';
 import type { Arena, Interner, MemberTable, PacketCodec } from '../../src/kernels/contract.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, PROFILE } from '../../src/kernels/contract.ts';
 import { JsInterner } from '../../src/kernels/js/interner.ts';
@@ -12,7 +13,7 @@ import { NativeMemberTable } from '../../src/kernels/native/member-table.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { parseIp } from '../../src/util/address.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
-import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
+import { MESSAGE, START_BYTES, STATUS } from '../../src/wire/constants.ts';
 
 /** How to make the kernels of one backend. */
 export interface TableEngine {
@@ -50,6 +51,8 @@ export interface RecordSpec {
   readonly status?: number;
   readonly ext?: number;
   readonly layers?: number;
+  /** The start of an alive record or a node state. It takes the place of `from`. */
+  readonly startedMs?: number;
   readonly refused?: boolean;
 }
 
@@ -103,7 +106,8 @@ export function writeRecords(codec: PacketCodec, specs: readonly RecordSpec[]): 
       codec.u32[(at + field) >>> 2] = value;
     };
     const name = spec.nameBytes ?? bytesOf(spec.name);
-    const from = bytesOf(spec.from ?? '');
+    const start = spec.startedMs && Buffer.from(spec.startedMs.toString(16).padStart(2 * START_BYTES, '0'), 'hex');
+    const from = start || bytesOf(spec.from ?? '');
     const ip = typeof spec.ip === 'string' ? (parseIp(spec.ip) as Uint8Array) : (spec.ip ?? new Uint8Array(0));
     const meta = bytesOf(spec.meta ?? '');
     const port = spec.port ?? 0;
@@ -152,6 +156,7 @@ export interface RowView {
   readonly generation: number;
   readonly ext: number;
   readonly layers: number;
+  readonly startedMs: number;
   readonly vsn: readonly number[];
   readonly port: number;
   readonly ip: readonly number[];
@@ -293,7 +298,8 @@ export class Rig {
       vsn: [...profile.subarray(PROFILE.vsn, PROFILE.port)],
       port: ((profile[PROFILE.port] as number) << 8) | (profile[PROFILE.port + 1] as number),
       ip: [...profile.subarray(PROFILE.ip, ipEnd)],
-      meta: textOf(profile.subarray(ipEnd)),
+      meta: textOf(profile.subarray(ipEnd, metaEnd(profile, 0, profile.length))),
+      startedMs: startOf(profile, 0, profile.length),
     };
   }
 

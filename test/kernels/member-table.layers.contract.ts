@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { MERGE_FLAG } from '../../src/kernels/contract.ts';
-import { STATUS } from '../../src/wire/constants.ts';
+import { START_BIT, STATUS } from '../../src/wire/constants.ts';
 import { alive, dead, Rig, type TableEngine } from './member-table.fixtures.ts';
 
 const EXT = 0x101;
@@ -66,6 +66,40 @@ export function memberTableLayersContract(engine: TableEngine): void {
     rig.merge(2, [alive('self', 1, { ...own, layers: 1 })]);
     expect(rig.changes()).toMatchObject([{ kind: 'refute', incarnation: 2 }]);
     expect(rig.row('self')?.layers).toBe(3);
+  });
+
+  const life = (startedMs: number) => ({ ext: EXT, layers: START_BIT, startedMs });
+
+  it('another start is a new life of the member, and a new generation of its row', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('n', 1, { ...life(1000), meta: 'm' })]);
+    const { generation } = rig.row('n');
+    rig.merge(1, [alive('n', 2, { ...life(1000), meta: 'm' })]);
+    expect(rig.row('n')).toMatchObject({ generation, startedMs: 1000, meta: 'm' });
+    rig.merge(2, [alive('n', 3, { ...life(2000), meta: 'm' })]);
+    expect(rig.changes()[0].flags).toContain('newLife');
+    expect(rig.changes()[0].flags).not.toContain('metaChanged');
+    expect(rig.row('n')).toMatchObject({ generation: generation + 1, startedMs: 2000, meta: 'm' });
+  });
+
+  it('a start survives relays that drop it, and is added to a known incarnation that had none', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('n', 1, life(0))]);
+    const { generation } = rig.row('n');
+    rig.merge(1, [alive('n', 1, life(1000))]);
+    rig.merge(2, [alive('n', 2, life(0)), alive('n', 3)]);
+    expect(rig.row('n')).toMatchObject({ generation, startedMs: 1000, incarnation: 3 });
+  });
+
+  it('our earlier life is refuted, although nothing else differs', () => {
+    const rig = new Rig(engine);
+    rig.merge(0, [alive('self', 1, life(2000))], MERGE_FLAG.bootstrap);
+    rig.table.setOwnExt(EXT);
+    rig.merge(1, [alive('self', 1, life(2000)), alive('self', 1, life(0))]);
+    expect(rig.kinds()).toEqual([]);
+    rig.merge(2, [alive('self', 1, life(1000))]);
+    expect(rig.changes()).toMatchObject([{ kind: 'refute', incarnation: 2 }]);
+    expect(rig.row('self').startedMs).toBe(2000);
   });
 
   it('nothing has changed when a list of layers has to wait for memory', () => {

@@ -82,7 +82,8 @@ class Log {
       vsn: this.one(VERSIONS),
       status: this.one(STATUSES),
       ext: this.ext(),
-      layers: this.one([0, 0, 3, 5, 0x80000000]),
+      layers: this.one([0, 0, 3, 5, 0x80000000, 0x8003, 0x8003, 0x8003]),
+      startedMs: this.one([0, 0, 0, 1_700_000_000_000, 1_700_000_000_001]),
       refused: this.chance(30),
     };
   }

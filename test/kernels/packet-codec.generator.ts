@@ -24,6 +24,7 @@ const KEYS = [
     'State',
     'Nack',
     'Hs',
+    'Hb',
     'Hl',
     'Algo',
     'Buf',
@@ -153,6 +154,7 @@ export class DatagramGenerator {
   #nodeState(): Uint8Array {
     return message(-1, {
       Addr: this.below(10) === 0 ? [10, 0, 0, this.below(256)] : this.#noise(4),
+      ...(this.below(3) === 0 ? { Hb: this.#noise(this.#pick([6, 6, 6, 0, 7])) } : {}),
       ...(this.below(3) === 0 ? { Hl: this.below(1 << this.below(31)) } : {}),
       ...(this.below(3) > 0 ? { Hs: this.below(1 << 20) } : {}),
       Incarnation: this.below(1000),
@@ -194,6 +196,7 @@ export class DatagramGenerator {
   #valueFor(writer: MsgpackWriter, key: string): void {
     if (['SeqNo', 'Incarnation', 'SourcePort', 'Port', 'State', 'Hs', 'Hl', 'Algo'].includes(key))
       this.#integer(writer);
+    else if (key === 'Hb') this.#bytes(writer, this.#pick([6, 6, 6, 0, 5, 7]));
     else if (key === 'Nack') writer.byte(this.#pick([0xc2, 0xc3, 0, 1, 0xc0, 2]));
     else if (['Addr', 'Target', 'SourceAddr'].includes(key)) this.#bytes(writer, this.#pick([0, 4, 4, 4, 16, 5, 300]));
     else this.#bytes(writer, this.below(30) === 0 ? 505 + this.below(16) : this.below(40));

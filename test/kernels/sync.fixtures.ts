@@ -67,8 +67,9 @@ export class SyncRig extends Rig {
   }
 
   /** Encodes these slots into blocks of at most `budgetBytes`. */
-  encode(slots: readonly number[], budgetBytes: number): Uint8Array[] {
+  encode(slots: readonly number[], budgetBytes: number, withStarts = true): Uint8Array[] {
     const { delta } = this;
+    delta.u32[DELTA.writesStarts >>> 2] = Number(withStarts);
     delta.u32.set(slots, delta.slotsOffset >>> 2);
     const blocks: Uint8Array[] = [];
     for (let at = 0; at < slots.length; ) {
@@ -112,7 +113,8 @@ export function someMember(prng: Prng, index: number): RecordSpec {
       [1, 5, 2, 2, 5, 4],
     ]),
     ext: one([0, 257, 257, (prng.next() | 1) >>> 0]),
-    layers: one([0, 7, 7, 0x80000007]),
+    layers: one([0, 7, 0x8007, 0x8007, 0x80000007]),
+    startedMs: one([0, 1_700_000_000_000 + index, 2 ** 48 - 1]),
   });
 }
 

@@ -22,7 +22,8 @@ import { Replicator } from '../../src/state/replicator.ts';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
-import { encodeNodeState } from '../../src/wire/messages.ts';
+import { encodeAlive, encodeNodeState } from '../../src/wire/messages.ts';
+import { senderTag } from '../../src/wire/sender-tag.ts';
 import { decodeSync, EMPTY_PARTS, encodeSync, SYNC_PART } from '../../src/wire/sync-message.ts';
 import { encoded, encodeMessage } from './encode.ts';
 
@@ -113,6 +114,17 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
     encodeNodeState(out, at, { ...MEMBER, name: bytesOf('a'), incarnation: 7, state: 0, ext: EXT, layers: LAYERS }),
   ),
   'delta push-pull': encodeSync(SYNC),
+  'alive with a start': encoded((out, at) =>
+    encodeAlive(out, at, {
+      ...MEMBER,
+      node: bytesOf('a'),
+      incarnation: 7,
+      ext: EXT,
+      layers: 0x800f,
+      startedMs: 1.7e12,
+    }),
+  ),
+  'tag of a sender': senderTag(0x01020304, bytesOf('web-1')),
   'averaging: push': encodeAverage(AVERAGE),
   'coordinate on an ack': encodeCoordinate(COORDINATE),
   ...Object.fromEntries(Object.entries(LETTER).map(([name, kind]) => [`letter: ${name}`, encodeLetter(letter(kind))])),
