@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
+import { whenAborted } from '../cluster/endings.ts';
 import { systemClock } from '../cluster/system-clock.ts';
-import { Cluster, type Delivery, HearsayError } from '../index.ts';
+import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
+import { profileFor } from '../protocol/tuning.ts';
 import { routesOf } from './api/routes.ts';
 import type { AgentContext, MetricSource } from './context.ts';
 import { type FirstMembers, findFirstMembers } from './first-members.ts';
@@ -85,7 +87,8 @@ export class Agent implements AgentContext {
     return this.#settings.shown;
   }
 
-  static async start(setup: AgentSetup): Promise<Agent> {
+  /** Rejects with ERR_ABORTED when `cancel` aborts before a seed has answered. */
+  static async start(setup: AgentSetup, cancel?: AbortSignal): Promise<Agent> {
     const { values, warnings } = setup.settings;
     const log = openLog(values);
     for (const warning of warnings) log.warn({}, warning);
@@ -94,7 +97,7 @@ export class Agent implements AgentContext {
     await refuseTaken(http.addresses);
     if (values.name !== undefined) await refuseTwin(values.name);
     const first = await findFirstMembers(values);
-    const cluster = await Cluster.start(clusterOptions(values, first.seeds, log.ofCluster()));
+    const cluster = await startCluster(clusterOptions(values, first.seeds, log.ofCluster()), cancel);
     const agent = new Agent(cluster, log, setup, first);
     try {
       const { keysFile } = values;
@@ -153,7 +156,7 @@ export class Agent implements AgentContext {
     const { through } = this.#first;
     const { kind, reason, addresses } = this.#server as HttpServer;
     const { address } = cluster.self;
-    const { profile, keys, keysFile } = this.#settings.values;
+    const { tuning, profile = profileFor(tuning), keys, keysFile } = this.#settings.values;
     log.info({ address, profile, encrypted: Boolean(keys ?? keysFile) }, `${cluster.name} is ready`);
     const forConsul = addresses.find((one) => one.endsWith(':8500'));
     if (forConsul) log.info({}, `programs that were written for Consul find this agent at ${forConsul}`);
@@ -224,6 +227,18 @@ export class Agent implements AgentContext {
     if (this.#socket) await removeStale(this.#socket);
     await this.#operations.close(Math.max(CLOSE_MS, endsAt - Date.now()));
     this.#end();
+  }
+}
+
+/** `cancel` ends only the start: the signal of a Cluster would later stop it without a leave. */
+async function startCluster(options: ClusterOptions, cancel = new AbortController().signal): Promise<Cluster> {
+  const starting = new AbortController();
+  if (cancel.aborted) starting.abort();
+  const forget = whenAborted(cancel, () => starting.abort());
+  try {
+    return await Cluster.start({ ...options, signal: starting.signal });
+  } finally {
+    forget();
   }
 }
 

@@ -1,5 +1,7 @@
 import { writeSync } from 'node:fs';
+import type { HearsayError } from '../index.ts';
 import { Agent, type AgentSetup } from './agent.ts';
+import { watchLookups } from './lookups.ts';
 
 const STDERR = 2;
 /** Further members that `--dev` starts. */
@@ -8,10 +10,11 @@ const DEV_NAMES = ['dev-2', 'dev-3'];
 /** Runs an agent as a process of its own, until a signal ends it. Answers the exit code. */
 export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<number> {
   const agents: Agent[] = [];
-  let isEnding = false;
+  const ending = new AbortController();
+  const hasLookups = watchLookups();
   const leave = (signal: string): void => {
-    if (isEnding) process.exit(1);
-    isEnding = true;
+    if (ending.signal.aborted) process.exit(1);
+    ending.abort(signal);
     agents[0]?.log.info({ signal }, 'leaving the cluster; a second signal ends at once');
     for (const agent of agents) void agent.leave();
   };
@@ -24,14 +27,28 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   });
   // The reader of the log may go. The agent stays.
   process.stderr.on('error', () => undefined);
-  const first = await Agent.start(isDev ? devSetup(setup, 'dev-1') : setup);
+  const code = await live(agents, setup, isDev, ending.signal);
+  if (code === 0 && ending.signal.aborted && hasLookups()) {
+    // Only the default action of a signal ends a process during a lookup.
+    process.removeAllListeners('SIGTERM');
+    process.kill(process.pid, 'SIGTERM');
+  }
+  return code;
+}
+
+/** Starts the agents and waits for their end. `ending` cancels a start. */
+async function live(agents: Agent[], setup: AgentSetup, isDev: boolean, ending: AbortSignal): Promise<number> {
+  const first = await Agent.start(isDev ? devSetup(setup, 'dev-1') : setup, ending).catch((error: HearsayError) => {
+    if (error.code !== 'ERR_ABORTED') throw error;
+  });
+  if (!first) return 0;
   agents.push(first);
-  if (isDev && !isEnding) {
+  if (isDev && !ending.aborted) {
     const seed = first.cluster.self.address;
     agents.push(...(await Promise.all(DEV_NAMES.map((name) => Agent.start(devSetup(setup, name, seed))))));
   }
   first.welcome();
-  if (isEnding) for (const agent of agents) void agent.leave();
+  if (ending.aborted) for (const agent of agents) void agent.leave();
   try {
     await Promise.all(agents.map(({ ended }) => ended));
     return 0;

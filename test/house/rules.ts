@@ -108,6 +108,8 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/state/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.
   'src/util/options.ts': ['node:process'],
+  // Logs which profile its Cluster has chosen.
+  'src/agent/agent.ts': ['../protocol/tuning.ts'],
   // Sends datagrams to a unix socket. Node cannot do this.
   'src/agent/notify/systemd.ts': ['../../kernels/native.ts'],
 };

@@ -114,7 +114,7 @@ export const SETTINGS = {
     group: 'cluster',
     help: 'how fast failures are found, and for which network',
     flag: '<profile>',
-    default: 'fast',
+    otherwise: 'fast, or lan when `tuning` sets the timing of probes or suspicions',
   },
   label: {
     kind: text(),

@@ -1,0 +1,15 @@
+import type { Worker } from 'node:worker_threads';
+
+/**
+ * Returns a function that tells whether a name lookup still runs, once all clusters have stopped.
+ * getaddrinfo() cannot be cancelled, and process.exit() waits for it: up to 30 s when the name server is
+ * silent. An engine's thread that has outlived its cluster is in such a lookup.
+ */
+export function watchLookups(): () => boolean {
+  const threads = new Set<Worker>();
+  process.on('worker', (thread) => {
+    threads.add(thread);
+    thread.once('exit', () => threads.delete(thread));
+  });
+  return () => threads.size > 0 || process.getActiveResourcesInfo().includes('GetAddrInfoReqWrap');
+}
