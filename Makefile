@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -116,6 +116,9 @@ interop: build ## Run against real peers: serf agents and a Go program on member
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash)
 	@node --import ./test/helpers/typescript.mjs scripts/release/record.ts $(COMMIT)
+
+chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
+	@node --import ./test/helpers/typescript.mjs scripts/chaos/main.ts $(ARGS)
 
 clean: ## Remove everything that was built (node_modules stays)
 	@rm -rf dist modules build out prebuilds coverage *.tgz

@@ -4,8 +4,10 @@ export interface Bug {
   readonly file: string;
   readonly from: string;
   readonly to: string;
+  readonly isChaos?: boolean;
 }
 export const BUGS: readonly Bug[];
+export function withBug(text: string, bug: Bug): string;
 export function firstSeed(
   bug: Bug | undefined,
   seeds: number,

@@ -17,7 +17,7 @@ import { commit, writeBetween } from './markers.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** Each bug has a name, a description and the change. */
+/** Each bug has a name, a description and the change. `isChaos`: it needs the trials of `--chaos`. */
 export const BUGS = [
   {
     name: 'old-news',
@@ -96,6 +96,22 @@ export const BUGS = [
     from: '    } else stats.probesAckedIndirectly++;',
     to: '    } else return;',
   },
+  {
+    name: 'reused-slot',
+    what: 'a member is recognised by its slot and the interned id of its name, although both are reused',
+    file: 'src/protocol/roster.ts',
+    from: '(this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1',
+    to: 'this.nameId(slot)',
+    isChaos: true,
+  },
+  {
+    name: 'forgotten-seeds',
+    what: 'seeds are asked again only by a member that is alone',
+    file: 'src/driver/seed-watch.ts',
+    from: '    if (this.#hasLoss) {',
+    to: '    if (this.#port.engine.aliveCount > 1) return;\n    if (this.#hasLoss) {',
+    isChaos: true,
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
@@ -137,7 +153,7 @@ export async function firstSeed(bug, seeds, likely = 1) {
   try {
     const outfile = join(folder, 'trial.mjs');
     await build({
-      entryPoints: [join(root, 'src/sim/trial/trial.ts')],
+      entryPoints: [join(root, 'src/sim/index.ts')],
       outfile,
       bundle: true,
       platform: 'node',
@@ -145,9 +161,9 @@ export async function firstSeed(bug, seeds, likely = 1) {
       logLevel: 'error',
       plugins: bug ? [planted(bug)] : [],
     });
-    const { runTrial } = await import(pathToFileURL(outfile).href);
+    const { runTrial, runChaosTrial } = await import(pathToFileURL(outfile).href);
     for (const seed of new Set([likely, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
-      const { problem } = runTrial(seed, { backend: 'js' });
+      const { problem } = await (bug?.isChaos ? runChaosTrial : runTrial)(seed, { backend: 'js' });
       if (problem !== undefined) return { seed, problem };
     }
     return undefined;
@@ -156,17 +172,21 @@ export async function firstSeed(bug, seeds, likely = 1) {
   }
 }
 
-function planted({ name, file, from, to }) {
+/** The text of the bug's file with the bug in it. */
+export function withBug(text, { name, file, from, to }) {
+  const parts = text.split(from);
+  if (parts.length !== 2)
+    throw new Error(`${name}: expected its text once in ${file}, found it ${parts.length - 1} times`);
+  return parts.join(to);
+}
+
+function planted(bug) {
   return {
     name: 'planted-bug',
     setup(plugin) {
       plugin.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-        if (relative(root, path).split('\\').join('/') !== file) return undefined;
-        const text = readFileSync(path, 'utf8');
-        const parts = text.split(from);
-        if (parts.length !== 2)
-          throw new Error(`${name}: expected its text once in ${file}, found it ${parts.length - 1} times`);
-        return { contents: parts.join(to), loader: 'ts' };
+        if (relative(root, path).split('\\').join('/') !== bug.file) return undefined;
+        return { contents: withBug(readFileSync(path, 'utf8'), bug), loader: 'ts' };
       });
     },
   };

@@ -13,6 +13,7 @@ interface SimOptions {
   readonly seed: number;
   readonly maps?: boolean;
   readonly zones?: boolean;
+  readonly chaos?: boolean;
   readonly backend?: BackendChoice;
   readonly trace?: string;
   readonly quiet?: boolean;
@@ -22,6 +23,7 @@ interface SwarmCommandOptions {
   readonly seeds: number;
   readonly maps?: boolean;
   readonly zones?: boolean;
+  readonly chaos?: boolean;
   readonly from: number;
   readonly backend?: BackendChoice;
   readonly threads?: number;
@@ -38,7 +40,14 @@ const mapsOption = (): Option => new Option('--maps', 'a replicated map under fa
 const zonesOption = (): Option =>
   new Option('--zones', 'zones whose lines break, instead of a cluster in one place').conflicts('maps');
 
-function subjectOf({ maps, zones }: Pick<SimOptions, 'maps' | 'zones'>): TrialSubject {
+const chaosOption = (): Option =>
+  new Option('--chaos', 'up to 200 programs with default options that restart and are replaced').conflicts([
+    'maps',
+    'zones',
+  ]);
+
+function subjectOf({ maps, zones, chaos }: Pick<SimOptions, 'maps' | 'zones' | 'chaos'>): TrialSubject {
+  if (chaos) return 'chaos';
   if (maps) return 'maps';
   return zones ? 'zones' : 'membership';
 }
@@ -62,6 +71,7 @@ Exit code 0: all promises held; 1: one was broken; 2: wrong arguments.`,
     .option('-s, --seed <number>', 'what everything is drawn from', integer(0, SEED_MAX), 1)
     .addOption(mapsOption())
     .addOption(zonesOption())
+    .addOption(chaosOption())
     .addOption(backendOption())
     .option('--trace <file>', 'write every event of every node to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
@@ -76,7 +86,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
   const { bold, green, red } = terminal.color;
   const file = trace !== undefined && trace !== '-' ? createWriteStream(trace) : undefined;
   const fromMs = performance.now();
-  const report = TRIALS[subjectOf(which)](seed, {
+  const report = await TRIALS[subjectOf(which)](seed, {
     ...(backend ? { backend } : {}),
     ...(trace === '-' ? { trace: (line) => void process.stdout.write(`${line}\n`) } : {}),
     ...(file ? { trace: (line) => void file.write(`${line}\n`) } : {}),
@@ -110,6 +120,7 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     .option('--from <number>', 'the first seed', integer(0, SEED_MAX), 1)
     .addOption(mapsOption())
     .addOption(zonesOption())
+    .addOption(chaosOption())
     .addOption(backendOption())
     .option('--threads <number>', 'threads (default: one per processor)', integer(1, 256))
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)

@@ -1,12 +1,13 @@
+import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
 import { runTrial, type TrialReport } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
 import type { SwarmInput } from './swarm.ts';
 
 /** The trial of each subject. */
-export const TRIALS = { membership: runTrial, maps: runMapTrial, zones: runZoneTrial } as const;
+export const TRIALS = { membership: runTrial, maps: runMapTrial, zones: runZoneTrial, chaos: runChaosTrial } as const;
 
 /** Runs one trial in a thread of the swarm. */
-export default function work({ seed, subject, backend }: SwarmInput): TrialReport {
+export default function work({ seed, subject, backend }: SwarmInput): TrialReport | Promise<TrialReport> {
   return TRIALS[subject](seed, backend ? { backend } : {});
 }

@@ -6,7 +6,7 @@ import { WORKER_FILE } from '../pool/worker-file.ts';
 import type { TrialReport } from '../sim/trial/trial.ts';
 
 /** What a trial tests. */
-export type TrialSubject = 'membership' | 'maps' | 'zones';
+export type TrialSubject = 'membership' | 'maps' | 'zones' | 'chaos';
 
 /** Input for a thread of the swarm. */
 export interface SwarmInput {

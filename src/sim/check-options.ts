@@ -14,6 +14,7 @@ const OPTIONS: Record<keyof SimulationOptions, true> = {
   backend: true,
   network: true,
   history: true,
+  shareKernels: true,
   rejoinIntervalMs: true,
   trace: true,
   tick: true,

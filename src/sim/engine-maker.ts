@@ -1,12 +1,14 @@
 import { type Backend, chooseBackend } from '../kernels/backend.ts';
-import type { BackendName, EngineKernels } from '../kernels/contract.ts';
+import type { EngineKernels } from '../kernels/contract.ts';
 import { coordinates } from '../layers/coordinates.ts';
 import { layersOf } from '../layers/index.ts';
 import { type EngineConfig, type EngineOptions, PROFILES, type ProfileName } from '../protocol/config.ts';
 import { GossipEngine } from '../protocol/engine.ts';
 import type { LayerSetup } from '../protocol/layer.ts';
+import { profileFor } from '../protocol/tuning.ts';
 import { Prng } from '../util/prng.ts';
 import type { SimNode } from './sim-node.ts';
+import type { SimulationOptions } from './simulation.ts';
 
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
@@ -18,6 +20,8 @@ const NAMES_MIN = 1024;
 
 type SharedKernels = Pick<EngineKernels, 'codec' | 'stateCodec' | 'sync' | 'names' | 'profiles'>;
 
+type MakerOptions = Pick<SimulationOptions, 'backend' | 'profile' | 'tuning' | 'layers' | 'shareKernels'>;
+
 /** The parts of a simulated process. */
 interface Made {
   readonly engine: GossipEngine;
@@ -26,12 +30,13 @@ interface Made {
 }
 
 /**
- * Creates the engines of nodes. Engines with the same backend share everything except the state of a single
- * node.
+ * Creates the engines of nodes. By default, engines with the same backend share everything except the state
+ * of a single node.
  */
 export class EngineMaker {
   readonly #backends: readonly Backend[];
   readonly #shared = new Map<string, SharedKernels>();
+  readonly #isSharing: boolean;
   readonly #profile: ProfileName;
   readonly #tuning: Partial<EngineConfig>;
   /** In addition to hearsay's own layers. */
@@ -42,14 +47,9 @@ export class EngineMaker {
   /** Expected number of members. Tables grow when there are more. */
   #expected = MEMBERS_MIN;
 
-  constructor(
-    seed: number,
-    backend: BackendName | 'mixed' | undefined,
-    profile: ProfileName,
-    tuning: Partial<EngineConfig> = {},
-    layers: readonly LayerSetup[] = [],
-    nowMs: () => number = () => 0,
-  ) {
+  constructor(seed: number, options: MakerOptions, nowMs: () => number) {
+    const { backend, tuning = {}, profile = profileFor(tuning), layers = [], shareKernels = true } = options;
+    this.#isSharing = shareKernels;
     this.#nowMs = nowMs;
     this.#layers = layers;
     this.#random = new Prng(seed);
@@ -102,7 +102,7 @@ export class EngineMaker {
       nameCapacity: Math.max(this.#expected, NAMES_MIN),
       ...this.#shared.get(backend.name),
     });
-    if (!this.#shared.has(backend.name)) this.#shared.set(backend.name, kernels);
+    if (this.#isSharing && !this.#shared.has(backend.name)) this.#shared.set(backend.name, kernels);
     return {
       engine: new GossipEngine(PROFILES[this.#profile](settings), kernels),
       kernels,

@@ -26,6 +26,7 @@ export {
 export type { SimLeaf } from './sim-leaf.ts';
 export type { SimNode } from './sim-node.ts';
 export { type Checker, type NodeOptions, Simulation, type SimulationOptions } from './simulation.ts';
+export { runChaosTrial } from './trial/chaos-trial.ts';
 export { type MapTrialOptions, runMapTrial } from './trial/map-trial.ts';
 export { describeTrial, drawTrial, type Fault, type FaultKind, type TrialParameters } from './trial/parameters.ts';
 export { runTrial, type TrialOptions, type TrialReport } from './trial/trial.ts';

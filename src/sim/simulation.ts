@@ -9,7 +9,6 @@ import { TABLE } from '../kernels/layout.ts';
 import type { EngineConfig, ProfileName } from '../protocol/config.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { LayerSetup } from '../protocol/layer.ts';
-import { profileFor } from '../protocol/tuning.ts';
 import type { GossipEvent } from '../protocol/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
@@ -60,6 +59,11 @@ export interface SimulationOptions {
    * Default 10,000. Use 0 for clusters of thousands.
    */
   readonly history?: number;
+  /**
+   * True, the default: all nodes keep names and metadata in one place, so that 10,000 of them fit into
+   * memory. False: each has its own, and reuses the ids of forgotten members as a real process does.
+   */
+  readonly shareKernels?: boolean;
   /**
    * How often a node looks for failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
    * 30,000.
@@ -172,8 +176,7 @@ export class Simulation {
     this.#seed = seed;
     this.#timeline = new Timeline(seed);
     this.#flow = new Flow(this.#timeline, options.tick);
-    const { backend, tuning, profile = profileFor(tuning), layers } = options;
-    this.#engines = new EngineMaker(seed, backend, profile, tuning, layers, () => this.nowMs);
+    this.#engines = new EngineMaker(seed, options, () => this.nowMs);
     // The network has its own random numbers, so that an additional draw of an engine does not change them.
     this.network = new Network({ ...NETWORK_DEFAULTS, ...options.network }, seed ^ 0x9e3779b9);
     this.#packets = new PacketCourier(this.#timeline, this.network);

@@ -14,12 +14,14 @@ export interface Playable {
 
 type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest'>;
 
-/** Runs one trial in a cluster of its own, and reports how it ended. */
-export function play<Trial extends Playable>(
+/** Makes the simulation of a trial. `outcomeOf` reports how it ended; `error` is undefined when it passed. */
+export function stage(
   setup: SimulationOptions,
   { backend, trace }: TrialOptions,
-  create: (simulation: Simulation) => Trial,
-): { readonly trial: Trial; readonly outcome: Outcome } {
+): {
+  readonly simulation: Simulation;
+  readonly outcomeOf: (error: unknown, healMs: number, endState?: Iterable<string>) => Outcome;
+} {
   let digest = HASH_START;
   const simulation = new Simulation({
     ...setup,
@@ -29,23 +31,33 @@ export function play<Trial extends Playable>(
       trace?.(line);
     },
   });
-  const trial = create(simulation);
-  let problem: string | undefined;
-  try {
-    trial.run();
-  } catch (error) {
-    problem = error instanceof Error ? error.message : String(error);
-  }
-  for (const state of trial.endState?.() ?? []) digest = hash32(digest, state);
-  return {
-    trial,
-    outcome: {
-      problem,
-      healMs: trial.healMs,
+  const outcomeOf = (error: unknown, healMs: number, endState: Iterable<string> = []): Outcome => {
+    for (const state of endState) digest = hash32(digest, state);
+    return {
+      problem: error instanceof Error ? error.message : error?.toString(),
+      healMs,
       virtualMs: simulation.nowMs,
       steps: simulation.steps,
       packets: simulation.packetsSent,
       digest: (digest >>> 0).toString(16).padStart(8, '0'),
-    },
+    };
   };
+  return { simulation, outcomeOf };
+}
+
+/** Runs one trial in a cluster of its own, and reports how it ended. */
+export function play<Trial extends Playable>(
+  setup: SimulationOptions,
+  options: TrialOptions,
+  create: (simulation: Simulation) => Trial,
+): { readonly trial: Trial; readonly outcome: Outcome } {
+  const { simulation, outcomeOf } = stage(setup, options);
+  const trial = create(simulation);
+  let error: unknown;
+  try {
+    trial.run();
+  } catch (thrown) {
+    error = thrown;
+  }
+  return { trial, outcome: outcomeOf(error, trial.healMs, trial.endState?.()) };
 }

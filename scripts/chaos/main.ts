@@ -1,0 +1,106 @@
+// `make chaos`: processes of the packaged build, each in a network namespace of its own, under faults.
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { integer } from '../../src/cli/options.ts';
+import { ChaosRun } from '../../src/sim/chaos/run.ts';
+import { BUGS } from '../plant-bugs.mjs';
+import { Lan } from './lan.ts';
+import { whyNoNamespaces } from './namespace.ts';
+import { NamespaceTestbed } from './namespace-testbed.ts';
+import { makeProject, pack, packWithBug, ROOT } from './project.ts';
+import { randomScenario, type Scenario } from './scenario.ts';
+import { ADDRESSES } from './scenarios/addresses.ts';
+import { CHURN } from './scenarios/churn.ts';
+import { LOAD } from './scenarios/load.ts';
+
+interface Options {
+  readonly only?: readonly Scenario[];
+  readonly random?: number;
+  readonly seed: number;
+  readonly jobs: number;
+  readonly package?: string;
+  readonly plant?: string;
+}
+
+const FIXED: readonly Scenario[] = [...CHURN, ...ADDRESSES, ...LOAD];
+const RANDOM_DEFAULT = 2;
+/** Only ends a scenario that hangs, ms. */
+const SCENARIO_MS_MAX = 15 * 60_000;
+const HISTORIES = 'out/chaos';
+
+function scenariosNamed(list: string): Scenario[] {
+  return list.split(',').map((name) => {
+    const scenario = FIXED.find((fixed) => fixed.name === name);
+    if (!scenario) throw new InvalidArgumentError(`Expected some of ${FIXED.map((fixed) => fixed.name).join(', ')}.`);
+    return scenario;
+  });
+}
+
+/** Plays one scenario on a network of its own, and prints the result. Returns true when it has passed. */
+async function play(scenario: Scenario, project: string, seed: number, interrupt: AbortSignal): Promise<boolean> {
+  const done = new AbortController();
+  const signal = AbortSignal.any([done.signal, interrupt]);
+  const testbed = new NamespaceTestbed(await Lan.create(scenario.lan), project, signal);
+  const run = new ChaosRun(testbed, seed);
+  const timer = setTimeout(() => done.abort(new Error(`still running after ${SCENARIO_MS_MAX} ms`)), SCENARIO_MS_MAX);
+  const problem = await scenario.play(run, testbed).then(
+    () => undefined,
+    (error: Error) => ((signal.reason as Error | undefined) ?? error).message,
+  );
+  clearTimeout(timer);
+  done.abort();
+  const seconds = `${(testbed.nowMs / 1000).toFixed(0)} s`.padStart(6);
+  console.log(`${problem ? 'FAIL' : 'ok  '} ${scenario.name.padEnd(20)} ${seconds}  ${scenario.claim}`);
+  const file = join(HISTORIES, `${scenario.name}.jsonl`);
+  mkdirSync(join(ROOT, HISTORIES), { recursive: true });
+  writeFileSync(join(ROOT, file), run.history.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+  if (problem) console.log(`     ${problem}\n     history: ${file}`);
+  return !problem;
+}
+
+async function main(options: Options): Promise<number> {
+  const { only, random, seed, jobs } = options;
+  const obstacle = whyNoNamespaces();
+  if (obstacle) {
+    console.error(`make chaos cannot run here: ${obstacle}.`);
+    return 2;
+  }
+  const isDefault = only === undefined && random === undefined;
+  const drawn = Array.from({ length: isDefault ? RANDOM_DEFAULT : (random ?? 0) }, (_, i) => randomScenario(seed + i));
+  const scenarios = [...drawn, ...(isDefault ? FIXED : (only ?? []))];
+  const interrupt = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => interrupt.abort(new Error('interrupted')));
+  const scratch = mkdtempSync(join(tmpdir(), 'hearsay-chaos-'));
+  let passed = 0;
+  try {
+    const bug = BUGS.find(({ name }) => name === options.plant);
+    const project = await makeProject(scratch, options.package ?? (bug ? packWithBug(scratch, bug) : pack(scratch)));
+    const work = async (queue: Scenario[]): Promise<void> => {
+      for (let next = queue.shift(); next && !interrupt.signal.aborted; next = queue.shift())
+        if (await play(next, project, seed, interrupt.signal)) passed++;
+    };
+    const shared = scenarios.filter(({ isExclusive }) => !isExclusive);
+    await Promise.all(Array.from({ length: jobs }, () => work(shared)));
+    await work(scenarios.filter(({ isExclusive }) => isExclusive));
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+  console.log(`${passed} of ${scenarios.length} scenarios passed`);
+  return passed === scenarios.length ? 0 : 1;
+}
+
+const command = new Command('make chaos')
+  .description(`Without --only and --random: all fixed scenarios and ${RANDOM_DEFAULT} random schedules.`)
+  .option('--only <names>', 'these fixed scenarios, separated by commas', scenariosNamed)
+  .option('--random <count>', 'this many random schedules', integer(1, 10_000))
+  .option('--seed <number>', 'the seed of the first random schedule', integer(0, 2 ** 31), 1)
+  .option('--jobs <count>', 'scenarios at a time', integer(1, 64), 5)
+  .option('--package <file>', 'test this tarball instead of the checkout')
+  .addOption(
+    new Option('--plant <bug>', 'test the checkout with a bug of `make sim-bugs` put in')
+      .choices(BUGS.map(({ name }) => name))
+      .conflicts('package'),
+  );
+process.exitCode = await main(command.parse().opts());

@@ -1,0 +1,47 @@
+// The process of one member. It is bundled into a project that has installed the package. It reads Requests
+// from standard input and writes Replies to standard output, one line of JSON each.
+import { createInterface } from 'node:readline';
+import * as hearsay from 'hearsay';
+import type { Life, Report } from '../../src/sim/chaos/history.ts';
+import { type Operation, Program } from '../../src/sim/chaos/program.ts';
+
+/** What a function can use that a scenario evaluates in this process. */
+export interface Scope {
+  readonly hearsay: typeof hearsay;
+  readonly cluster: hearsay.Cluster;
+  readonly program: Program;
+}
+
+export type Request =
+  | { readonly operation: Operation }
+  | { readonly id: number; readonly source: string; readonly argument: unknown };
+
+/** The reply with the id 0 says that the member has started. */
+export type Reply =
+  | { readonly report: Report }
+  | { readonly id: number; readonly result?: unknown; readonly error?: string };
+
+const reply = (line: Reply): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
+
+async function evaluate(scope: Scope, id: number, source: string, argument: unknown): Promise<void> {
+  try {
+    reply({ id, result: await new Function(`return ${source}`)()(scope, argument) });
+  } catch (error) {
+    reply({ id, error: String(error) });
+  }
+}
+
+const { life, options } = JSON.parse(process.argv[2] as string) as { life: Life; options: hearsay.ClusterOptions };
+process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
+  reply({ report: { type: 'warning', code, message } }),
+);
+const cluster = await hearsay.Cluster.start(options);
+const program = new Program(cluster, life, (report) => reply({ report }));
+process.once('SIGTERM', () => void cluster.leave().then(() => process.exit(0)));
+reply({ id: 0 });
+for await (const line of createInterface({ input: process.stdin })) {
+  const request = JSON.parse(line) as Request;
+  if ('operation' in request) program.perform(request.operation);
+  else void evaluate({ hearsay, cluster, program }, request.id, request.source, request.argument);
+}
+process.exit(0);

@@ -1,0 +1,158 @@
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import type { ClusterOptions } from 'hearsay';
+import type { Life, Report, View } from '../../src/sim/chaos/history.ts';
+import type { Operation } from '../../src/sim/chaos/program.ts';
+import type { NetworkFaults, Placement, Testbed } from '../../src/sim/chaos/testbed.ts';
+import { AgentProcess } from './agent-process.ts';
+import type { Host, Lan } from './lan.ts';
+import { MemberProcess } from './member-process.ts';
+
+/** What a scenario changes about a member. */
+export interface MemberSetup {
+  /** Options beside its name and seeds. */
+  readonly options?: ClusterOptions;
+  /** A command that runs the process, such as `taskset -c 0`. */
+  readonly wrapper?: readonly string[];
+}
+
+/** Runs the members of a chaos run as processes of the installed package, each on a host of its own. */
+export class NamespaceTestbed implements Testbed {
+  readonly lan: Lan;
+  /** The folder of the project that has installed the package. */
+  readonly #project: string;
+  readonly #signal: AbortSignal;
+  readonly #numbers = new Map<string, number>();
+  readonly #hosts = new Map<string, Host>();
+  readonly #setups = new Map<string, MemberSetup>();
+  readonly #members = new Map<string, MemberProcess>();
+  readonly #seeds = new Set<string>();
+  readonly #children: ChildProcessWithoutNullStreams[] = [];
+  readonly #startMs = performance.now();
+  #lastNumber = 0;
+  #faults: NetworkFaults = {};
+
+  /** `signal` ends all its processes and namespaces. */
+  constructor(lan: Lan, project: string, signal: AbortSignal) {
+    this.lan = lan;
+    this.#project = project;
+    this.#signal = signal;
+    signal.addEventListener('abort', () => {
+      for (const child of this.#children) child.kill('SIGKILL');
+      lan.close();
+    });
+  }
+
+  get nowMs(): number {
+    return Math.round(performance.now() - this.#startMs);
+  }
+
+  wait(ms: number): Promise<void> {
+    return setTimeout(ms, undefined, { signal: this.#signal });
+  }
+
+  /** Applies to the next starts of this member. */
+  setUp(name: string, setup: MemberSetup): void {
+    this.#setups.set(name, setup);
+  }
+
+  /** The address that the host of this name has, or will have. */
+  ipOf(name: string, family?: 4 | 6): string {
+    return this.lan.ipOf(this.#numberOf(name), family);
+  }
+
+  /** The host of this name. It is made at the first call. */
+  async host(name: string, isBehindNat = false): Promise<Host> {
+    if (!this.#hosts.has(name)) {
+      this.#hosts.set(name, await this.lan.addHost(this.#numberOf(name), isBehindNat));
+      if (this.#faults.isCut || this.#faults.loss) await this.setNetwork(this.#faults);
+    }
+    return this.#hosts.get(name) as Host;
+  }
+
+  member(name: string): MemberProcess {
+    const member = this.#members.get(name);
+    if (!member) throw new Error(`no member with the name ${name} runs`);
+    return member;
+  }
+
+  /** Starts a program in the project's folder. */
+  spawn(host: Host, command: readonly string[]): ChildProcessWithoutNullStreams {
+    this.#signal.throwIfAborted();
+    const child = host.inside.spawn(command, this.#project);
+    this.#children.push(child);
+    return child;
+  }
+
+  /** Starts an agent with this name on its host. It takes no part in the workload. */
+  async startAgent(name: string, flags: readonly string[], wrapper: readonly string[] = []): Promise<AgentProcess> {
+    const host = await this.host(name);
+    // Agents find those of the same machine through this folder.
+    const own = ['env', `XDG_RUNTIME_DIR=${mkdtempSync(join(this.#project, 'run-'))}`];
+    return new AgentProcess((command) => this.spawn(host, command), ['--name', name, ...flags], [...wrapper, ...own]);
+  }
+
+  async start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+    const { name, seeds, isMoved, isBehindNat } = placement;
+    for (const seed of seeds) this.#seeds.add(seed);
+    if (isMoved) {
+      await this.#removeHost(name);
+      this.#numbers.delete(name);
+    }
+    const host = await this.host(name, isBehindNat);
+    const { options: own, wrapper = [] } = this.#setups.get(name) ?? {};
+    const advertise = host.mappedAddress;
+    const options = { name, seeds: seeds.map((seed) => this.ipOf(seed)), ...(advertise && { advertise }), ...own };
+    const command = [...wrapper, process.execPath, '--no-warnings', 'member.mjs', JSON.stringify({ life, options })];
+    const member = new MemberProcess(life, this.spawn(host, command), report);
+    this.#members.set(name, member);
+    await member.started;
+  }
+
+  /** The host of a seed stays and refuses connections. Any other host goes with its process, like a pod. */
+  async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
+    await this.member(name).stop(how);
+    this.#members.delete(name);
+    if (!this.#seeds.has(name)) await this.#removeHost(name);
+  }
+
+  pause(name: string, ms: number): void {
+    this.member(name).pause(ms);
+  }
+
+  async setNetwork(faults: NetworkFaults): Promise<void> {
+    this.#faults = faults;
+    const { isCut, loss = 0 } = faults;
+    const firewalls = [...this.#hosts].map(([to, { edge }]) => {
+      const cut = [...this.#hosts.keys()].filter((from) => from !== to && isCut?.(from, to));
+      const rules = cut.map((from) => `ip saddr ${this.ipOf(from)} drop`);
+      if (loss > 0) rules.push(`iifname "eth0" numgen random mod 1000 < ${Math.round(1000 * loss)} drop`);
+      return edge.setTable(
+        'faults',
+        `chain incoming {\ntype filter hook prerouting priority raw\n${rules.join('\n')}\n}`,
+      );
+    });
+    await Promise.all(firewalls);
+  }
+
+  perform(name: string, operation: Operation): void {
+    this.member(name).perform(operation);
+  }
+
+  view(name: string): Promise<View> {
+    return this.member(name).evaluate(({ program }) => program.view());
+  }
+
+  #numberOf(name: string): number {
+    if (!this.#numbers.has(name)) this.#numbers.set(name, ++this.#lastNumber);
+    return this.#numbers.get(name) as number;
+  }
+
+  async #removeHost(name: string): Promise<void> {
+    const host = this.#hosts.get(name);
+    this.#hosts.delete(name);
+    if (host) await this.lan.removeHost(host);
+  }
+}

@@ -1,0 +1,156 @@
+import { type CallId, type CallKind, callerOf, DELETED, type Entry, type Life, nameOf, type View } from './history.ts';
+import { agreementProblem } from './views.ts';
+
+/** Errors with which a call may reject while members fail. Any call may reject because its member stops. */
+const REJECTIONS: Readonly<Record<CallKind, readonly string[]>> = {
+  ask: [],
+  broadcast: [],
+  send: ['ERR_MEMBER_UNKNOWN', 'ERR_STREAM_FAILED'],
+  register: [],
+};
+
+interface Call {
+  kind?: CallKind;
+  isOrdered?: boolean;
+  delivered?: number | undefined;
+  /** Index of its 'call' entry. */
+  index?: number;
+  /** The sender that each receiver was told, in the order of the entries. */
+  readonly receipts: Map<Life, { readonly from: string; readonly index: number }>;
+  readonly answers: Set<Life>;
+}
+
+/** Returns the guarantees that a history breaks, one line each, starting with the name of the invariant. */
+export function checkHistory(history: readonly Entry[]): string[] {
+  const reader = new HistoryReader();
+  return [...history.flatMap((entry, index) => reader.read(entry, index)), ...reader.broadcastProblems()];
+}
+
+class HistoryReader {
+  readonly #calls = new Map<CallId, Call>();
+  /** The highest version of each key that each life has stored. */
+  readonly #stored = new Map<Life, Map<string, number>>();
+  /** The versions of each key that were written. */
+  readonly #written = new Map<string, Set<number>>();
+  readonly #endedAt = new Map<Life, number>();
+  readonly #checkpointsAt: number[] = [];
+
+  read(entry: Entry, index: number): string[] {
+    switch (entry.type) {
+      case 'call':
+        Object.assign(this.#call(entry.id), { kind: entry.kind, isOrdered: entry.isOrdered, index });
+        return [];
+      case 'resolved':
+        this.#call(entry.id).delivered = entry.delivered;
+        return [];
+      case 'rejected': {
+        const { kind = 'ask' } = this.#call(entry.id);
+        if (entry.code === 'ERR_CLUSTER_STOPPED' || REJECTIONS[kind].includes(entry.code)) return [];
+        return [`rejection: ${kind} ${entry.id} rejected with ${entry.code} ${entry.message}`];
+      }
+      case 'received':
+        return this.#received(entry.life, entry.id, entry.from, index);
+      case 'answered':
+        this.#call(entry.id).answers.add(entry.by);
+        return nameOf(entry.by) === entry.member
+          ? []
+          : [`sender: the answer of ${entry.by} to ${entry.id} is listed under ${entry.member}`];
+      case 'stored':
+        return this.#store(entry.life, entry.key, entry.version, entry.isLocal);
+      case 'ghost':
+        return [`ghost: ${entry.life} offers ${entry.instance}, whose process has been replaced`];
+      case 'event':
+        return entry.event === 'conflict' ? [`conflict: ${entry.life} reports a second ${entry.member}`] : [];
+      case 'ended':
+        this.#endedAt.set(entry.life, index);
+        return [];
+      case 'checkpoint':
+        this.#checkpointsAt.push(index);
+        return this.#checkpoint(entry.views);
+      case 'rollCall':
+        return entry.calls.flatMap((id) => this.#rollCall(id, entry.lives));
+      default:
+        return [];
+    }
+  }
+
+  /** Checks the reports and the order of broadcasts, which needs the entries of all members. */
+  broadcastProblems(): string[] {
+    const problems: string[] = [];
+    const latest = new Map<string, number>();
+    const calls = [...this.#calls].sort(([, a], [, b]) => (a.index ?? 0) - (b.index ?? 0));
+    for (const [id, { kind, isOrdered, delivered = 0, index = 0, receipts }] of calls) {
+      if (kind !== 'broadcast') continue;
+      // A process may be killed between its acknowledgement and its own report.
+      const nextCheckpoint = this.#checkpointsAt.find((at) => at > index) ?? Number.POSITIVE_INFINITY;
+      const unknown = [...this.#endedAt].filter(
+        ([life, at]) => at > index && at < nextCheckpoint && !receipts.has(life),
+      );
+      if (delivered > receipts.size + unknown.length)
+        problems.push(`delivered: ${id} reports ${delivered}, but ${receipts.size} programs got it`);
+      for (const [life, receipt] of isOrdered ? receipts : []) {
+        const pair = `${callerOf(id)} ${life}`;
+        if (receipt.index < (latest.get(pair) ?? 0)) problems.push(`order: ${life} got ${id} before an earlier one`);
+        latest.set(pair, receipt.index);
+      }
+    }
+    return problems;
+  }
+
+  #call(id: CallId): Call {
+    const call = this.#calls.get(id) ?? { receipts: new Map(), answers: new Set() };
+    this.#calls.set(id, call);
+    return call;
+  }
+
+  #received(life: Life, id: CallId, from: string, index: number): string[] {
+    const { receipts } = this.#call(id);
+    if (receipts.has(life)) return [`duplicate: ${life} got ${id} twice`];
+    receipts.set(life, { from, index });
+    // '' stands for a sender that the receiver does not list as a member.
+    return from === '' || from === nameOf(callerOf(id)) ? [] : [`sender: ${life} got ${id} as a message of ${from}`];
+  }
+
+  #store(life: Life, key: string, version: number, isLocal: boolean): string[] {
+    if (isLocal) this.#written.set(key, (this.#written.get(key) ?? new Set<number>()).add(version));
+    const stored = this.#stored.get(life) ?? new Map<string, number>();
+    this.#stored.set(life, stored);
+    const before = stored.get(key) ?? 0;
+    stored.set(key, Math.max(before, version));
+    if (version >= before) return [];
+    return [`undone: at ${life}, ${key} went from ${describe(before)} back to ${describe(version)}`];
+  }
+
+  #checkpoint(views: readonly View[]): string[] {
+    const problem = agreementProblem(views);
+    if (problem) return [problem];
+    // All maps are equal. They must hold whatever one of these processes has ever stored.
+    const versions = views[0]?.versions ?? {};
+    for (const { life } of views) {
+      for (const [key, stored] of this.#stored.get(life) ?? []) {
+        const final = versions[key] ?? (this.#written.get(key)?.has(DELETED) ? DELETED : 0);
+        if (final < stored) return [`lost: ${life} had ${describe(stored)} of ${key}, now all have ${describe(final)}`];
+      }
+    }
+    const invented = Object.entries(versions).find(([key, version]) => !this.#written.get(key)?.has(version));
+    return invented ? [`invented: nobody wrote version ${invented[1]} of ${invented[0]}`] : [];
+  }
+
+  #rollCall(id: CallId, lives: readonly Life[]): string[] {
+    const { kind, delivered, receipts, answers } = this.#call(id);
+    const caller = callerOf(id);
+    const others = lives.filter((life) => life !== caller);
+    const missed = others.filter(
+      (life) => receipts.get(life)?.from !== nameOf(caller) || (kind === 'ask' && !answers.has(life)),
+    );
+    if (missed.length > 0)
+      return [`cut off: ${kind} ${id} failed for ${missed.length} of ${others.length} members, such as ${missed[0]}`];
+    if (kind !== 'broadcast' || delivered === others.length) return [];
+    return [`delivered: ${id} reports ${delivered}, but all ${others.length} programs got it`];
+  }
+}
+
+function describe(version: number): string {
+  if (version === DELETED) return 'the deletion';
+  return version === 0 ? 'nothing' : `version ${version}`;
+}

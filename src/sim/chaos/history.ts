@@ -1,0 +1,60 @@
+/** What a chaos run records. Entries are plain data, so that they can cross process boundaries as JSON. */
+
+/** One process of a member: `name#n`, where n counts the starts under that name. */
+export type Life = string;
+
+/** One call of the workload: `life/n`. It is also the payload, so a receiver knows the true sender. */
+export type CallId = string;
+
+export type CallKind = 'ask' | 'broadcast' | 'send' | 'register';
+
+/** What one member sees. */
+export interface View {
+  readonly life: Life;
+  readonly startedAt: number;
+  /** `name status startedAt` of each living member, sorted. */
+  readonly members: readonly string[];
+  readonly oldest: string;
+  /** The workload's map: the version of each key. */
+  readonly versions: Readonly<Record<string, number>>;
+  /** Ids of the instances that its registry offers, sorted, and of those that it has registered. */
+  readonly instances: readonly string[];
+  readonly ownInstances: readonly string[];
+  /** Its calls that have not settled. */
+  readonly openCalls: readonly CallId[];
+}
+
+/** What a program reports. */
+export type Report =
+  | { readonly type: 'call'; readonly id: CallId; readonly kind: CallKind; readonly isOrdered: boolean }
+  | { readonly type: 'resolved'; readonly id: CallId; readonly delivered?: number }
+  | { readonly type: 'rejected'; readonly id: CallId; readonly code: string; readonly message: string }
+  /** A message or question has arrived, and the library says that `from` sent it. */
+  | { readonly type: 'received'; readonly id: CallId; readonly from: string }
+  /** The library says that `member` answered; the answer itself says `by`. */
+  | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: Life }
+  /** The map has changed, by a local write or by replication. */
+  | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
+  /** The registry offers an instance of an earlier life of a member that has just joined. */
+  | { readonly type: 'ghost'; readonly instance: string }
+  | { readonly type: 'event'; readonly event: string; readonly member: string }
+  | { readonly type: 'warning'; readonly code: string; readonly message: string };
+
+export type Entry = { readonly atMs: number } & (
+  | ({ readonly life: Life } & (Report | { readonly type: 'started' | 'ended' }))
+  /** The network is healthy, and the cluster has agreed or has run out of time. */
+  | { readonly type: 'checkpoint'; readonly views: readonly View[] }
+  /** These calls were made in a healthy cluster, so each must have reached all of `lives`. */
+  | { readonly type: 'rollCall'; readonly calls: readonly CallId[]; readonly lives: readonly Life[] }
+);
+
+/** The version of a deleted key. A deletion is the last write of its key. */
+export const DELETED = Number.MAX_SAFE_INTEGER;
+
+export function nameOf(life: Life): string {
+  return life.slice(0, life.lastIndexOf('#'));
+}
+
+export function callerOf(id: CallId): Life {
+  return id.slice(0, id.lastIndexOf('/'));
+}

@@ -1,0 +1,136 @@
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { ClusterMap } from '../../cluster/map.ts';
+import type { Member } from '../../cluster/member.ts';
+import { textOf } from '../../util/bytes.ts';
+import { type CallId, type CallKind, DELETED, type Life, type Report, type View } from './history.ts';
+
+/** What a program can be told to do. */
+export type Operation =
+  | { readonly kind: 'write'; readonly key: string; readonly version: number }
+  /** Asks all living members. */
+  | { readonly kind: 'ask'; readonly id: CallId }
+  | { readonly kind: 'broadcast'; readonly id: CallId; readonly bytes: number; readonly isOrdered: boolean }
+  | { readonly kind: 'send'; readonly id: CallId; readonly to: readonly string[]; readonly isReliable: boolean }
+  /** Replaces its instance by one on another port. */
+  | { readonly kind: 'register'; readonly id: CallId; readonly port: number };
+
+export const SERVICE = 'web';
+const MAP = 'chaos';
+const ID_BYTES_MAX = 64;
+
+type Services = { [SERVICE]: { startedAt: number } };
+
+/** The application of each member in a chaos run. It uses the public API only, and reports what it sees. */
+export class Program {
+  readonly #cluster: Cluster;
+  readonly #life: Life;
+  readonly #report: (report: Report) => void;
+  readonly #map: ClusterMap;
+  readonly #openCalls = new Set<CallId>();
+  readonly #seenNames = new Set<string>();
+  #registering: Promise<unknown> = Promise.resolve();
+
+  constructor(cluster: Cluster, life: Life, report: (report: Report) => void) {
+    this.#cluster = cluster;
+    this.#life = life;
+    this.#report = report;
+    this.#map = cluster.map(MAP);
+    this.#map.on('change', ({ key, value, isLocal }) =>
+      report({ type: 'stored', key, version: value === undefined ? DELETED : Number(textOf(value)), isLocal }),
+    );
+    cluster.registry();
+    cluster.answer(({ from, data }) => {
+      report({ type: 'received', id: idOf(data), from });
+      return life;
+    });
+    cluster.on('message', ({ from, data }) => report({ type: 'received', id: idOf(data), from }));
+    cluster.on('join', (member) => this.#lookForGhosts(member));
+    for (const event of ['suspect', 'dead'] as const)
+      cluster.on(event, ({ name }) => report({ type: 'event', event, member: name }));
+    cluster.on('conflict', ({ member }) => report({ type: 'event', event: 'conflict', member: member.name }));
+    cluster.on('rejoined', () => report({ type: 'event', event: 'rejoined', member: cluster.name }));
+  }
+
+  perform(operation: Operation): void {
+    const cluster = this.#cluster;
+    if (operation.kind === 'write') {
+      const { key, version } = operation;
+      if (version === DELETED) this.#map.delete(key);
+      else this.#map.set(key, String(version));
+      return;
+    }
+    const { id, kind } = operation;
+    const isOrdered = kind === 'broadcast' && operation.isOrdered;
+    void this.#call(id, kind, isOrdered, async () => {
+      switch (operation.kind) {
+        case 'ask':
+          for (const [member, by] of (await cluster.ask(cluster.members(), id)).answers)
+            this.#report({ type: 'answered', id, member, by: textOf(by) });
+          return undefined;
+        case 'broadcast':
+          return (await cluster.broadcast(id.padEnd(operation.bytes), isOrdered ? { order: 'sender' } : {})).delivered;
+        case 'send':
+          await Promise.all(operation.to.map((to) => cluster.send(to, id, { reliable: operation.isReliable })));
+          return undefined;
+        case 'register':
+          this.#registering = this.#registering.then(() => this.#register(operation.port));
+          await this.#registering;
+          return undefined;
+      }
+    });
+  }
+
+  view(): View {
+    const cluster = this.#cluster;
+    const registry = cluster.registry();
+    return {
+      life: this.#life,
+      startedAt: cluster.self.startedAt ?? 0,
+      members: cluster
+        .members()
+        .map(({ name, status, startedAt }) => `${name} ${status} ${startedAt}`)
+        .sort(),
+      oldest: cluster.oldest()?.name ?? '',
+      versions: Object.fromEntries([...this.#map.entries()].map(([key, value]) => [key, Number(textOf(value))])),
+      instances: registry
+        .instances(SERVICE)
+        .map(({ id }) => id)
+        .sort(),
+      ownInstances: registry.own.map(({ key }) => `${cluster.name}/${key}`),
+      openCalls: [...this.#openCalls],
+    };
+  }
+
+  async #call(id: CallId, kind: CallKind, isOrdered: boolean, call: () => Promise<number | undefined>): Promise<void> {
+    this.#openCalls.add(id);
+    this.#report({ type: 'call', id, kind, isOrdered });
+    try {
+      const delivered = await call();
+      this.#report({ type: 'resolved', id, ...(delivered !== undefined && { delivered }) });
+    } catch (error) {
+      const { code = '', message } = error as Error & { code?: string };
+      this.#report({ type: 'rejected', id, code, message });
+    }
+    this.#openCalls.delete(id);
+  }
+
+  async #register(port: number): Promise<void> {
+    const registry = this.#cluster.registry<Services>();
+    const earlier = [...registry.own];
+    await registry.register({ name: SERVICE, port, meta: { startedAt: this.#cluster.self.startedAt ?? 0 } });
+    await Promise.all(earlier.map((registration) => registration.close()));
+  }
+
+  #lookForGhosts({ name, startedAt = 0 }: Member): void {
+    if (!this.#seenNames.has(name)) {
+      this.#seenNames.add(name);
+      return;
+    }
+    for (const { id, member, meta } of this.#cluster.registry<Services>().instances(SERVICE))
+      if (member === name && meta.startedAt < startedAt) this.#report({ type: 'ghost', instance: id });
+  }
+}
+
+function idOf(payload: Uint8Array): CallId {
+  return textOf(payload.subarray(0, ID_BYTES_MAX)).trimEnd();
+}

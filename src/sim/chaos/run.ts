@@ -1,0 +1,149 @@
+import { checkHistory } from './check-history.ts';
+import { type CallId, type Entry, type Life, nameOf, type View } from './history.ts';
+import type { NetworkFaults, Placement, Testbed } from './testbed.ts';
+import { agreementProblem, membershipProblem } from './views.ts';
+import { Workload } from './workload.ts';
+
+/** Limit for a healed cluster to become one, ms: two default rejoin intervals. */
+export const MERGE_MS = 60_000;
+/**
+ * Further limit until its maps and registries are equal and all calls have settled, ms: the time for which
+ * mass-loss protection keeps instances, and a rejoin interval.
+ */
+export const REPAIR_MS = 90_000;
+/** Limit for the calls of a roll call, ms: the default timeout of ask(). */
+const ROLL_CALL_MS = 5000;
+/** Most members that call all others at a checkpoint: half of them the youngest, half drawn. */
+const CALLERS_MAX = 8;
+/** The pause between two comparisons of the views grows from the first value to the second, ms. */
+const POLL_MS = { first: 250, max: 2000 } as const;
+
+interface Process {
+  readonly life: Life;
+  pausedUntilMs: number;
+}
+
+/** Drives the members of a testbed, and records the history. */
+export class ChaosRun {
+  readonly history: Entry[] = [];
+  /** The longest time that a healed cluster needed to agree, ms. */
+  slowestAgreementMs = 0;
+  readonly #testbed: Testbed;
+  readonly #workload: Workload;
+  /** Running processes by name, the oldest first. */
+  readonly #processes = new Map<string, Process>();
+  readonly #starts = new Map<string, number>();
+  /** Number of members that have got each call. */
+  readonly #receipts = new Map<CallId, number>();
+
+  constructor(testbed: Testbed, seed: number) {
+    this.#testbed = testbed;
+    this.#workload = new Workload(seed);
+  }
+
+  /** Starts a member, which registers an instance. */
+  async start(placement: Placement): Promise<void> {
+    const { name } = placement;
+    const count = (this.#starts.get(name) ?? 0) + 1;
+    const life = `${name}#${count}`;
+    this.#starts.set(name, count);
+    this.history.push({ type: 'started', life, atMs: this.#testbed.nowMs });
+    await this.#testbed.start(placement, life, (report) => {
+      if (report.type === 'received') this.#receipts.set(report.id, (this.#receipts.get(report.id) ?? 0) + 1);
+      this.history.push({ ...report, life, atMs: this.#testbed.nowMs });
+    });
+    this.#processes.set(name, { life, pausedUntilMs: 0 });
+    this.#testbed.perform(name, this.#workload.register(life));
+  }
+
+  async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
+    const { life } = this.#process(name);
+    this.#processes.delete(name);
+    await this.#testbed.stop(name, how);
+    this.history.push({ type: 'ended', life, atMs: this.#testbed.nowMs });
+  }
+
+  pause(name: string, ms: number): void {
+    this.#process(name).pausedUntilMs = this.#testbed.nowMs + ms;
+    this.#testbed.pause(name, ms);
+  }
+
+  setNetwork(faults: NetworkFaults): Promise<void> {
+    return this.#testbed.setNetwork(faults);
+  }
+
+  /** Lets `ms` pass, with one operation of a drawn member in each `everyMs`. */
+  async work(ms: number, everyMs = 100): Promise<void> {
+    const testbed = this.#testbed;
+    for (const endMs = testbed.nowMs + ms; testbed.nowMs < endMs; ) {
+      const awake = [...this.#processes.values()].filter(({ pausedUntilMs }) => pausedUntilMs < testbed.nowMs);
+      if (awake.length > 0) {
+        const { life } = this.#workload.pick(awake);
+        testbed.perform(nameOf(life), this.#workload.next(life, this.#lives()));
+      }
+      await testbed.wait(Math.min(everyMs, endMs - testbed.nowMs));
+    }
+  }
+
+  /**
+   * Ends all faults and waits until the members agree: on the membership within `mergeMs`, and on everything
+   * within REPAIR_MS more. Then members call all others. Throws when the history so far breaks a guarantee.
+   */
+  async settle(mergeMs = MERGE_MS): Promise<void> {
+    const testbed = this.#testbed;
+    const pausedUntilMs = Math.max(...[...this.#processes.values()].map((process) => process.pausedUntilMs));
+    await testbed.wait(Math.max(0, pausedUntilMs - testbed.nowMs));
+    await testbed.setNetwork({});
+    const healedMs = testbed.nowMs;
+    let views = await this.#viewsWithout(membershipProblem, mergeMs);
+    if (!membershipProblem(views)) views = await this.#viewsWithout(agreementProblem, REPAIR_MS);
+    this.slowestAgreementMs = Math.max(this.slowestAgreementMs, testbed.nowMs - healedMs);
+    this.history.push({ type: 'checkpoint', views, atMs: testbed.nowMs });
+    if (!agreementProblem(views)) {
+      this.#workload.onAgreed(views[0]?.versions ?? {});
+      await this.#callRoll();
+    }
+    const [problem, ...others] = checkHistory(this.history);
+    if (problem) throw new Error(others.length > 0 ? `${problem} (and ${others.length} more)` : problem);
+  }
+
+  async #callRoll(): Promise<void> {
+    const testbed = this.#testbed;
+    const lives = this.#lives();
+    const drawn = Array.from({ length: CALLERS_MAX / 2 }, () => this.#workload.pick(lives));
+    const callers = lives.length <= CALLERS_MAX ? lives : [...lives.slice(-CALLERS_MAX / 2), ...drawn];
+    const calls: CallId[] = [];
+    for (const life of new Set(callers)) {
+      for (const operation of this.#workload.rollCall(life, lives)) {
+        calls.push(operation.id);
+        testbed.perform(nameOf(life), operation);
+      }
+    }
+    const isOpen = (views: readonly View[]): boolean =>
+      calls.some((id) => (this.#receipts.get(id) ?? 0) < lives.length - 1) ||
+      views.some(({ openCalls }) => openCalls.length > 0);
+    await this.#viewsWithout(isOpen, ROLL_CALL_MS);
+    this.history.push({ type: 'rollCall', calls, lives, atMs: testbed.nowMs });
+  }
+
+  /** Polls the views until they have no problem, or until `limitMs` is over. */
+  async #viewsWithout(problemOf: (views: readonly View[]) => unknown, limitMs: number): Promise<View[]> {
+    const testbed = this.#testbed;
+    const endMs = testbed.nowMs + limitMs;
+    for (let pauseMs: number = POLL_MS.first; ; pauseMs = Math.min(1.25 * pauseMs, POLL_MS.max)) {
+      const views = await Promise.all([...this.#processes.keys()].map((name) => testbed.view(name)));
+      if (!problemOf(views) || testbed.nowMs >= endMs) return views;
+      await testbed.wait(Math.min(pauseMs, endMs - testbed.nowMs));
+    }
+  }
+
+  #lives(): Life[] {
+    return [...this.#processes.values()].map(({ life }) => life);
+  }
+
+  #process(name: string): Process {
+    const process = this.#processes.get(name);
+    if (!process) throw new Error(`no member with the name ${name} runs`);
+    return process;
+  }
+}

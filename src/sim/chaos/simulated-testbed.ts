@@ -1,0 +1,62 @@
+import type { Simulation } from '../simulation.ts';
+import type { Life, Report, View } from './history.ts';
+import { type Operation, Program } from './program.ts';
+import type { NetworkFaults, Placement, Testbed } from './testbed.ts';
+
+/** Time between the starts of two processes, ms. */
+const START_MS = 5;
+
+/** Runs the members of a chaos run in a simulation. */
+export class SimulatedTestbed implements Testbed {
+  readonly #simulation: Simulation;
+  readonly #programs = new Map<string, Program>();
+
+  constructor(simulation: Simulation) {
+    this.#simulation = simulation;
+  }
+
+  get nowMs(): number {
+    return this.#simulation.nowMs;
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.#simulation.runAsync(ms);
+  }
+
+  start({ name, seeds, isMoved = false }: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+    const simulation = this.#simulation;
+    if (simulation.nodes.has(name)) simulation.restart(name, { elsewhere: isMoved });
+    else simulation.addNode(name, { seeds });
+    this.#programs.set(name, new Program(simulation.cluster(name), life, report));
+    return this.wait(START_MS);
+  }
+
+  async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
+    this.#programs.delete(name);
+    if (how === 'leave') await this.#simulation.cluster(name).leave();
+    else this.#simulation.crash(name);
+  }
+
+  pause(name: string, ms: number): void {
+    this.#simulation.pause(name, ms);
+  }
+
+  async setNetwork({ isCut, loss = 0 }: NetworkFaults): Promise<void> {
+    const { network } = this.#simulation;
+    network.clear();
+    network.options = { ...network.options, loss };
+    if (isCut) network.add(({ from, to }) => (isCut(from, to) ? 'drop' : undefined));
+  }
+
+  perform(name: string, operation: Operation): void {
+    this.#program(name).perform(operation);
+  }
+
+  async view(name: string): Promise<View> {
+    return this.#program(name).view();
+  }
+
+  #program(name: string): Program {
+    return this.#programs.get(name) as Program;
+  }
+}

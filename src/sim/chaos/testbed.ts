@@ -1,0 +1,36 @@
+import type { Life, Report, View } from './history.ts';
+import type { Operation } from './program.ts';
+
+/** Where a member runs. */
+export interface Placement {
+  readonly name: string;
+  /** Names of the members at whose addresses it looks for the cluster. */
+  readonly seeds: readonly string[];
+  /** True: it does not get the address of its previous life. */
+  readonly isMoved?: boolean;
+  /** True: it is reached through a mapped port, and its packets are masqueraded. Real networks only. */
+  readonly isBehindNat?: boolean;
+}
+
+/** The state of the network. */
+export interface NetworkFaults {
+  /** True when nothing gets from the one member to the other. */
+  readonly isCut?: ((from: string, to: string) => boolean) | undefined;
+  /** Share of lost packets, 0 to 1. */
+  readonly loss?: number;
+}
+
+/** Hosts and a network for a chaos run: simulated ones, or network namespaces. Members go by name. */
+export interface Testbed {
+  readonly nowMs: number;
+  wait(ms: number): Promise<void>;
+  /** Starts a process with default options that runs a Program. */
+  start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void>;
+  /** Resolves when the process has ended and all its reports have arrived. */
+  stop(name: string, how: 'leave' | 'kill'): Promise<void>;
+  pause(name: string, ms: number): void;
+  /** Replaces all faults of the network. */
+  setNetwork(faults: NetworkFaults): Promise<void>;
+  perform(name: string, operation: Operation): void;
+  view(name: string): Promise<View>;
+}

@@ -1,0 +1,82 @@
+// The checker of chaos runs must find each broken guarantee, and the trials must have the promised shapes.
+import { describe, expect, it } from 'vitest';
+import { checkHistory } from '../../src/sim/chaos/check-history.ts';
+import { DELETED } from '../../src/sim/chaos/history.ts';
+import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
+import { drawScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
+
+const [A, B] = ['a#1', 'b#1'];
+const view = (life, changes = {}) => ({
+  life,
+  startedAt: life === A ? 1 : 2,
+  members: ['a alive 1', 'b alive 2'],
+  oldest: 'a',
+  versions: {},
+  instances: ['a/web:1'],
+  ownInstances: life === A ? ['a/web:1'] : [],
+  openCalls: [],
+  ...changes,
+});
+const checkpoint = (ofB = {}, ofBoth = {}) => ({
+  type: 'checkpoint',
+  views: [view(A, ofBoth), view(B, { ...ofBoth, ...ofB })],
+});
+const call = (n, kind, isOrdered = false) => ({ type: 'call', life: A, id: `${A}/${n}`, kind, isOrdered });
+const received = (n, from = 'a') => ({ type: 'received', life: B, id: `${A}/${n}`, from });
+const resolved = (n, delivered) => ({ type: 'resolved', life: A, id: `${A}/${n}`, delivered });
+const stored = (life, version, isLocal) => ({ type: 'stored', life, key: 'k', version, isLocal });
+const rollCall = { type: 'rollCall', calls: [`${A}/1`], lives: [A, B] };
+
+describe('the checker of histories', () => {
+  it('accepts a correct history, in which a write is lost with the only process that had it', () => {
+    const history = [call(1, 'broadcast'), received(1), resolved(1, 1), rollCall, stored(A, 1, true)];
+    expect(checkHistory([...history, stored('c#1', 2, true), checkpoint({}, { versions: { k: 1 } })])).toEqual([]);
+  });
+
+  it.each([
+    ['members', [checkpoint({ members: ['b alive 2'] })]],
+    ['members', [checkpoint({ members: ['a alive 0', 'b alive 2'] })]],
+    ['oldest', [checkpoint({ oldest: 'b' })]],
+    ['registry', [checkpoint({ instances: [] })]],
+    ['registry', [checkpoint({}, { instances: ['a/web:1', 'c/web:1'] })]],
+    ['maps', [checkpoint({ versions: { k: 1 } })]],
+    ['unsettled', [checkpoint({ openCalls: [`${B}/1`] })]],
+    ['lost', [stored('c#1', 1, true), stored(B, 1, false), checkpoint()]],
+    ['lost', [stored(A, 1, true), stored(A, DELETED, true), checkpoint({}, { versions: { k: 1 } })]],
+    ['invented', [checkpoint({}, { versions: { k: 1 } })]],
+    ['undone', [stored(B, DELETED, false), stored(B, 1, false)]],
+    ['sender', [call(1, 'send'), received(1, 'c')]],
+    ['sender', [{ type: 'answered', life: A, id: `${A}/1`, member: 'c', by: B }]],
+    ['duplicate', [call(1, 'broadcast'), received(1), received(1)]],
+    ['order', [call(1, 'broadcast', true), call(2, 'broadcast', true), received(2), received(1)]],
+    ['delivered', [call(1, 'broadcast'), resolved(1, 1)]],
+    ['delivered', [call(1, 'broadcast'), received(1), resolved(1, 0), rollCall]],
+    ['cut off', [call(1, 'send'), received(1, ''), rollCall]],
+    ['cut off', [call(1, 'ask'), received(1), rollCall]],
+    ['rejection', [call(1, 'ask'), { type: 'rejected', life: A, id: `${A}/1`, code: 'ERR_LAYER_FAILED', message: '' }]],
+    ['ghost', [{ type: 'ghost', life: A, instance: 'b/web:1' }]],
+    ['conflict', [{ type: 'event', life: A, event: 'conflict', member: 'b' }]],
+  ])('finds a break of "%s" (%#)', (invariant, history) => {
+    expect(checkHistory(history).map((problem) => problem.split(':')[0])).toEqual([invariant]);
+  });
+});
+
+describe('chaos trials', () => {
+  it('the seeds include clusters of 40 to 200 members, hours of faults, and every kind of step', () => {
+    const scales = Array.from({ length: 5000 }, (_, seed) => drawScale(seed));
+    expect(scales.filter(({ members }) => members >= 40).length).toBeGreaterThan(200);
+    expect(Math.max(...scales.map(({ members }) => members))).toBeGreaterThan(180);
+    expect(scales.some(({ members, faultsMs }) => members >= 40 && faultsMs >= 3_600_000)).toBe(true);
+    const steps = scales.slice(0, 100).flatMap((scale, seed) => drawSchedule(seed, scale));
+    expect(new Set(steps.map(({ kind }) => kind))).toEqual(
+      new Set(['start', 'leave', 'kill', 'pause', 'network', 'work', 'settle']),
+    );
+    expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
+  });
+
+  it('a trial passes, and its seed repeats it', async () => {
+    const report = await runChaosTrial(3);
+    expect(report.problem).toBeUndefined();
+    expect(await runChaosTrial(3, { backend: 'js' })).toEqual(report);
+  });
+});
