@@ -16,7 +16,7 @@ const HEADS: Record<ContenderName, string> = {
   floor: 'floor',
 };
 
-const README_CASES = ['node-enters', 'node-news', 'node-news-1000', 'maps-1000'];
+const README_CASES = ['node-news', 'node-news-1000', 'maps-1000'];
 
 /** Columns without any number are left out. */
 export function versusReport(results: readonly VersusResult[]): string {

@@ -4,7 +4,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
@@ -139,6 +139,28 @@ describe('the package from a registry installs without a warning or a compiler, 
     120_000,
   );
 });
+
+// This installs the last commit, and needs the real registry for the tools that build it.
+test.each([
+  ['native', []],
+  ['js', [noCompilers]],
+])(
+  'an installation from a git URL gives the library and the CLI, on the %s kernels',
+  async (backend, before) => {
+    const project = mkdtempSync(join(scratch, 'git-'));
+    writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'app', private: true }));
+    const { HEARSAY_BACKEND: _, ...inherited } = process.env;
+    const options = { cwd: project, env: { ...inherited, PATH: [...before, process.env['PATH']].join(delimiter) } };
+    await run('npm', ['install', '--no-audit', '--prefer-offline', `git+${pathToFileURL(root)}`], options);
+    for (const [file, head] of Object.entries(HEADS)) {
+      writeFileSync(join(project, file), `${head}${APPLICATION}`);
+      expect(await run('node', [file], options)).toEqual({ stdout: `2 2 ${backend}\n`, stderr: '' });
+    }
+    const { stdout } = await run('npx', ['--no', 'hearsay', 'sim', '--seed', '1'], options);
+    expect(stdout).toContain('all promises held');
+  },
+  600_000,
+);
 
 /** The folder of another Node, which npm fetches into its cache. */
 async function otherNode(major: number): Promise<string> {
