@@ -1,4 +1,4 @@
-import type { JoinOutcome, ResolvedSeeds } from '../driver/seed-watch.ts';
+import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../driver/seed-watch.ts';
 import type { BroadcastResult } from '../layers/broadcast/index.ts';
 import { isSealed } from '../layers/key-steps.ts';
 import type { LeafMail } from '../layers/leaves/index.ts';
@@ -24,8 +24,6 @@ import { joinFailed, targetAddress, unknownTarget } from './targets.ts';
 const PING_TIMEOUT_MS = 5000;
 /** Most name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed again. */
 export const CONFLICT_CHECKS_MAX = 3;
-/** Most addresses that are asked for their state at the same time. */
-const JOINS_AT_A_TIME = 8;
 /**
  * Pauses between the questions whether the others see this node, ms: the first one, which doubles each time,
  * and the last.

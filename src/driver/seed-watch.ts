@@ -16,7 +16,7 @@ export const SEED_WATCHERS = 3;
  */
 export const SEED_ASKERS = 256;
 /** Most addresses that a round asks at the same time. A quick round asks no more in all. */
-const JOINS_AT_A_TIME = 8;
+export const JOINS_AT_A_TIME = 8;
 /**
  * An address that has answered this often in a row without becoming a member's is another way to one: a load
  * balancer, or a second interface. One answer is too few, because a member that we list as dead refutes

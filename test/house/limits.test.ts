@@ -8,6 +8,12 @@ import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent/http/limits.ts';
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
+import { CONFLICT_CHECKS_MAX } from '../../src/cluster/command-runner.ts';
+import { SOUGHT_AT_ONCE } from '../../src/driver/rejoiner.ts';
+import { JOINS_AT_A_TIME, SEED_ASKERS, SEED_WATCH_MS, SEED_WATCHERS } from '../../src/driver/seed-watch.ts';
+import { REMEMBER_COUNT_MAX } from '../../src/protocol/failed-members.ts';
+import { MOVE_CHECKS_MAX } from '../../src/protocol/moves.ts';
+import { RECALL_MS } from '../../src/protocol/reconnect.ts';
 import { EVENT_LIMITS } from '../../src/cluster/event-outbox.ts';
 import { GUEST_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/leaf/guest-services.ts';
 import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/paced-link.ts';
@@ -77,6 +83,15 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   QUESTIONS_KEPT,
   OUTPUT_BYTES,
   CHECKS_MAX,
+  JOINS_AT_A_TIME,
+  SEED_WATCH_MS,
+  SEED_WATCHERS,
+  SEED_ASKERS,
+  REMEMBER_COUNT_MAX,
+  SOUGHT_AT_ONCE,
+  RECALL_MS,
+  CONFLICT_CHECKS_MAX,
+  MOVE_CHECKS_MAX,
   LINES_MAX,
   ZONES_MAX,
   STREAMS_ACCEPTED_MAX,
