@@ -1,43 +1,43 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-
-/** Starts a command on the agent's host. */
-type Spawn = (command: readonly string[]) => ChildProcessWithoutNullStreams;
 
 export interface Response {
   /** 0 when nobody has answered. */
   readonly status: number;
   readonly body: string;
+  /** The header X-Hearsay-Warning. */
+  readonly warning?: string | undefined;
 }
 
-/** The agent listens on the loopback interface of its host, so requests are made there. */
-const CLIENT = `
-const [method, path, body] = process.argv.slice(1);
-fetch('http://127.0.0.1:7380' + path, { method, body })
-  .then(async (response) => ({ status: response.status, body: await response.text() }))
-  .catch((error) => ({ status: 0, body: String(error.cause) }))
-  .then((response) => console.log(JSON.stringify(response)));`;
-
-/** A process of `hearsay agent`. */
+/**
+ * A process of `hearsay agent`. Requests go to its unix socket, which is not part of its network namespace.
+ */
 export class AgentProcess {
   log = '';
-  readonly #spawn: Spawn;
   readonly #child: ChildProcessWithoutNullStreams;
+  readonly #socketPath: string;
   readonly #closed: Promise<unknown>;
 
-  constructor(spawn: Spawn, flags: readonly string[], wrapper: readonly string[]) {
-    this.#spawn = spawn;
-    this.#child = spawn([...wrapper, 'node_modules/.bin/hearsay', 'agent', ...flags]);
-    this.#closed = once(this.#child, 'close');
-    this.#child.stderr.on('data', (chunk) => {
+  constructor(child: ChildProcessWithoutNullStreams, socketPath: string) {
+    this.#child = child;
+    this.#socketPath = socketPath;
+    this.#closed = once(child, 'close');
+    child.stderr.on('data', (chunk) => {
       this.log += chunk;
     });
   }
 
   async request(method: string, path: string, body?: string): Promise<Response> {
-    const client = this.#spawn([process.execPath, '-e', CLIENT, method, path, ...(body === undefined ? [] : [body])]);
-    return JSON.parse(await text(client.stdout)) as Response;
+    try {
+      const asking = request({ socketPath: this.#socketPath, method, path, agent: false }).end(body);
+      const [response] = (await once(asking, 'response')) as [IncomingMessage];
+      const warning = response.headers['x-hearsay-warning']?.toString();
+      return { status: response.statusCode ?? 0, body: await text(response), warning };
+    } catch (error) {
+      return { status: 0, body: String(error) };
+    }
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {

@@ -12,6 +12,7 @@ import { NamespaceTestbed } from './namespace-testbed.ts';
 import { makeProject, pack, packWithBug, ROOT } from './project.ts';
 import { randomScenario, type Scenario } from './scenario.ts';
 import { ADDRESSES } from './scenarios/addresses.ts';
+import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
 import { LOAD } from './scenarios/load.ts';
 
@@ -24,7 +25,7 @@ interface Options {
   readonly plant?: string;
 }
 
-const FIXED: readonly Scenario[] = [...CHURN, ...ADDRESSES, ...LOAD];
+const FIXED: readonly Scenario[] = [...CHURN, ...AGENTS, ...ADDRESSES, ...LOAD];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;
@@ -45,7 +46,7 @@ async function play(scenario: Scenario, project: string, seed: number, interrupt
   const testbed = new NamespaceTestbed(await Lan.create(scenario.lan), project, signal);
   const run = new ChaosRun(testbed, seed);
   const timer = setTimeout(() => done.abort(new Error(`still running after ${SCENARIO_MS_MAX} ms`)), SCENARIO_MS_MAX);
-  const problem = await scenario.play(run, testbed).then(
+  const problem = await scenario.play(run, testbed, seed).then(
     () => undefined,
     (error: Error) => ((signal.reason as Error | undefined) ?? error).message,
   );
@@ -95,7 +96,7 @@ const command = new Command('make chaos')
   .description(`Without --only and --random: all fixed scenarios and ${RANDOM_DEFAULT} random schedules.`)
   .option('--only <names>', 'these fixed scenarios, separated by commas', scenariosNamed)
   .option('--random <count>', 'this many random schedules', integer(1, 10_000))
-  .option('--seed <number>', 'the seed of the first random schedule', integer(0, 2 ** 31), 1)
+  .option('--seed <number>', 'the seed of the workloads, and of the first random schedule', integer(0, 2 ** 31), 1)
   .option('--jobs <count>', 'scenarios at a time', integer(1, 64), 5)
   .option('--package <file>', 'test this tarball instead of the checkout')
   .addOption(

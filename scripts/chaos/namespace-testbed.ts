@@ -1,8 +1,9 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterOptions } from 'hearsay';
+import { socketPath } from '../../src/agent/places.ts';
 import type { Life, Report, View } from '../../src/sim/chaos/history.ts';
 import type { Operation } from '../../src/sim/chaos/program.ts';
 import type { NetworkFaults, Placement, Testbed } from '../../src/sim/chaos/testbed.ts';
@@ -23,6 +24,7 @@ export class NamespaceTestbed implements Testbed {
   readonly lan: Lan;
   /** The folder of the project that has installed the package. */
   readonly #project: string;
+  readonly #folder: string;
   readonly #signal: AbortSignal;
   readonly #numbers = new Map<string, number>();
   readonly #hosts = new Map<string, Host>();
@@ -30,6 +32,8 @@ export class NamespaceTestbed implements Testbed {
   readonly #members = new Map<string, MemberProcess>();
   readonly #seeds = new Set<string>();
   readonly #children: ChildProcessWithoutNullStreams[] = [];
+  /** The latest process of each name. */
+  readonly #processes = new Map<string, ChildProcessWithoutNullStreams>();
   readonly #startMs = performance.now();
   #lastNumber = 0;
   #faults: NetworkFaults = {};
@@ -38,6 +42,7 @@ export class NamespaceTestbed implements Testbed {
   constructor(lan: Lan, project: string, signal: AbortSignal) {
     this.lan = lan;
     this.#project = project;
+    this.#folder = mkdtempSync(join(project, 'hosts-'));
     this.#signal = signal;
     signal.addEventListener('abort', () => {
       for (const child of this.#children) child.kill('SIGKILL');
@@ -86,12 +91,19 @@ export class NamespaceTestbed implements Testbed {
     return child;
   }
 
+  /** A folder of the host of this name. */
+  folderOf(name: string): string {
+    const folder = join(this.#folder, name);
+    mkdirSync(folder, { recursive: true });
+    return folder;
+  }
+
   /** Starts an agent with this name on its host. It takes no part in the workload. */
-  async startAgent(name: string, flags: readonly string[], wrapper: readonly string[] = []): Promise<AgentProcess> {
-    const host = await this.host(name);
-    // Agents find those of the same machine through this folder.
-    const own = ['env', `XDG_RUNTIME_DIR=${mkdtempSync(join(this.#project, 'run-'))}`];
-    return new AgentProcess((command) => this.spawn(host, command), ['--name', name, ...flags], [...wrapper, ...own]);
+  async startAgent(name: string, flags: readonly string[]): Promise<AgentProcess> {
+    const folder = this.folderOf(name);
+    const args = ['node_modules/.bin/hearsay', 'agent', '--name', name, ...flags];
+    const child = this.#spawnNode(name, await this.host(name), ['env', `RUNTIME_DIRECTORY=${folder}`], args);
+    return new AgentProcess(child, socketPath(name, folder));
   }
 
   async start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
@@ -105,8 +117,8 @@ export class NamespaceTestbed implements Testbed {
     const { options: own, wrapper = [] } = this.#setups.get(name) ?? {};
     const advertise = host.mappedAddress;
     const options = { name, seeds: seeds.map((seed) => this.ipOf(seed)), ...(advertise && { advertise }), ...own };
-    const command = [...wrapper, process.execPath, '--no-warnings', 'member.mjs', JSON.stringify({ life, options })];
-    const member = new MemberProcess(life, this.spawn(host, command), report);
+    const args = ['--no-warnings', 'member.mjs', JSON.stringify({ life, options })];
+    const member = new MemberProcess(life, this.#spawnNode(name, host, wrapper, args), report);
     this.#members.set(name, member);
     await member.started;
   }
@@ -120,6 +132,11 @@ export class NamespaceTestbed implements Testbed {
 
   pause(name: string, ms: number): void {
     this.member(name).pause(ms);
+  }
+
+  setClock(name: string, errorMs: number): void {
+    this.#writeClock(name, errorMs);
+    this.#processes.get(name)?.kill('SIGUSR2');
   }
 
   async setNetwork(faults: NetworkFaults): Promise<void> {
@@ -143,6 +160,26 @@ export class NamespaceTestbed implements Testbed {
 
   view(name: string): Promise<View> {
     return this.member(name).evaluate(({ program }) => program.view());
+  }
+
+  #spawnNode(
+    name: string,
+    host: Host,
+    wrapper: readonly string[],
+    args: readonly string[],
+  ): ChildProcessWithoutNullStreams {
+    const clock = ['env', `CLOCK_ERROR_FILE=${this.#writeClock(name, 0)}`];
+    const child = this.spawn(host, [...wrapper, ...clock, process.execPath, '--import=./clock.mjs', ...args]);
+    this.#processes.set(name, child);
+    return child;
+  }
+
+  /** Returns the path of the file that clock.ts reads. */
+  #writeClock(name: string, errorMs: number): string {
+    const file = join(this.folderOf(name), 'clock');
+    writeFileSync(`${file}.new`, String(errorMs));
+    renameSync(`${file}.new`, file);
+    return file;
   }
 
   #numberOf(name: string): number {

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 /** ip and nft are not in the PATH of an ordinary user. */
 const ENV = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
 const AS_USER = process.getuid?.() !== 0;
-const UNSHARE = ['unshare', ...(AS_USER ? ['--user', '--map-root-user'] : []), '--net'];
+const UNSHARE = ['unshare', ...(AS_USER ? ['--user', '--map-root-user'] : []), '--net', '--mount'];
 /** Keeps a namespace alive until its standard input closes, so none outlives this process. */
 const HOLD = ['sh', '-c', 'ip link set lo up && echo && exec cat'];
 
@@ -21,7 +21,7 @@ export function whyNoNamespaces(): string | undefined {
   return undefined;
 }
 
-/** A network namespace. It has no route to the machine's own network. */
+/** A network namespace, which has no route to the machine's own network, with mounts of its own. */
 export class Namespace {
   readonly #holder: ChildProcessWithoutNullStreams;
 
@@ -33,7 +33,7 @@ export class Namespace {
   static async create(parent?: Namespace): Promise<Namespace> {
     const [program, ...args] = UNSHARE as [string, ...string[]];
     const holder = parent
-      ? parent.spawn(['unshare', '--net', ...HOLD])
+      ? parent.spawn(['unshare', '--net', '--mount', ...HOLD])
       : spawn(program, [...args, ...HOLD], { env: ENV });
     await new Promise((resolve, reject) => {
       holder.stdout.once('data', resolve);
@@ -47,9 +47,9 @@ export class Namespace {
     return this.#holder.pid as number;
   }
 
-  spawn(command: readonly string[], cwd?: string): ChildProcessWithoutNullStreams {
+  spawn(command: readonly string[], cwd = '/'): ChildProcessWithoutNullStreams {
     const enter = [`--target=${this.pid}`, ...(AS_USER ? ['--user', '--preserve-credentials'] : []), '--net'];
-    return spawn('nsenter', [...enter, ...command], { env: ENV, cwd });
+    return spawn('nsenter', [...enter, '--mount', 'env', `--chdir=${cwd}`, ...command], { env: ENV });
   }
 
   /** Runs shell commands. Rejects at the first that fails. */

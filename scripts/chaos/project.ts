@@ -36,8 +36,9 @@ export async function makeProject(scratch: string, tarball: string): Promise<str
   writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'chaos', private: true }));
   npm(project, 'install', '--offline', '--no-audit', '--no-fund', resolve(tarball));
   await build({
-    entryPoints: [fileURLToPath(new URL('member.ts', import.meta.url))],
-    outfile: join(project, 'member.mjs'),
+    entryPoints: ['member.ts', 'clock.ts'].map((file) => fileURLToPath(new URL(file, import.meta.url))),
+    outdir: project,
+    outExtension: { '.js': '.mjs' },
     bundle: true,
     external: ['hearsay'],
     platform: 'node',

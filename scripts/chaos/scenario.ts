@@ -14,7 +14,7 @@ export interface Scenario {
    */
   readonly isExclusive?: boolean;
   /** Throws when the claim does not hold. */
-  play(run: ChaosRun, testbed: NamespaceTestbed): Promise<void>;
+  play(run: ChaosRun, testbed: NamespaceTestbed, seed: number): Promise<void>;
 }
 
 const POLL_MS = 100;

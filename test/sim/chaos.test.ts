@@ -12,6 +12,7 @@ const view = (life, changes = {}) => ({
   members: ['a alive 1', 'b alive 2'],
   oldest: 'a',
   versions: {},
+  count: 0,
   instances: ['a/web:1'],
   ownInstances: life === A ? ['a/web:1'] : [],
   openCalls: [],
@@ -44,6 +45,8 @@ describe('the checker of histories', () => {
     ['lost', [stored('c#1', 1, true), stored(B, 1, false), checkpoint()]],
     ['lost', [stored(A, 1, true), stored(A, DELETED, true), checkpoint({}, { versions: { k: 1 } })]],
     ['invented', [checkpoint({}, { versions: { k: 1 } })]],
+    ['counter', [checkpoint(), { type: 'counted', life: A }, checkpoint()]],
+    ['counter', [checkpoint({}, { count: 1 })]],
     ['undone', [stored(B, DELETED, false), stored(B, 1, false)]],
     ['sender', [call(1, 'send'), received(1, 'c')]],
     ['sender', [{ type: 'answered', life: A, id: `${A}/1`, member: 'c', by: B }]],
@@ -69,7 +72,7 @@ describe('chaos trials', () => {
     expect(scales.some(({ members, faultsMs }) => members >= 40 && faultsMs >= 3_600_000)).toBe(true);
     const steps = scales.slice(0, 100).flatMap((scale, seed) => drawSchedule(seed, scale));
     expect(new Set(steps.map(({ kind }) => kind))).toEqual(
-      new Set(['start', 'leave', 'kill', 'pause', 'network', 'work', 'settle']),
+      new Set(['start', 'leave', 'kill', 'pause', 'clock', 'network', 'work', 'settle']),
     );
     expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
   });

@@ -71,7 +71,7 @@ describe('a member is a name and one life of its process', () => {
       sim.run(8000);
       for (const node of sim.up)
         expect(moved.map(({ name }) => node.member(name))).toMatchObject(
-          moved.map(({ address }) => ({ address, status: 0 })),
+          moved.map(({ address: { ip } }) => ({ address: { ip }, status: 0 })),
         );
     }
   });

@@ -1,5 +1,7 @@
 // Hosts whose address is not simply the one that they listen at.
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { PORT } from '../lan.ts';
 import type { NamespaceTestbed } from '../namespace-testbed.ts';
 import { eventsOf, form, type Scenario, warningOf, within } from '../scenario.ts';
@@ -16,13 +18,13 @@ function withAndWithoutKeys(make: (keys: string[]) => Scenario): Scenario[] {
   return [make([]), { ...keyed, name: `${keyed.name}-keys` }];
 }
 
-/** A wrapper that gives a process a name server which drops all queries. */
-async function silentNameServer(testbed: NamespaceTestbed): Promise<string[]> {
+/** Gives these hosts a name server that drops all queries. */
+async function silenceDns(testbed: NamespaceTestbed, ...names: string[]): Promise<void> {
   const { edge } = await testbed.host('dns');
   await edge.setTable('silence', 'chain incoming {\ntype filter hook input priority 0; policy drop\n}');
-  const script = `file=$(mktemp -p .); echo nameserver ${testbed.ipOf('dns')} > $file
-    mount --bind $file /etc/resolv.conf; exec "$@"`;
-  return ['unshare', '--mount', 'sh', '-ec', script, 'sh'];
+  const file = join(testbed.folderOf('dns'), 'resolv.conf');
+  writeFileSync(file, `nameserver ${testbed.ipOf('dns')}\n`);
+  for (const name of names) await (await testbed.host(name)).inside.run(`mount --bind '${file}' /etc/resolv.conf`);
 }
 
 export const ADDRESSES: readonly Scenario[] = [
@@ -147,10 +149,10 @@ export const ADDRESSES: readonly Scenario[] = [
     name: 'silent-dns',
     claim: 'start returns when one seed has answered, and SIGTERM ends an agent that still waits for DNS',
     async play(run, testbed) {
-      const wrapper = await silentNameServer(testbed);
+      await silenceDns(testbed, 'a', 'agent');
       const unknown = ['one.example', 'two.example'];
       await form(run, 'seed');
-      testbed.setUp('a', { wrapper, options: { seeds: [...unknown, testbed.ipOf('seed')] } });
+      testbed.setUp('a', { options: { seeds: [...unknown, testbed.ipOf('seed')] } });
       let sinceMs = testbed.nowMs;
       await run.start({ name: 'a', seeds: [] });
       // The resolver gives up after 10 s.
@@ -159,7 +161,7 @@ export const ADDRESSES: readonly Scenario[] = [
 
       const flags = ['--join', unknown.join(), '--leave-timeout', '2s'];
       const host = await testbed.host('agent');
-      const agent = await testbed.startAgent('agent', flags, wrapper);
+      const agent = await testbed.startAgent('agent', flags);
       await within(testbed, 10_000, 'the agent has bound its port', () =>
         host.inside.run(`ss -Huln sport = :${PORT} | grep -q .`).then(
           () => true,

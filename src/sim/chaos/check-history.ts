@@ -32,6 +32,11 @@ class HistoryReader {
   readonly #stored = new Map<Life, Map<string, number>>();
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
+  /** One element for each addition to the counter since the last checkpoint, and its value at that one. */
+  #counters: Life[] = [];
+  #count = 0;
+  /** The lives at the last checkpoint. */
+  #present = new Set<Life>();
   readonly #endedAt = new Map<Life, number>();
   readonly #checkpointsAt: number[] = [];
 
@@ -57,6 +62,9 @@ class HistoryReader {
           : [`sender: the answer of ${entry.by} to ${entry.id} is listed under ${entry.member}`];
       case 'stored':
         return this.#store(entry.life, entry.key, entry.version, entry.isLocal);
+      case 'counted':
+        this.#counters.push(entry.life);
+        return [];
       case 'ghost':
         return [`ghost: ${entry.life} offers ${entry.instance}, whose process has been replaced`];
       case 'event':
@@ -66,7 +74,7 @@ class HistoryReader {
         return [];
       case 'checkpoint':
         this.#checkpointsAt.push(index);
-        return this.#checkpoint(entry.views);
+        return [...this.#checkpoint(entry.views), ...this.#checkCount(entry.views)];
       case 'rollCall':
         return entry.calls.flatMap((id) => this.#rollCall(id, entry.lives));
       default:
@@ -134,6 +142,18 @@ class HistoryReader {
     }
     const invented = Object.entries(versions).find(([key, version]) => !this.#written.get(key)?.has(version));
     return invented ? [`invented: nobody wrote version ${invented[1]} of ${invented[0]}`] : [];
+  }
+
+  #checkCount(views: readonly View[]): string[] {
+    const count = views[0]?.count ?? 0;
+    const least = this.#count + this.#counters.filter((life) => views.some((view) => view.life === life)).length;
+    const most = this.#count + this.#counters.length;
+    const hasSurvivor = views.some(({ life }) => this.#present.has(life));
+    this.#count = count;
+    this.#counters = [];
+    this.#present = new Set(views.map(({ life }) => life));
+    const isRight = count <= most && (count >= least || !hasSurvivor);
+    return isRight || agreementProblem(views) ? [] : [`counter: it is ${count}, expected ${least} to ${most}`];
   }
 
   #rollCall(id: CallId, lives: readonly Life[]): string[] {

@@ -17,6 +17,8 @@ export interface View {
   readonly oldest: string;
   /** The workload's map: the version of each key. */
   readonly versions: Readonly<Record<string, number>>;
+  /** The value of the workload's counter. */
+  readonly count: number;
   /** Ids of the instances that its registry offers, sorted, and of those that it has registered. */
   readonly instances: readonly string[];
   readonly ownInstances: readonly string[];
@@ -35,6 +37,8 @@ export type Report =
   | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: Life }
   /** The map has changed, by a local write or by replication. */
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
+  /** It is about to add 1 to the counter. */
+  | { readonly type: 'counted' }
   /** The registry offers an instance of an earlier life of a member that has just joined. */
   | { readonly type: 'ghost'; readonly instance: string }
   | { readonly type: 'event'; readonly event: string; readonly member: string }

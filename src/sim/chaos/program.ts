@@ -7,6 +7,7 @@ import { type CallId, type CallKind, DELETED, type Life, type Report, type View 
 /** What a program can be told to do. */
 export type Operation =
   | { readonly kind: 'write'; readonly key: string; readonly version: number }
+  | { readonly kind: 'count' }
   /** Asks all living members. */
   | { readonly kind: 'ask'; readonly id: CallId }
   | { readonly kind: 'broadcast'; readonly id: CallId; readonly bytes: number; readonly isOrdered: boolean }
@@ -16,6 +17,7 @@ export type Operation =
 
 export const SERVICE = 'web';
 const MAP = 'chaos';
+const COUNTER = 'count';
 const ID_BYTES_MAX = 64;
 
 type Services = { [SERVICE]: { startedAt: number } };
@@ -35,9 +37,10 @@ export class Program {
     this.#life = life;
     this.#report = report;
     this.#map = cluster.map(MAP);
-    this.#map.on('change', ({ key, value, isLocal }) =>
-      report({ type: 'stored', key, version: value === undefined ? DELETED : Number(textOf(value)), isLocal }),
-    );
+    this.#map.on('change', ({ space, key, value, isLocal }) => {
+      if (space !== 'shared') return;
+      report({ type: 'stored', key, version: value === undefined ? DELETED : Number(textOf(value)), isLocal });
+    });
     cluster.registry();
     cluster.answer(({ from, data }) => {
       report({ type: 'received', id: idOf(data), from });
@@ -57,6 +60,11 @@ export class Program {
       const { key, version } = operation;
       if (version === DELETED) this.#map.delete(key);
       else this.#map.set(key, String(version));
+      return;
+    }
+    if (operation.kind === 'count') {
+      this.#report({ type: 'counted' });
+      this.#map.counter(COUNTER).add();
       return;
     }
     const { id, kind } = operation;
@@ -92,6 +100,7 @@ export class Program {
         .sort(),
       oldest: cluster.oldest()?.name ?? '',
       versions: Object.fromEntries([...this.#map.entries()].map(([key, value]) => [key, Number(textOf(value))])),
+      count: this.#map.counter(COUNTER).value,
       instances: registry
         .instances(SERVICE)
         .map(({ id }) => id)

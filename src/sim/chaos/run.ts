@@ -68,6 +68,10 @@ export class ChaosRun {
     this.#testbed.pause(name, ms);
   }
 
+  setClock(name: string, errorMs: number): void {
+    this.#testbed.setClock(name, errorMs);
+  }
+
   setNetwork(faults: NetworkFaults): Promise<void> {
     return this.#testbed.setNetwork(faults);
   }
@@ -91,9 +95,10 @@ export class ChaosRun {
    */
   async settle(mergeMs = MERGE_MS): Promise<void> {
     const testbed = this.#testbed;
-    const pausedUntilMs = Math.max(...[...this.#processes.values()].map((process) => process.pausedUntilMs));
+    const pausedUntilMs = Math.max(...[...this.#processes.values()].map((one) => one.pausedUntilMs));
     await testbed.wait(Math.max(0, pausedUntilMs - testbed.nowMs));
     await testbed.setNetwork({});
+    for (const name of this.#processes.keys()) testbed.setClock(name, 0);
     const healedMs = testbed.nowMs;
     let views = await this.#viewsWithout(membershipProblem, mergeMs);
     if (!membershipProblem(views)) views = await this.#viewsWithout(agreementProblem, REPAIR_MS);
@@ -142,8 +147,8 @@ export class ChaosRun {
   }
 
   #process(name: string): Process {
-    const process = this.#processes.get(name);
-    if (!process) throw new Error(`no member with the name ${name} runs`);
-    return process;
+    const found = this.#processes.get(name);
+    if (!found) throw new Error(`no member with the name ${name} runs`);
+    return found;
   }
 }

@@ -18,7 +18,7 @@ type Shape = keyof typeof SHAPES;
 export type Step =
   | { readonly kind: 'start'; readonly placement: Placement }
   | { readonly kind: 'leave' | 'kill'; readonly name: string }
-  | { readonly kind: 'pause'; readonly name: string; readonly ms: number }
+  | { readonly kind: 'pause' | 'clock'; readonly name: string; readonly ms: number }
   /** A member's side is a hash of its name and `salt`, so later members have one too. */
   | { readonly kind: 'network'; readonly shape: Shape | undefined; readonly salt: number; readonly loss: number }
   | { readonly kind: 'work'; readonly ms: number }
@@ -41,6 +41,8 @@ const ROUND_FAULTS = 12;
 const LOSSES = [0.01, 0.05, 0.1, 0.3] as const;
 /** From a hiccup to a pause after which the member is forgotten. */
 const PAUSES_MS = [200, 1500, 8000, 40_000] as const;
+/** Below and above the largest error that maps accept from another member (60 s). */
+const CLOCK_ERRORS_MS = [-300_000, -5000, 5000, 300_000] as const;
 /** How long a process stays down: less than the detection time, more, and more than it is remembered. */
 const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
 
@@ -54,6 +56,7 @@ export async function playSchedule(run: ChaosRun, steps: readonly Step[], { oper
   for (const step of steps) {
     if (step.kind === 'start') await run.start(step.placement);
     else if (step.kind === 'pause') run.pause(step.name, step.ms);
+    else if (step.kind === 'clock') run.setClock(step.name, step.ms);
     else if (step.kind === 'work') await run.work(step.ms, operationMs);
     else if (step.kind === 'settle') await run.settle();
     else if (step.kind === 'network')
@@ -69,6 +72,7 @@ export function describeSchedule(steps: readonly Step[]): string {
     leaves: steps.filter(({ kind }) => kind === 'leave'),
     kills: steps.filter(({ kind }) => kind === 'kill'),
     pauses: steps.filter(({ kind }) => kind === 'pause'),
+    'clock steps': steps.filter(({ kind }) => kind === 'clock'),
     partitions: steps.filter((step) => step.kind === 'network' && step.shape !== undefined),
     'periods of loss': steps.filter((step) => step.kind === 'network' && step.loss > 0),
     checkpoints: steps.filter(({ kind }) => kind === 'settle'),
@@ -117,7 +121,7 @@ class Drawing {
   }
 
   #fault(): void {
-    const roll = this.#random.below(16);
+    const roll = this.#random.below(17);
     const isPod = ({ name }: Placement): boolean => !this.#seeds.includes(name);
     if (roll < 2) this.#restart(this.#some(1, (placement) => !isPod(placement)));
     else if (roll < 5) this.#restart(this.#some(1, isPod), roll === 4);
@@ -126,6 +130,7 @@ class Drawing {
     else if (roll < 11) for (const { name } of this.#some(1, () => true)) this.#pause(name);
     else if (roll < 12) this.#network(undefined, this.#pick(LOSSES));
     else if (roll < 13) this.#network(undefined, 0);
+    else if (roll === 16) for (const { name } of this.#some(1, () => true)) this.#stepClock(name);
     else {
       this.#network(this.#pick(Object.keys(SHAPES) as Shape[]), 0);
       if (roll === 15) this.#work(LONG_MS);
@@ -160,6 +165,10 @@ class Drawing {
     const ms = this.#pick(PAUSES_MS);
     this.#pausedUntilMs.set(name, this.#nowMs + ms);
     this.steps.push({ kind: 'pause', name, ms });
+  }
+
+  #stepClock(name: string): void {
+    this.steps.push({ kind: 'clock', name, ms: this.#pick(CLOCK_ERRORS_MS) });
   }
 
   #network(shape: Shape | undefined, loss: number): void {

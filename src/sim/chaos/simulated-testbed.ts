@@ -35,10 +35,15 @@ export class SimulatedTestbed implements Testbed {
     this.#programs.delete(name);
     if (how === 'leave') await this.#simulation.cluster(name).leave();
     else this.#simulation.crash(name);
+    this.setClock(name, 0);
   }
 
   pause(name: string, ms: number): void {
     this.#simulation.pause(name, ms);
+  }
+
+  setClock(name: string, errorMs: number): void {
+    this.#simulation.node(name).clockErrorMs = errorMs;
   }
 
   async setNetwork({ isCut, loss = 0 }: NetworkFaults): Promise<void> {

@@ -29,6 +29,8 @@ export interface Testbed {
   /** Resolves when the process has ended and all its reports have arrived. */
   stop(name: string, how: 'leave' | 'kill'): Promise<void>;
   pause(name: string, ms: number): void;
+  /** Sets the wall clock of a process this far ahead, until the process ends. */
+  setClock(name: string, errorMs: number): void;
   /** Replaces all faults of the network. */
   setNetwork(faults: NetworkFaults): Promise<void>;
   perform(name: string, operation: Operation): void;

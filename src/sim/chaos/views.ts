@@ -33,8 +33,8 @@ export function agreementProblem(views: readonly View[]): string | undefined {
   return undefined;
 }
 
-function entriesOf({ versions }: View): string[] {
-  return Object.entries(versions)
+function entriesOf({ versions, count }: View): string[] {
+  return Object.entries({ ...versions, count })
     .map(([key, version]) => `${key}=${version}`)
     .sort();
 }

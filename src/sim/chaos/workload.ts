@@ -30,7 +30,8 @@ export class Workload {
   /** The next operation of `life`. `lives` are all running ones. */
   next(life: Life, lives: readonly Life[]): Operation {
     const roll = this.#random.below(20);
-    if (roll < 8) return this.#write(life);
+    if (roll < 7) return this.#write(life);
+    if (roll < 8) return { kind: 'count' };
     if (roll < 11) return { kind: 'ask', id: this.#id(life) };
     if (roll < 15)
       return { kind: 'broadcast', id: this.#id(life), bytes: this.pick(BROADCAST_BYTES), isOrdered: roll < 13 };
