@@ -167,6 +167,8 @@ export class Agent implements AgentContext {
       );
     const page = addresses.find((one) => one.startsWith('http'));
     log.info({ server: kind, reason }, page ? `dashboard: ${page}` : 'there is no dashboard, because http is "off"');
+    // The members of a pool that refuses this agent are in its list all the same.
+    if (log.recent('warn').some(({ code }) => code === 'HEARSAY_JOIN_REFUSED')) return;
     const others = cluster.members().length - 1;
     const found = `${others} other ${others === 1 ? 'member' : 'members'}`;
     if (others > 0) log.info({}, through ? `joined ${found} through ${through}` : `${found} run here too`);

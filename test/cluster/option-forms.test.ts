@@ -1,5 +1,5 @@
 import { Cluster, Leaf, MemberReader, NetTransport, parseAddress } from 'hearsay';
-import { runMapTrial, runTrial, runZoneTrial, Simulation } from 'hearsay/sim';
+import { runChaosTrial, runMapTrial, runTrial, runZoneTrial, Simulation } from 'hearsay/sim';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { leafSettings } from '../../src/cluster/leaf/options.ts';
 import { resolveOptions } from '../../src/cluster/resolve-options.ts';
@@ -124,7 +124,7 @@ test('each method that runs without an unknown option warns of it, once', async 
   }
 });
 
-test.each([runTrial, runMapTrial, runZoneTrial])('so does a trial: %#', async (run) => {
+test.each([runTrial, runChaosTrial, runMapTrial, runZoneTrial])('so does a trial: %#', async (run) => {
   const trace = vi.fn(() => {
     throw new Error('enough');
   });

@@ -3,13 +3,12 @@ import type { Clock } from '../../util/clock.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
-import { readEntry } from '../services/kv-store.ts';
+import { KV_MAP, readEntry } from '../services/kv-store.ts';
 import type { MapEntries, MapEntry, MapSummary } from '../view/messages.ts';
 import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
-const KV_MAP = 'hearsay.kv';
 /** Maps that viewers can have opened here: each takes memory. */
 const OPENED_MAX = 16;
 const SYNC_MS = 2000;

@@ -4,7 +4,7 @@ import type { KvFiles } from './kv-files.ts';
 import { SecondCopy } from './second-copy.ts';
 
 /** Where keys and values are, on all agents. */
-const MAP = 'hearsay.kv';
+export const KV_MAP = 'hearsay.kv';
 /** Behind each value stand its flags and when it was written first and last: three numbers. */
 const BEHIND_BYTES = 24;
 export const VALUE_BYTES_MAX = 65_536;
@@ -67,7 +67,7 @@ export class KvStore {
   }
 
   async #open(keep: ((map: ClusterMap) => KvFiles) | undefined): Promise<ClusterMap> {
-    const map = this.#cluster.map(MAP, { limits: LIMITS });
+    const map = this.#cluster.map(KV_MAP, { limits: LIMITS });
     this.#files = keep?.(map);
     this.#copy = new SecondCopy(this.#cluster, map);
     map.on('change', ({ space, key }) => {

@@ -132,7 +132,7 @@ export const SETTINGS = {
   serfPool: {
     kind: SWITCH,
     group: 'cluster',
-    help: 'join a pool of Serf agents',
+    help: 'be a member of a pool of Serf or Consul agents',
     flag: '',
     default: false,
   },

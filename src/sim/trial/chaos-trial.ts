@@ -1,3 +1,4 @@
+import { asIs, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { ChaosRun, MERGE_MS, REPAIR_MS } from '../chaos/run.ts';
 import { describeSchedule, drawSchedule, playSchedule, type Scale } from '../chaos/schedule.ts';
@@ -38,6 +39,7 @@ export function drawScale(seed: number): Scale {
  * and broadcasts.
  */
 export async function runChaosTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
+  readOptions('runChaosTrial()', options, asIs(['backend', 'trace']));
   const scale = drawScale(seed);
   const steps = drawSchedule(seed, scale);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);

@@ -5,8 +5,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
 import { httpOptions, readTokens } from '../../../src/agent/http-settings.ts';
-import { readKeys } from '../../../src/agent/options.ts';
+import { clusterOptions, readKeys } from '../../../src/agent/options.ts';
 import { verifiedSettings } from '../../../src/agent/settings/verify.ts';
+import { silentLogger } from '../../../src/cluster/logger.ts';
+import { resolveOptions } from '../../../src/cluster/resolve-options.ts';
 
 const KEY = 'AQEBAQEBAQEBAQEBAQEBAQ==';
 const folder = mkdtempSync(join(tmpdir(), 'hearsay-input-'));
@@ -149,12 +151,13 @@ describe('forms of a value', () => {
   test('keys of a file may have any letter case, and numbers and booleans may be texts', () => {
     const text = `{ "Service": { "NAME": "web", "Port": "8080", "tags": "a, b", "Check": {} }, "log-level": "Debug",
       "ConsulCompat": "yes", "zone": null, "tuning": { "gossipNodes": "4" } }`;
-    expect(read({ files: [file('case.json', text)] })).toMatchObject({
+    const result = read({ files: [file('case.json', text)] });
+    expect(resolveOptions(clusterOptions(result.values, [], silentLogger)).settings.tuning.gossipNodes).toBe(4);
+    expect(result).toMatchObject({
       values: {
         services: [{ port: 8080, tags: ['a', 'b'], checks: [] }],
         logLevel: 'debug',
         consulCompat: true,
-        tuning: { gossipNodes: 4 },
       },
       problems: [],
     });

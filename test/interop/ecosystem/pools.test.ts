@@ -46,8 +46,10 @@ test('Consul refuses a member of another datacenter, and one without the flag; t
   expect((await run('consul', ['members'])).stdout).not.toContain('ours');
 });
 
-test('Nomad admits only its servers, and the agent reports the refusal', async () => {
+test('Nomad admits only its servers, and the agent does not claim to have joined', async () => {
   await startNomad(cleanup, false);
   const agent = await startMember('127.0.0.1:4648', '--serf-pool');
   await logs(agent, 'the Serf pool refuses this node');
+  await agent.stop();
+  expect(agent.log.filter((line) => line.includes('joined 1 other'))).toEqual([]);
 });
