@@ -232,7 +232,7 @@ export class CommandRunner {
       this.#driver.pool?.forceLeave(gone);
       return gone.length;
     },
-    barrier: async () => undefined,
+    barrier: () => new Promise((resolve) => this.#driver.clock.soon(() => resolve(undefined))),
     stats: async () => this.#driver.stats(),
     addKey: async (key) => {
       if (this.#driver.keyring.size === 0) {

@@ -31,7 +31,10 @@ export interface HostCommands {
   failed: { args: [olderThanMs: number]; answer: readonly string[] };
   /** Tells all members that these failed members have left. Returns how many of them had failed. */
   giveUp: { args: [names: readonly string[]]; answer: number };
-  /** Does nothing. Its answer shows that the host has taken all earlier commands. */
+  /**
+   * Answers when the host has taken all earlier commands and its event loop has moved on. A worker reads its
+   * message port until that is empty, so an immediate answer would let a burst keep it from its sockets.
+   */
   barrier: { args: []; answer: undefined };
   stats: { args: []; answer: ClusterStats };
   addKey: { args: [key: Uint8Array]; answer: undefined };

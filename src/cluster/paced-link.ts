@@ -136,11 +136,10 @@ export class PacedLink implements HostLink {
   }
 
   #awaitTurn(): void {
-    const next = (): void =>
-      this.#clock.soon(() => {
-        this.#callsLeft = CALLS_PER_TURN;
-        this.#proceed();
-      });
+    const next = (): void => {
+      this.#callsLeft = CALLS_PER_TURN;
+      this.#proceed();
+    };
     this.#link.call('barrier').then(next, next);
   }
 

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { type CommandDriver, CommandRunner } from '../../src/cluster/command-runner.ts';
 import type { HostLink } from '../../src/cluster/link.ts';
 import { CALL_BYTES, PacedLink } from '../../src/cluster/paced-link.ts';
 import { systemClock } from '../../src/cluster/system-clock.ts';
@@ -34,6 +35,15 @@ describe('the messages of a program', () => {
     expect([named('send').length, named('ping').length]).toEqual([32, 1]);
     for (let i = 0; i < 3; i++) await turn();
     expect(named('send').map(({ args }) => (args[1] as Uint8Array)[0])).toEqual(times(100, (i) => i));
+  });
+
+  it('wait for a pass of the event loop of the engine, whose message port would otherwise never run empty', async () => {
+    const order: string[] = [];
+    const commands = new CommandRunner({ clock: systemClock(true) } as CommandDriver);
+    setImmediate(() => order.push('pass'));
+    await commands.call('barrier');
+    order.push('answer');
+    expect(order).toEqual(['pass', 'answer']);
   });
 
   it('open 16 streams to a member, and no member waits for another', async () => {
