@@ -97,7 +97,7 @@ test('dig finds addresses, ports, tags, members and names of addresses', async (
   expect(await short('web.service.hearsay')).toEqual(['127.0.0.1', '127.0.0.2']);
   expect(await short('v2.web.service.consul')).toEqual(['127.0.0.2']);
   expect(await short('web-2.node.hearsay')).toEqual(['127.0.0.1']);
-  expect(await short('-x', '127.0.0.1')).toEqual(['web-1.node.hearsay.', 'web-2.node.hearsay.']);
+  expect(await short('-x', '127.0.0.1')).toEqual(['web-1.node.dc1.consul.', 'web-2.node.dc1.consul.']);
   const ports_ = await short('_web._v1.service.hearsay', 'SRV');
   expect(ports_).toHaveLength(40);
   expect(ports_[0]).toBe('1 1 8001 web-1.node.hearsay.');
