@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { AgentClient } from '../agent/client.ts';
-import { InputError, readTextOrInput, variable, withoutLineEnds } from '../agent/input/text.ts';
+import { COMMAND_VARIABLES, InputError, readTextOrInput, variable, withoutLineEnds } from '../agent/input/text.ts';
 import { interruptSignal } from './options.ts';
 import { warn } from './output.ts';
 
@@ -40,9 +40,11 @@ export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<Agent
   return AgentClient.find({ agent: agent && withoutLineEnds(agent), address, token: await tokenOf(flags) });
 }
 
-/** The table of settings is loaded only when there is a variable to look up in it. */
+/**
+ * The table of settings needs the library, so it is loaded only when there is a variable to look up in it.
+ */
 async function warnOfVariables(): Promise<void> {
-  if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name))) return;
+  if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name) && !COMMAND_VARIABLES.includes(name))) return;
   const { unknownVariables } = await import('../agent/settings/variables.ts');
   for (const warning of unknownVariables(process.env)) warn(warning);
 }

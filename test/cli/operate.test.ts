@@ -141,7 +141,7 @@ describe('what nobody asked for is not loaded', () => {
   });
 
   it('a command loads neither the library nor the agent', async () => {
-    const { output } = await machine.run(['members'], { NODE_DEBUG: 'esm' });
+    const { output } = await machine.run(['members'], { NODE_DEBUG: 'esm', HEARSAY_CONFIG: 'unused.json' });
     const loaded = new Set(output.match(/dist\/\w+\/[\w-]+\.js/g));
     expect(loaded).toContain('dist/cli/main.js');
     expect(loaded).not.toContain('dist/esm/index.js');

@@ -181,6 +181,7 @@ describe('the headline', () => {
     ['Healthy, and everybody agrees.', counts, agreement, 0],
     ['Healthy, but not everybody agrees.', counts, { ...agreement, behind: [3] }, 0],
     ['Healthy.', counts, undefined, 0],
+    ['Healthy.', counts, { ...agreement, answered: 6, agree: 6 }, 0],
     ['Nobody here reaches rome, oslo. The others agree.', counts, agreement, 0, ['rome', 'oslo']],
     ['Healthy, and everybody agrees.', { ...counts, failed: 10, suspected: 10 }, agreement, 0],
     ['11 of 1,011 members have failed. The others agree.', { ...counts, failed: 11 }, agreement, 0],

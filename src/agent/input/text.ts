@@ -74,3 +74,12 @@ export function variable(name: string, env: NodeJS.ProcessEnv = process.env): st
 export function mistake({ name }: Pick<Text, 'name'>, line: number, why: string): InputError {
   return new InputError(`${name}:${line}: ${why}`);
 }
+
+/** Variables that are no settings: those of the commands, and that of the library. */
+export const COMMAND_VARIABLES = [
+  'HEARSAY_AGENT',
+  'HEARSAY_HTTP_ADDR',
+  'HEARSAY_HTTP_TOKEN',
+  'HEARSAY_CONFIG',
+  'HEARSAY_BACKEND',
+];

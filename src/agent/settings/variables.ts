@@ -1,13 +1,10 @@
 import { closest } from '../../util/misspelling.ts';
-import { variable } from '../input/text.ts';
+import { COMMAND_VARIABLES, variable } from '../input/text.ts';
 import { allSettings, settingNamed, variableOf } from './table.ts';
-
-/** Variables that are no settings: those of the commands, and that of the library. */
-const OTHERS = ['HEARSAY_AGENT', 'HEARSAY_HTTP_ADDR', 'HEARSAY_HTTP_TOKEN', 'HEARSAY_CONFIG', 'HEARSAY_BACKEND'];
 
 /** A warning for each `HEARSAY_*` variable that nothing reads. */
 export function unknownVariables(env: NodeJS.ProcessEnv): string[] {
-  const known = [...allSettings().flatMap(([name]) => variableOf(name) ?? []), ...OTHERS];
+  const known = [...allSettings().flatMap(([name]) => variableOf(name) ?? []), ...COMMAND_VARIABLES];
   return Object.keys(env).flatMap((name) => {
     const value = /^hearsay_/i.test(name) && !known.includes(name) ? variable(name, env) : undefined;
     if (value === undefined || isOfKubernetes(name, value)) return [];

@@ -35,7 +35,9 @@ export function headline(
   const { alive, suspected, failed } = counts;
   const all = alive + suspected + failed;
   const differ = agreement !== undefined && agreement.behind.length > 0;
-  const others = alive < 2 || !agreement?.answered ? '' : differ ? ' Not all others agree.' : ' The others agree.';
+  // A few answers say nothing about the members that are silent.
+  const isKnown = differ || (agreement !== undefined && 2 * agreement.answered > agreement.asked);
+  const others = alive < 2 || !isKnown ? '' : differ ? ' Not all others agree.' : ' The others agree.';
   if (failed > all * MANY) {
     const text = `${num(failed)} of ${many(all, 'member')} ${failed === 1 ? 'has' : 'have'} failed.`;
     return [{ text, tone: 'bad' }, { text: others }];
@@ -43,7 +45,7 @@ export function headline(
   if (suspected > all * MANY)
     return [{ text: `${many(suspected, 'member does', 'members do')} not answer.`, tone: 'warn' }, { text: others }];
   if (lostZones) return [{ text: `Nobody here reaches ${lostZones.join(', ')}.`, tone: 'warn' }, { text: others }];
-  if (!agreement?.answered) return [{ text: 'Healthy.' }];
+  if (!isKnown) return [{ text: 'Healthy.' }];
   if (differ) return [{ text: 'Healthy, but ' }, { text: 'not everybody agrees.', tone: 'warn' }];
   return [{ text: 'Healthy, and everybody agrees.' }];
 }
