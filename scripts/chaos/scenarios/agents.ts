@@ -70,7 +70,7 @@ class Agents {
     await this.#shell(name, `! cat /dev/zero > '${filler}'`);
     const key: Key = { agent: name, written: 1, acknowledged: 1 };
     this.#keys.set('while-full', key);
-    assert.match((await this.#agent(name).request('PUT', '/v1/kv/while-full', '1')).warning ?? '', /ENOSPC|space/);
+    assert.match((await this.#agent(name).request('PUT', '/v1/kv/while-full', '1')).warning ?? '', /not on disk/);
     assert.match(await health(), /ENOSPC|space/);
     await this.#write();
     await this.#shell(name, `rm '${filler}'`);
