@@ -13,6 +13,8 @@ const scratch = mkdtempSync(join(tmpdir(), 'hearsay-package-'));
 const app = join(scratch, 'app');
 /** The files that npm packed, and what an empty project contains after it has installed them. */
 let packed: { filename: string; files: { path: string; size: number }[] };
+/** What npm printed when it installed the tarball. It announces each script in a line that starts with `> `. */
+let installOutput: string;
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
   name: string;
   version: string;
@@ -36,7 +38,7 @@ beforeAll(() => {
   packed = JSON.parse(output.slice(output.indexOf('[\n')))[0];
   mkdirSync(app);
   writeFileSync(join(app, 'package.json'), '{ "name": "app", "version": "1.0.0" }');
-  npm(app, 'install', join(scratch, packed.filename));
+  installOutput = npm(app, 'install', '--foreground-scripts', join(scratch, packed.filename));
 });
 
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -95,8 +97,10 @@ describe('the npm package', () => {
   });
 
   test('installing the npm package runs no script', () => {
-    for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
-      expect(manifest.scripts).not.toHaveProperty(name);
+    // npm runs `prepare` only for an installation from git, which needs it to build the package.
+    for (const name of ['preinstall', 'install', 'postinstall']) expect(manifest.scripts).not.toHaveProperty(name);
+    expect(installOutput).toContain('added 1 package');
+    expect(installOutput).not.toMatch(/^> /m);
     expect(readFileSync(join(root, 'package.json'), 'utf8')).toContain('"gypfile": false');
   });
 
