@@ -29,7 +29,7 @@ export const BUGS = [
   {
     name: 'late-timer',
     what: 'the timer of a suspicion is not cancelled when the member refutes it',
-    file: 'src/protocol/suspicions.ts',
+    file: 'src/protocol/membership/suspicions.ts',
     from: '    this.#context.timers.cancel(suspicion.token);\n    this.#context.timers.cancel(suspicion.remindToken);\n    this.#running[slot] = undefined;',
     to: '',
   },
@@ -85,21 +85,21 @@ export const BUGS = [
   {
     name: 'silent-death',
     what: 'whoever finds a member dead does not tell, and the suspicion that others hold never runs out',
-    file: 'src/protocol/membership.ts',
+    file: 'src/protocol/membership/membership.ts',
     from: '      this.accuse(nowMs, slot, MESSAGE.dead, this.#context.roster.incarnation(slot));',
     to: '      return;',
   },
   {
     name: 'forgotten-ack',
     what: 'an ack that comes after others were asked does not end the probe',
-    file: 'src/protocol/prober.ts',
+    file: 'src/protocol/probe/prober.ts',
     from: '    } else stats.probesAckedIndirectly++;',
     to: '    } else return;',
   },
   {
     name: 'reused-slot',
     what: 'a member is recognised by its slot and the interned id of its name, although both are reused',
-    file: 'src/protocol/roster.ts',
+    file: 'src/protocol/table/table-view.ts',
     from: '(this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1',
     to: 'this.nameId(slot)',
     isChaos: true,

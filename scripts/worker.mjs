@@ -3,7 +3,7 @@
 import { workerData } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 // With import() esbuild would turn all constants of the engine into variables (scripts/constants.mjs).
-import { runEngineThread } from '../src/cluster/worker.ts';
+import { runEngineThread } from '../src/cluster/host/worker.ts';
 import { providePiscina } from '../src/pool/piscina.ts';
 
 export { work } from '../src/pool/worker.ts';

@@ -1,6 +1,19 @@
 /**
  * hearsay: gossip membership, compatible with memberlist. This file exports the public API and nothing else.
  */
+
+export { Cluster } from './cluster/cluster.ts';
+export type {
+  BroadcastProgress,
+  ClusterEvent,
+  ClusterEventMap,
+  ClusterEventName,
+  Conflict,
+  DiagnosticsChannels,
+  LayerMessage,
+  Message,
+} from './cluster/events/events.ts';
+export type { Logger } from './cluster/events/logger.ts';
 export type {
   Agreement,
   AskOptions,
@@ -11,41 +24,36 @@ export type {
   PruneOptions,
   Reachability,
   Spread,
-} from './cluster/admin.ts';
-export { Cluster } from './cluster/cluster.ts';
-export type { Combine, Combined, CombineOptions, Turnout } from './cluster/combined.ts';
-export type { BroadcastOptions, Delivery } from './cluster/delivery.ts';
-export type { LeaveOptions } from './cluster/endings.ts';
-export type {
-  BroadcastProgress,
-  ClusterEvent,
-  ClusterEventMap,
-  ClusterEventName,
-  Conflict,
-  DiagnosticsChannels,
-  LayerMessage,
-  Message,
-} from './cluster/events.ts';
-export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/key-rotation.ts';
+} from './cluster/features/admin.ts';
+export type { Combine, Combined, CombineOptions, Turnout } from './cluster/features/combined.ts';
+export {
+  ClusterMap,
+  type ClusterMapEvents,
+  type RestoreResult,
+  type SubscribeOptions,
+} from './cluster/features/map.ts';
+export type { NearestOptions } from './cluster/features/nearest.ts';
+export type { OwnersOptions } from './cluster/features/owners.ts';
+export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
+export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';
 export type { LeafRegistration } from './cluster/leaf/offers.ts';
 export type { LeafOptions } from './cluster/leaf/options.ts';
 export type { LeafService } from './cluster/leaf/question.ts';
 export type { LeafRegistry } from './cluster/leaf/registry.ts';
-export type { Logger } from './cluster/logger.ts';
-export { ClusterMap, type ClusterMapEvents, type RestoreResult, type SubscribeOptions } from './cluster/map.ts';
-export type { Member, MemberStatus } from './cluster/member.ts';
-export { type MemberHandle, MemberReader } from './cluster/member-reader.ts';
-export type { NearestOptions } from './cluster/nearest.ts';
+export type { LeaveOptions } from './cluster/link/abort.ts';
+export type { BroadcastOptions, Delivery } from './cluster/link/delivery.ts';
+export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/link/key-rotation.ts';
+export type { ClusterStats } from './cluster/link/stats.ts';
+export type { SuspicionReport } from './cluster/link/suspicion-report.ts';
+export type { Member, MemberStatus } from './cluster/members/member.ts';
+export { type MemberHandle, MemberReader } from './cluster/members/member-reader.ts';
 export type { ClusterOptions, ProfileName, Tuning } from './cluster/options.ts';
-export type { OwnersOptions } from './cluster/owners.ts';
-export type { Answers, Question, QuestionHandler } from './cluster/questions.ts';
-export type { ClusterStats } from './cluster/stats.ts';
-export type { SuspicionReport } from './cluster/suspicion-report.ts';
-export type { OldestOptions, ZoneInfo } from './cluster/zones.ts';
 export type { LeafStats } from './leaf/engine.ts';
-export type { EngineConfig } from './protocol/config.ts';
+export type { EngineConfig } from './protocol/base/config.ts';
+export type { EngineStats } from './protocol/base/stats.ts';
+export type { AliveFilter, MergeFilter } from './protocol/base/types.ts';
 export type {
   Layer,
   LayerKind,
@@ -56,8 +64,6 @@ export type {
   MemberRef,
   SendOptions as LayerSendOptions,
 } from './protocol/layer.ts';
-export type { EngineStats } from './protocol/stats.ts';
-export type { AliveFilter, MergeFilter } from './protocol/types.ts';
 export type { Check } from './registry/check.ts';
 export type { MassLossOptions } from './registry/mass-loss.ts';
 export type { Registration, ServiceOptions } from './registry/registration.ts';
@@ -65,8 +71,6 @@ export type { InstanceFilter, Registry, RegistryOptions } from './registry/regis
 export type { Instance, InstanceChange, ServiceStatus } from './registry/types.ts';
 export type { Call, PickOptions, Upstream, UpstreamOptions } from './registry/upstream.ts';
 export type { Counter, MapSet, MultiRegister } from './state/crdts.ts';
-export type { ExchangeMode, ExchangeReport } from './state/exchanges.ts';
-export type { MapLimits } from './state/limits.ts';
 export type { MapOptions, StrategyName } from './state/map-options.ts';
 export type { ConversationStats } from './state/reconcile/port.ts';
 export type {
@@ -79,7 +83,9 @@ export type {
   SetOptions,
   SnapshotOptions,
 } from './state/replicated-map.ts';
-export type { RestoredSnapshot } from './state/snapshot.ts';
+export type { ExchangeMode, ExchangeReport } from './state/replication/exchanges.ts';
+export type { MapLimits } from './state/store/limits.ts';
+export type { RestoredSnapshot } from './state/store/snapshot.ts';
 export {
   delay,
   type FaultRule,

@@ -1,8 +1,8 @@
 // The limits for the cost of an attack, and the table with the measured cost.
-import { EVENT_LIMITS } from '../../modules/cluster/event-outbox.js';
+import { EVENT_LIMITS } from '../../modules/cluster/link/event-outbox.js';
 import { STREAM_BYTES_MAX } from '../../modules/driver/stream-budget.js';
-import { lan } from '../../modules/protocol/config.js';
-import { WAITING_BYTES_MAX } from '../../modules/protocol/merger.js';
+import { lan } from '../../modules/protocol/base/config.js';
+import { WAITING_BYTES_MAX } from '../../modules/protocol/sync/merger.js';
 import { STREAM_LIMITS } from '../../modules/wire/stream-body.js';
 import { SYNC_BYTES_MAX } from '../../modules/wire/sync-message.js';
 

@@ -1,7 +1,7 @@
 // The smallest possible cost of joining: a member that has just joined and knows nobody merges one message
 // with the states of all members, and nobody listens to joins.
 import { chooseBackend } from '../../modules/kernels/backend.js';
-import { PROFILES } from '../../modules/protocol/config.js';
+import { PROFILES } from '../../modules/protocol/base/config.js';
 import { GossipEngine } from '../../modules/protocol/engine.js';
 import { addressOf, nameOf } from '../../modules/loadtest/addresses.js';
 import { introduction } from '../../modules/loadtest/introduction.js';

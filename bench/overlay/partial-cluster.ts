@@ -1,8 +1,8 @@
-import type { ViewSettings } from '../../src/layers/partial/hyparview.ts';
-import { PartialMember, type PartialMessage } from '../../src/layers/partial/member.ts';
-import type { TreeSettings } from '../../src/layers/partial/plumtree.ts';
+import type { ViewSettings } from '../../src/leaf/overlay/hyparview.ts';
+import { PartialMember, type PartialMessage } from '../../src/leaf/overlay/member.ts';
+import type { TreeSettings } from '../../src/leaf/overlay/plumtree.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
-import { EventHeap } from '../../src/sim/event-heap.ts';
+import { EventHeap } from '../../src/sim/time/event-heap.ts';
 import { Prng } from '../../src/util/prng.ts';
 
 export interface PartialNode {

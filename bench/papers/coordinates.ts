@@ -1,4 +1,4 @@
-import { distance, Vivaldi } from '../../src/layers/vivaldi.ts';
+import { distance, Vivaldi } from '../../src/layers/coordinates/vivaldi.ts';
 import { coordinates as layer, Simulation } from '../../src/sim/index.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { atMost, type Experiment, mean, quantile, type Row } from './experiment.ts';

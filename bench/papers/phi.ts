@@ -1,4 +1,4 @@
-import { ArrivalWindow, phiNormal } from '../../src/protocol/phi.ts';
+import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { settled } from './cluster.ts';
 import { atMost, type Experiment, mean, near, quantile, type Row, show } from './experiment.ts';

@@ -11,7 +11,7 @@
  */
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
-import type { ProfileName } from '../../src/protocol/config.ts';
+import type { ProfileName } from '../../src/protocol/base/config.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { madeUpMembers } from '../../src/sim/trial/lies.ts';
 import { STATUS } from '../../src/wire/constants.ts';

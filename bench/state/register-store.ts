@@ -1,9 +1,9 @@
 // A simple store of last-writer-wins registers, for benchmarks and tests of the strategies alone. The other
 // features of a map (limits, subscriptions, dormant tombstones, owners) would only disturb here.
 
-import { supersedes } from '../../src/state/precedence.ts';
 import type { ApplyResult, Cover, ReconcileStore, StateEntry, WriteName } from '../../src/state/reconcile/port.ts';
-import { KIND, RecordTable } from '../../src/state/record-table.ts';
+import { supersedes } from '../../src/state/store/precedence.ts';
+import { KIND, RecordTable } from '../../src/state/store/record-table.ts';
 
 export { KIND };
 export const TEST_KEY = Uint32Array.of(0x01234567, 0x89abcdef, 0xfedcba98, 0x76543210);

@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto';
 import type { Backend } from '../../src/kernels/backend.ts';
 import type { PacketCodec } from '../../src/kernels/contract.ts';
-import { Exchanges } from '../../src/state/exchanges.ts';
-import { MapStore } from '../../src/state/map-store.ts';
 import type { StateEntry } from '../../src/state/reconcile/port.ts';
 import { CHECKSUM_FIRST } from '../../src/state/reconcile/strategies.ts';
-import { decodeValue, encodeValue, recordKey, SPACE, writerOf } from '../../src/state/record.ts';
-import { KIND } from '../../src/state/record-table.ts';
+import { Exchanges } from '../../src/state/replication/exchanges.ts';
+import { MapStore } from '../../src/state/store/map-store.ts';
+import { decodeValue, encodeValue, recordKey, SPACE, writerOf } from '../../src/state/store/record.ts';
+import { KIND } from '../../src/state/store/record-table.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { mixBits } from '../../src/util/hash.ts';
 import type { VersusSubject } from './contenders.ts';

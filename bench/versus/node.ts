@@ -5,7 +5,7 @@
  */
 import type { Backend } from '../../src/kernels/backend.ts';
 import { type EngineKernels, LANE } from '../../src/kernels/contract.ts';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterOptions } from 'hearsay';
-import { socketPath } from '../../src/agent/places.ts';
+import { socketPath } from '../../src/agent/system/places.ts';
 import type { Life, Report, View } from '../../src/sim/chaos/history.ts';
 import type { Operation } from '../../src/sim/chaos/program.ts';
 import type { NetworkFaults, Placement, Testbed } from '../../src/sim/chaos/testbed.ts';

@@ -3,7 +3,7 @@
 import { RESULT_NAMES } from '../../modules/agent/dns/format.js';
 import { chooseBackend, TURN_CODEC_SIZES } from '../../modules/kernels/backend.js';
 import { PACKET } from '../../modules/kernels/layout.js';
-import { lan } from '../../modules/protocol/config.js';
+import { lan } from '../../modules/protocol/base/config.js';
 import { GossipEngine } from '../../modules/protocol/engine.js';
 import { REFUSED } from '../../modules/state/reconcile/port.js';
 import { bytesOf, toHex } from '../../modules/util/bytes.js';

@@ -1,25 +1,25 @@
 import { existsSync } from 'node:fs';
-import { whenAborted } from '../cluster/endings.ts';
-import { systemClock } from '../cluster/system-clock.ts';
+import { whenAborted } from '../cluster/link/abort.ts';
+import { systemClock } from '../cluster/link/system-clock.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
-import { profileFor } from '../protocol/tuning.ts';
+import { profileFor } from '../protocol/base/tuning.ts';
 import { routesOf } from './api/routes.ts';
 import type { AgentContext, MetricSource } from './context.ts';
-import { type FirstMembers, findFirstMembers } from './first-members.ts';
 import { listen, refuseTaken } from './http/listen.ts';
 import type { HttpServer } from './http/port.ts';
-import { httpOptions, readTokens } from './http-settings.ts';
-import { keepKeys } from './key-file.ts';
-import { LiveSettings } from './live-settings.ts';
 import { type AgentLogbook, openLog } from './log.ts';
-import { Operations } from './operations.ts';
-import { clusterOptions, readKeys } from './options.ts';
-import { answers, makeRuntimeFolder, removeStale, restrict, socketPath } from './places.ts';
-import { SavedFiles } from './saved-files.ts';
+import { type FirstMembers, findFirstMembers } from './seeds/first-members.ts';
 import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
 import { LocalServices } from './services/local-services.ts';
+import { httpOptions, readTokens } from './settings/http-settings.ts';
+import { keepKeys } from './settings/key-file.ts';
+import { LiveSettings } from './settings/live-settings.ts';
+import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
+import { Operations } from './system/operations.ts';
+import { answers, makeRuntimeFolder, removeStale, restrict, socketPath } from './system/places.ts';
+import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
 /**

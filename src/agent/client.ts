@@ -1,5 +1,5 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
-import { fileName, findAgents, HTTP_PORT } from './places.ts';
+import { fileName, findAgents, HTTP_PORT } from './system/places.ts';
 
 /** How long an agent may take to begin its answer, ms. */
 const ANSWER_MS = 15_000;

@@ -1,9 +1,9 @@
 import type { Cluster, Delivery, Logger } from '../index.ts';
 import type { Metric } from '../metrics/text.ts';
-import type { SavedFiles } from './saved-files.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
 import type { LocalServices } from './services/local-services.ts';
+import type { SavedFiles } from './system/saved-files.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 

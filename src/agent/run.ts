@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs';
 import type { HearsayError } from '../index.ts';
 import { Agent, type AgentSetup } from './agent.ts';
-import { watchLookups } from './lookups.ts';
+import { watchLookups } from './seeds/lookups.ts';
 
 const STDERR = 2;
 /** Further members that `--dev` starts. */

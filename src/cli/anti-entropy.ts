@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
-import type { ClusterMap } from '../cluster/map.ts';
+import type { ClusterMap } from '../cluster/features/map.ts';
 import type { StrategyName } from '../state/map-options.ts';
 import { partition } from '../transport/faulty.ts';
 import { formatAddress } from '../util/address.ts';

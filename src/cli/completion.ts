@@ -1,6 +1,6 @@
 import { Argument, Command, type Option } from 'commander';
 import type { ConsulMember } from '../agent/api/member-shape.ts';
-import { findAgents } from '../agent/places.ts';
+import { findAgents } from '../agent/system/places.ts';
 import { printable } from '../util/printable.ts';
 import { connect } from './client-command.ts';
 

@@ -1,4 +1,4 @@
-import type { EngineConfig } from '../protocol/config.ts';
+import type { EngineConfig } from '../protocol/base/config.ts';
 import type { Prng } from '../util/prng.ts';
 import type { Fleet, FleetNode } from './fleet.ts';
 import { padLeft, seconds, type Terminal } from './terminal.ts';

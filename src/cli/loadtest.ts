@@ -6,7 +6,7 @@ import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } 
 import { checkMemory, estimateBytes, type Progress, runLoadTest, scenarioOf } from '../loadtest/run.ts';
 import { killing, SCENARIOS, type Scenario } from '../loadtest/scenarios.ts';
 import { simulateLoadTest } from '../loadtest/simulated.ts';
-import type { ProfileName } from '../protocol/config.ts';
+import type { ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { pad, padLeft, seconds, Terminal } from './terminal.ts';

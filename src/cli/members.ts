@@ -4,7 +4,7 @@ import { STATE_NAMES } from '../agent/api/state.ts';
 import type { EventLine } from '../agent/api/streams.ts';
 import type { AgentClient } from '../agent/client.ts';
 import { InputError } from '../agent/input/text.ts';
-import { zoneNameOf } from '../cluster/zone-name.ts';
+import { zoneNameOf } from '../cluster/features/zone-name.ts';
 import type { ZoneInfo } from '../index.ts';
 import { formatHostPort } from '../util/address.ts';
 import { parseList, parsePairs } from '../util/parse.ts';
@@ -78,8 +78,8 @@ hearsay members --seed 10.0.0.1`,
 
 async function membersOfSeed(seed: string, { label, keysFile }: MembersFlags): Promise<readonly ShownMember[]> {
   const [{ membersOf }, { readKeys }, { readSettings }] = await Promise.all([
-    import('../cluster/member-list.ts'),
-    import('../agent/options.ts'),
+    import('../cluster/host/member-list.ts'),
+    import('../agent/settings/options.ts'),
     import('../agent/settings/read.ts'),
   ]);
   const env = { HEARSAY_KEYS: process.env['HEARSAY_KEYS'] };

@@ -1,4 +1,4 @@
-import type { Member } from '../cluster/member.ts';
+import type { Member } from '../cluster/members/member.ts';
 import { partition } from '../transport/faulty.ts';
 import { formatAddress } from '../util/address.ts';
 import { textOf } from '../util/bytes.ts';

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
 import type { MapDriver } from '../driver/map-driver.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
@@ -10,7 +10,25 @@ import type { HearsayError } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
-import { ClusterAdmin } from './admin.ts';
+import { Dispatch } from './events/dispatch.ts';
+import { EventSlices } from './events/event-batcher.ts';
+import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
+import { type Logger, logStart, readableLogger, silentLogger, warn } from './events/logger.ts';
+import { ClusterAdmin } from './features/admin.ts';
+import type { Combine, Combined, CombineOptions } from './features/combined.ts';
+import { ClusterKeys } from './features/keys.ts';
+import { LeafDesk } from './features/leaf-request-handler.ts';
+import type { ClusterMap } from './features/map.ts';
+import { driveMaps } from './features/map-host.ts';
+import { ClusterMaps, checkMaps } from './features/maps.ts';
+import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
+import { chooseOwners, type OwnersOptions } from './features/owners.ts';
+import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
+import { openRegistry } from './features/registry-host.ts';
+import { summaryOf } from './features/summary.ts';
+import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
+import { startInline } from './host/inline-link.ts';
+import { WorkerLink } from './host/worker-link.ts';
 import {
   booleanArgument,
   dataArgument,
@@ -20,39 +38,21 @@ import {
   seedsArgument,
   tagsArgument,
   targetArgument,
-} from './arguments.ts';
-import { ATTACH, type Attachment, type ClusterSettings } from './attachment.ts';
-import type { Combine, Combined, CombineOptions } from './combined.ts';
-import { type BroadcastOptions, broadcastArguments, type Delivery } from './delivery.ts';
-import { Dispatch } from './dispatch.ts';
-import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './endings.ts';
-import { EventSlices } from './event-slices.ts';
-import type { ClusterEvent, ClusterEventMap } from './events.ts';
-import { startInline } from './inline-link.ts';
-import { ClusterKeys } from './keys.ts';
-import { LeafDesk } from './leaf/desk.ts';
+} from './input/arguments.ts';
+import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
-import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link.ts';
-import { type Logger, logStart, readableLogger, silentLogger, warn } from './logger.ts';
-import type { ClusterMap } from './map.ts';
-import { driveMaps } from './map-host.ts';
-import { ClusterMaps, checkMaps } from './maps.ts';
-import type { Member } from './member.ts';
-import { chooseMembers, handleOf, type MemberHandle } from './member-reader.ts';
-import { MemberSnapshot } from './member-snapshot.ts';
-import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './nearest.ts';
+import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './link/abort.ts';
+import { ATTACH, type Attachment, type ClusterSettings } from './link/attachment.ts';
+import { type BroadcastOptions, broadcastArguments, type Delivery } from './link/delivery.ts';
+import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link/link.ts';
+import { PacedLink } from './link/paced-link.ts';
+import type { ClusterStats } from './link/stats.ts';
+import { systemClock } from './link/system-clock.ts';
+import type { Member } from './members/member.ts';
+import { chooseMembers, handleOf, type MemberHandle } from './members/member-reader.ts';
+import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
-import { chooseOwners, type OwnersOptions } from './owners.ts';
-import { PacedLink } from './paced-link.ts';
-import { type Answers, type QuestionHandler, Questions } from './questions.ts';
-import { openRegistry } from './registry-host.ts';
-import { type ResolvedOptions, resolveOptions } from './resolve-options.ts';
-import type { ClusterStats } from './stats.ts';
-import { summaryOf } from './summary.ts';
-import { systemClock } from './system-clock.ts';
-import { WorkerLink } from './worker-link.ts';
-import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './zones.ts';
 
 /** How long leave() and setMeta() wait until their news is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;

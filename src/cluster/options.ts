@@ -1,10 +1,10 @@
-import type { ProfileName, TuningValues } from '../protocol/tuning.ts';
-import type { AliveFilter, MergeFilter } from '../protocol/types.ts';
+import type { ProfileName, TuningValues } from '../protocol/base/tuning.ts';
+import type { AliveFilter, MergeFilter } from '../protocol/base/types.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { Tags } from '../wire/tags.ts';
-import type { LayerModule } from './layer-modules.ts';
-import type { Logger } from './logger.ts';
-import type { HostPort } from './resolve.ts';
+import type { Logger } from './events/logger.ts';
+import type { LayerModule } from './input/layer-modules.ts';
+import type { HostPort } from './input/resolve.ts';
 
 export type { ProfileName };
 

@@ -1,6 +1,6 @@
-import type { EngineConfig } from '../protocol/config.ts';
-import { ANSWER_RATIO } from '../protocol/gate.ts';
-import type { StreamAnswer } from '../protocol/types.ts';
+import type { EngineConfig } from '../protocol/base/config.ts';
+import type { StreamAnswer } from '../protocol/base/types.ts';
+import { ANSWER_RATIO } from '../protocol/packets/gate.ts';
 import { formatIp } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import { REJECT } from '../wire/constants.ts';

@@ -1,6 +1,6 @@
 import type { MapOptions } from '../state/map-options.ts';
-import { type MemberLike, PeerTracker } from '../state/peers.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
+import { type MemberLike, PeerTracker } from '../state/replication/peers.ts';
 import { Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 

@@ -1,5 +1,5 @@
+import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { StreamAnswer, StreamRequest } from '../protocol/types.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import { AcceptedStream } from './accepted-stream.ts';

@@ -1,4 +1,4 @@
-import type { StreamAnswer, StreamRequest } from '../protocol/types.ts';
+import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import { HearsayError } from '../util/errors.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';

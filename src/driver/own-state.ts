@@ -1,6 +1,6 @@
+import type { WantedState } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { StateDraft } from '../protocol/state-draft.ts';
-import type { WantedState } from '../protocol/types.ts';
+import type { StateDraft } from '../protocol/sync/state-draft.ts';
 import type { Pace } from './pace.ts';
 import type { NodeWorld } from './world.ts';
 

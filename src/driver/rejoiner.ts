@@ -1,5 +1,5 @@
-import { type FailedMember, FailedMembers, REMEMBER_COUNT_MAX, rejoinPauseMs } from '../protocol/failed-members.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
+import { type FailedMember, FailedMembers, REMEMBER_COUNT_MAX, rejoinPauseMs } from './failed-members.ts';
 import type { RejoinPort } from './rejoin-port.ts';
 import { ReturnNotices } from './return-notices.ts';
 import { type Seeds, SeedWatch } from './seed-watch.ts';

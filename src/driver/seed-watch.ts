@@ -1,6 +1,6 @@
-import { rejoinPauseMs } from '../protocol/failed-members.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import { type Address, formatAddress, sameHost } from '../util/address.ts';
+import { rejoinPauseMs } from './failed-members.ts';
 import type { RejoinPort } from './rejoin-port.ts';
 
 /** Pause between two quick rounds, ms, and before the first one, which doubles up to that. */

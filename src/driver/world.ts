@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';

@@ -1,13 +1,13 @@
 import type { LayerSetup } from '../protocol/layer.ts';
-import { averaging } from './averaging.ts';
+import { averaging } from './averaging/averaging.ts';
 import { broadcast } from './broadcast/index.ts';
 import type { ProgramQueue } from './broadcast/receiver.ts';
-import { coordinates } from './coordinates.ts';
-import type { KeyAccess } from './key-steps.ts';
+import { coordinates } from './coordinates/coordinates.ts';
 import { leaves } from './leaves/index.ts';
 import { maps } from './maps.ts';
-import { messages } from './messages.ts';
-import { reports } from './reports.ts';
+import type { KeyAccess } from './messages/key-steps.ts';
+import { messages } from './messages/messages.ts';
+import { reports } from './reports/reports.ts';
 import { zones } from './zones/index.ts';
 
 /** The layers of every node. To add one, add a line here. */

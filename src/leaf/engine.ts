@@ -11,9 +11,9 @@ import {
   REFUSED,
   words,
 } from '../layers/leaves/message.ts';
-import { NEWS_MAX } from '../layers/leaves/news-log.ts';
-import { Patience } from '../layers/leaves/patience.ts';
-import { SeenSet } from '../protocol/seen-set.ts';
+import { Patience } from '../layers/leaves/retransmit-timeout.ts';
+import { NEWS_MAX } from '../layers/leaves/update-log.ts';
+import { SeenSet } from '../protocol/gossip/seen-set.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { PacketSeal } from '../wire/packet.ts';

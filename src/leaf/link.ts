@@ -1,7 +1,7 @@
 import { ID_BYTES } from '../layers/broadcast/id.ts';
 import { Channel } from '../layers/leaves/channel.ts';
 import { BEAT, encodeGuest, GUEST, type GuestMessage, PULSE_IDS_MAX } from '../layers/leaves/message.ts';
-import type { Patience } from '../layers/leaves/patience.ts';
+import type { Patience } from '../layers/leaves/retransmit-timeout.ts';
 import type { Address } from '../util/address.ts';
 
 /** A leaf tells its core members so often that it is there, ms. */

@@ -1,10 +1,10 @@
 import type { Fields } from '../layers/leaves/message.ts';
-import { Budget } from '../layers/partial/budget.ts';
-import { PartialMember } from '../layers/partial/member.ts';
-import { encodePartial, parsePartial } from '../layers/partial/message.ts';
-import type { Payload } from '../layers/partial/plumtree.ts';
 import type { Address } from '../util/address.ts';
 import { concatBytes } from '../util/bytes.ts';
+import { Budget } from './overlay/budget.ts';
+import { PartialMember } from './overlay/member.ts';
+import { encodePartial, parsePartial } from './overlay/message.ts';
+import type { Payload } from './overlay/plumtree.ts';
 
 /**
  * What leaves say to each other in the layer `leaves`. The numbers are above those of core members.

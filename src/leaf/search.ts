@@ -1,5 +1,5 @@
 import { encodeGuest, GUEST, type GuestMessage } from '../layers/leaves/message.ts';
-import type { Patience } from '../layers/leaves/patience.ts';
+import type { Patience } from '../layers/leaves/retransmit-timeout.ts';
 import { type Address, formatAddress, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 

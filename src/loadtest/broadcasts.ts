@@ -1,5 +1,5 @@
 import type { Tally } from '../layers/broadcast/tally.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import { LATENCY_BUCKETS } from './types.ts';
 
 /** Bytes that cannot be compressed, so they can be found in a packet. */

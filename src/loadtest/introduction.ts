@@ -1,6 +1,6 @@
 import { broadcast } from '../layers/broadcast/index.ts';
+import { flagsOf } from '../protocol/base/self.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import { flagsOf } from '../protocol/self.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { EXT } from '../wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../wire/messages.ts';

@@ -1,7 +1,7 @@
+import type { FailedMembers } from '../driver/failed-members.ts';
 import type { NodeDriver } from '../driver/node-driver.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { FailedMembers } from '../protocol/failed-members.ts';
 import type { PacketSocket } from '../transport/packet-socket.ts';
 import type { Address } from '../util/address.ts';
 

@@ -1,5 +1,5 @@
 import type { NodeWorld, StreamJobs } from '../driver/world.ts';
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 

@@ -1,4 +1,4 @@
-import type { ProfileName } from '../protocol/config.ts';
+import type { ProfileName } from '../protocol/base/config.ts';
 import type { BroadcastCounts } from './broadcasts.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 

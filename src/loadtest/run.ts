@@ -3,7 +3,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import type { BackendName } from '../kernels/contract.ts';
-import type { EngineConfig, ProfileName } from '../protocol/config.ts';
+import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { Casualties } from './casualties.ts';

@@ -1,6 +1,6 @@
 import { setImmediate as breath } from 'node:timers/promises';
-import { lossAt, partition } from '../sim/network.ts';
-import type { SimNode } from '../sim/sim-node.ts';
+import { lossAt, partition } from '../sim/network/network.ts';
+import type { SimNode } from '../sim/node/sim-node.ts';
 import { Simulation } from '../sim/simulation.ts';
 import { Prng } from '../util/prng.ts';
 import { indexOfName, nameOf } from './addresses.ts';

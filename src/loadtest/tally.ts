@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../protocol/types.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
 import { indexOfName } from './addresses.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 

@@ -1,5 +1,5 @@
 import type { BackendName } from '../kernels/contract.ts';
-import type { EngineConfig, ProfileName } from '../protocol/config.ts';
+import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import type { BroadcastCounts } from './broadcasts.ts';
 
 /** Latencies are counted per millisecond, up to a minute. Longer ones are in the last group. */

@@ -1,6 +1,6 @@
-import type { ClusterStats } from '../cluster/stats.ts';
-import type { ZoneInfo } from '../cluster/zones.ts';
-import { ROUND_TRIP_BOUNDS_MS } from '../protocol/stats.ts';
+import type { ZoneInfo } from '../cluster/features/zones.ts';
+import type { ClusterStats } from '../cluster/link/stats.ts';
+import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
 import { counter, gauge, histogram } from './metric.ts';
 import type { Metric } from './text.ts';
 

@@ -3,17 +3,17 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
-import type { Context } from './context.ts';
-import type { DirectNews } from './direct-news.ts';
-import type { Dissemination } from './dissemination.ts';
-import type { Layers } from './layers.ts';
-import type { Mail } from './mail.ts';
-import type { Membership } from './membership.ts';
-import type { NameClaim } from './name-claim.ts';
-import { type Outbox, SEND } from './outbox.ts';
-import type { Pings } from './pings.ts';
-import type { Prober } from './prober.ts';
-import type { PushPull } from './push-pull.ts';
+import type { Dissemination } from './gossip/dissemination.ts';
+import type { Layers } from './layer-host/layers.ts';
+import type { Membership } from './membership/membership.ts';
+import type { DirectNews } from './packets/direct-updates.ts';
+import type { Mail } from './packets/mail.ts';
+import { type Outbox, SEND } from './packets/outbox.ts';
+import type { NameClaim } from './probe/name-claim.ts';
+import type { Pings } from './probe/pings.ts';
+import type { Prober } from './probe/prober.ts';
+import type { PushPull } from './sync/push-pull.ts';
+import type { Context } from './table/context.ts';
 
 export interface CommandParts {
   readonly context: Context;

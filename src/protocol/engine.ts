@@ -7,16 +7,16 @@ import type { Turns } from '../util/turns.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
-import { type EngineConfig, inOneShape, validateConfig } from './config.ts';
-import { digestOf } from './member-digest.ts';
+import { type EngineConfig, inOneShape, validateConfig } from './base/config.ts';
+import { countReject, type EngineStats } from './base/stats.ts';
+import { TIMER, type Timer } from './base/timers.ts';
+import { answerOf } from './base/turns.ts';
+import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit, WantedState } from './base/types.ts';
 import { type EngineParts, makeParts } from './parts.ts';
-import type { StateDraft } from './state-draft.ts';
-import { countReject, type EngineStats } from './stats.ts';
-import type { Suspicion } from './suspicion.ts';
-import type { SuspicionRecord } from './suspicion-log.ts';
-import { TIMER, type Timer } from './timers.ts';
-import { answerOf } from './turns.ts';
-import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit, WantedState } from './types.ts';
+import type { StateDraft } from './sync/state-draft.ts';
+import { digestOf } from './table/member-digest.ts';
+import type { Suspicion } from './table/suspicion.ts';
+import type { SuspicionRecord } from './table/suspicion-log.ts';
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -1,6 +1,6 @@
 import { HEADER, ROW, TABLE } from '../kernels/layout.ts';
 import { STATUS } from '../wire/constants.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimNode } from './node/sim-node.ts';
 
 /**
  * Finds out whether all nodes agree on who is alive, without reading all tables after every step. A node with

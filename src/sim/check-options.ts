@@ -1,8 +1,8 @@
-import { PROFILES } from '../protocol/config.ts';
+import { PROFILES } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { AS_IS, asIs, type Forms, readOptions } from '../util/options.ts';
-import { NETWORK_DEFAULTS } from './network.ts';
+import { NETWORK_DEFAULTS } from './network/network.ts';
 import type { NodeOptions, SimulationOptions } from './simulation.ts';
 
 /** All options. The compiler checks that none is missing. */

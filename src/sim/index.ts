@@ -1,5 +1,5 @@
 /** hearsay/sim: thousands of real engines in virtual time, from one seed. */
-export { coordinates } from '../layers/coordinates.ts';
+export { coordinates } from '../layers/coordinates/coordinates.ts';
 export { BoundsChecker } from './checkers/bounds.ts';
 export { CalmChecker } from './checkers/calm.ts';
 export { FalsePositiveChecker } from './checkers/false-positives.ts';
@@ -22,9 +22,9 @@ export {
   type Rule,
   slow,
   type Verdict,
-} from './network.ts';
-export type { SimLeaf } from './sim-leaf.ts';
-export type { SimNode } from './sim-node.ts';
+} from './network/network.ts';
+export type { SimLeaf } from './node/sim-leaf.ts';
+export type { SimNode } from './node/sim-node.ts';
 export { type Checker, type NodeOptions, Simulation, type SimulationOptions } from './simulation.ts';
 export { runChaosTrial } from './trial/chaos-trial.ts';
 export { type MapTrialOptions, runMapTrial } from './trial/map-trial.ts';

@@ -1,10 +1,10 @@
 import { bytesOf, concatBytes, latin1, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { readSums, writeSums } from './counter-folds.ts';
-import { checkLength } from './limits.ts';
-import type { MapStore } from './map-store.ts';
 import { MessageReader, MessageWriter } from './reconcile/codec.ts';
-import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, SPACE, tagOf } from './record.ts';
+import { readSums, writeSums } from './store/counter-folds.ts';
+import { checkLength } from './store/limits.ts';
+import type { MapStore } from './store/map-store.ts';
+import { dotOf, elementKey, parseElement, parseKey, type RecordKey, recordKey, SPACE, tagOf } from './store/record.ts';
 
 /**
  * Delta-state CRDTs (Shapiro et al. 2011; Almeida, Shoker, Baquero 2018), stored as last-writer-wins records.

@@ -1,11 +1,11 @@
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { BOOLEAN, choice, converted, MS, NUMBER } from '../util/options.ts';
-import type { ExchangeMode } from './exchanges.ts';
-import type { MapLimits } from './limits.ts';
 import type { Strategy } from './reconcile/port.ts';
 import { CHECKSUM_FIRST, MERKLE, PEEL_BACK, RANGE, SCUTTLEBUTT } from './reconcile/strategies.ts';
-import type { ReplicaOptions } from './replica.ts';
+import type { ExchangeMode } from './replication/exchanges.ts';
+import type { ReplicaOptions } from './replication/replica.ts';
+import type { MapLimits } from './store/limits.ts';
 
 /** Strategies by their public names. */
 const STRATEGY_NAMES = {

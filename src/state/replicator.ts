@@ -2,14 +2,14 @@ import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
-import { ClusterClock } from './cluster-clock.ts';
-import { checkLimits } from './limits.ts';
 import { type MapOptions, resolveMapOptions } from './map-options.ts';
-import { MapStore } from './map-store.ts';
 import type { StateEntry } from './reconcile/port.ts';
-import { isLaterKind, type Peer, Replica, UNKNOWN_MAP, unknownMap } from './replica.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import type { StoreChange, StoreConflict } from './store-types.ts';
+import { ClusterClock } from './replication/cluster-clock.ts';
+import { isLaterKind, type Peer, Replica, UNKNOWN_MAP, unknownMap } from './replication/replica.ts';
+import { checkLimits } from './store/limits.ts';
+import { MapStore } from './store/map-store.ts';
+import type { StoreChange, StoreConflict } from './store/store-types.ts';
 
 /** Most bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;

@@ -1,9 +1,9 @@
 import { AgentLogbook } from '../../src/agent/log.ts';
-import { SavedFiles } from '../../src/agent/saved-files.ts';
 import { Catalog } from '../../src/agent/services/catalog.ts';
 import { KvStore } from '../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../src/agent/services/local-services.ts';
-import { systemClock } from '../../src/cluster/system-clock.ts';
+import { SavedFiles } from '../../src/agent/system/saved-files.ts';
+import { systemClock } from '../../src/cluster/link/system-clock.ts';
 import type { Cluster } from '../../src/index.ts';
 
 /** What parts of the agent know of it, around any cluster, for tests of one part. The log prints nothing. */

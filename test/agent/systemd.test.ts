@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, expect, test } from 'vitest';
-import { Systemd } from '../../src/agent/notify/systemd.ts';
+import { Systemd } from '../../src/agent/system/systemd.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { fakeContext } from './fake-context.ts';

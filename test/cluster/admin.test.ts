@@ -1,7 +1,7 @@
 // The questions of operators to a cluster, on real sockets. test/layers/reports.test.ts tests all cases in
 // virtual time.
 import { expect, it } from 'vitest';
-import { type Coordinate, distance } from '../../src/layers/vivaldi.ts';
+import { type Coordinate, distance } from '../../src/layers/coordinates/vivaldi.ts';
 import { nextEvent, startNodes } from '../helpers/clusters.ts';
 
 it('a cluster tells an operator whether all agree, who answers, how news spreads and why a member failed', async () => {

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { EventSlices } from '../../src/cluster/event-slices.ts';
+import { EventSlices } from '../../src/cluster/events/event-batcher.ts';
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 const ignore = (): void => {};

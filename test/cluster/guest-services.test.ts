@@ -1,6 +1,6 @@
 // What a core member announces for its leaves.
 import { beforeEach, expect, test } from 'vitest';
-import { GUEST_SERVICES_MAX, GuestServices, LEAF_SERVICES_MAX } from '../../src/cluster/leaf/guest-services.ts';
+import { GUEST_SERVICES_MAX, GuestServices, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import type { ServiceStatus } from '../../src/registry/types.ts';
 import { Simulation } from '../../src/sim/index.ts';

@@ -2,7 +2,7 @@
 // Layers that a program brings along (docs/layers.md): on sockets, in the simulator, and with mistakes.
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type LayerModule, loadLayers } from '../../src/cluster/layer-modules.ts';
+import { type LayerModule, loadLayers } from '../../src/cluster/input/layer-modules.ts';
 import { Cluster, type LayerKind } from '../../src/index.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { PATIENCE_MS } from '../helpers/clusters.ts';

@@ -1,8 +1,8 @@
 import { Cluster, Leaf, MemberReader, NetTransport, parseAddress } from 'hearsay';
 import { runChaosTrial, runMapTrial, runTrial, runZoneTrial, Simulation } from 'hearsay/sim';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { leafSettings } from '../../src/cluster/leaf/options.ts';
-import { resolveOptions } from '../../src/cluster/resolve-options.ts';
 import { resolveMapOptions } from '../../src/state/map-options.ts';
 import { startNode } from '../helpers/clusters.ts';
 

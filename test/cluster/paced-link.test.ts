@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { type CommandDriver, CommandRunner } from '../../src/cluster/command-runner.ts';
-import type { HostLink } from '../../src/cluster/link.ts';
-import { CALL_BYTES, PacedLink } from '../../src/cluster/paced-link.ts';
-import { systemClock } from '../../src/cluster/system-clock.ts';
+import { type CommandDriver, CommandRunner } from '../../src/cluster/host/command-runner.ts';
+import type { HostLink } from '../../src/cluster/link/link.ts';
+import { CALL_BYTES, PacedLink } from '../../src/cluster/link/paced-link.ts';
+import { systemClock } from '../../src/cluster/link/system-clock.ts';
 import { HearsayError } from '../../src/util/errors.ts';
 import { startNodes } from '../helpers/clusters.ts';
 

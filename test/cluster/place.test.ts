@@ -1,9 +1,9 @@
 import { networkInterfaces } from 'node:os';
 import { describe, expect, it } from 'vitest';
-import { knowsOtherMachines } from '../../src/cluster/neighbours.ts';
-import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/place.ts';
-import { resolveOptions } from '../../src/cluster/resolve-options.ts';
-import { findSeeds } from '../../src/cluster/seeds.ts';
+import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/host/advertise.ts';
+import { knowsOtherMachines } from '../../src/cluster/host/local-seeds.ts';
+import { findSeeds } from '../../src/cluster/host/seeds.ts';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { formatAddress, parseAddress } from '../../src/util/address.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 

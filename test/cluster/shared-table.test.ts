@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ClusterHost } from '../../src/cluster/host.ts';
-import { resolveOptions } from '../../src/cluster/resolve-options.ts';
-import { type SharedArenas, SharedTableReader } from '../../src/cluster/shared-table.ts';
+import { ClusterHost } from '../../src/cluster/host/host.ts';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { type SharedArenas, SharedTableReader } from '../../src/cluster/members/shared-table.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';

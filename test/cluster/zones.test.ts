@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { resolveOptions } from '../../src/cluster/resolve-options.ts';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { coordinates } from '../../src/sim/index.ts';
 import { zonedCluster } from '../helpers/zones.ts';
 

@@ -1,9 +1,9 @@
 // Streams that others open, one by one. The test plays the other side of the connection.
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { PoolJobs } from '../../src/cluster/pool-jobs.ts';
-import { systemClock } from '../../src/cluster/system-clock.ts';
+import { PoolJobs } from '../../src/cluster/host/pool-jobs.ts';
+import { systemClock } from '../../src/cluster/link/system-clock.ts';
 import { NodeStreams } from '../../src/driver/node-streams.ts';
-import type { EngineConfig } from '../../src/protocol/config.ts';
+import type { EngineConfig } from '../../src/protocol/base/config.ts';
 import type { Address } from '../../src/util/address.ts';
 import type { StreamConnection } from '../../src/util/stream-connection.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';

@@ -1,7 +1,7 @@
 // Members of the fast profile whose beats are kept by a board: their engines do not run for each beat.
 import { describe, expect, it } from 'vitest';
-import { BeatBoard } from '../../src/driver/beat-board.ts';
-import { type EngineConfig, fast } from '../../src/protocol/config.ts';
+import { BeatBoard } from '../../src/loadtest/heartbeat-board.ts';
+import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
 import type { Address } from '../../src/util/address.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { Group, type TestNode } from '../helpers/pair.ts';

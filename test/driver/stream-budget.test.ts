@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ClusterHost } from '../../src/cluster/host.ts';
-import { resolveOptions } from '../../src/cluster/resolve-options.ts';
+import { ClusterHost } from '../../src/cluster/host/host.ts';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { StreamBudget } from '../../src/driver/stream-budget.ts';
 import { NetTransport } from '../../src/transport/net-transport.ts';
 import { parseAddress } from '../../src/util/address.ts';

@@ -1,5 +1,5 @@
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
-import type { Rule } from '../../src/sim/network.ts';
+import type { Rule } from '../../src/sim/network/network.ts';
 import { textOf } from '../../src/util/bytes.ts';
 
 export const ZONE_NAMES = ['paris', 'rome', 'oslo', 'bern', 'wien'];

@@ -8,19 +8,19 @@ import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent/http/limits.ts';
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
-import { CONFLICT_CHECKS_MAX } from '../../src/cluster/command-runner.ts';
-import { EVENT_LIMITS } from '../../src/cluster/event-outbox.ts';
-import { GUEST_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/leaf/guest-services.ts';
-import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/paced-link.ts';
+import { GUEST_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
+import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
+import { EVENT_LIMITS } from '../../src/cluster/link/event-outbox.ts';
+import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/link/paced-link.ts';
 import { STREAM_MESSAGES_MAX } from '../../src/driver/accepted-stream.ts';
+import { REMEMBER_COUNT_MAX } from '../../src/driver/failed-members.ts';
 import { SOUGHT_AT_ONCE } from '../../src/driver/rejoiner.ts';
 import { JOINS_AT_A_TIME, SEED_ASKERS, SEED_WATCH_MS, SEED_WATCHERS } from '../../src/driver/seed-watch.ts';
 import { STREAM_BYTES_MAX } from '../../src/driver/stream-budget.ts';
 import { TURN_CODEC_SIZES } from '../../src/kernels/backend.ts';
 import { JsPacketCodec } from '../../src/kernels/js/packet-codec.ts';
-import { QUESTIONS_OPEN_MAX } from '../../src/layers/answers.ts';
-import { CYCLES_MAX } from '../../src/layers/average-message.ts';
-import { JOINED_MAX } from '../../src/layers/averaging.ts';
+import { CYCLES_MAX } from '../../src/layers/averaging/average-message.ts';
+import { JOINED_MAX } from '../../src/layers/averaging/averaging.ts';
 import { ASSEMBLIES_MAX, ASSEMBLY_BYTES_MAX, ASSEMBLY_MS } from '../../src/layers/broadcast/assembly.ts';
 import { BACKLOG_MAX } from '../../src/layers/broadcast/backlog.ts';
 import {
@@ -30,40 +30,40 @@ import {
   BROADCASTS_MAX,
 } from '../../src/layers/broadcast/index.ts';
 import { ORDER_MS, ORDERED_BYTES_MAX, ORDERED_MAX } from '../../src/layers/broadcast/order.ts';
-import { COORDINATES_MAX } from '../../src/layers/coordinates.ts';
+import { COORDINATES_MAX } from '../../src/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../src/layers/index.ts';
+import { GUEST_LETTER_BYTES_MAX, GUESTS_MAX, LEASE_MS, WANTED_MAX } from '../../src/layers/leaves/attached-leaves.ts';
 import { RECORDS_MAX } from '../../src/layers/leaves/directory.ts';
-import { GUEST_LETTER_BYTES_MAX, GUESTS_MAX, LEASE_MS, WANTED_MAX } from '../../src/layers/leaves/guests.ts';
-import { NEWS_BYTES_MAX, NEWS_MAX, NEWS_MS } from '../../src/layers/leaves/news-log.ts';
-import { LETTER_IDS_MAX } from '../../src/layers/letter-ids.ts';
-import { LISTS_PER_SECOND, REPLACED_PER_SECOND } from '../../src/layers/partial/hyparview.ts';
+import { NEWS_BYTES_MAX, NEWS_MAX, NEWS_MS } from '../../src/layers/leaves/update-log.ts';
+import { QUESTIONS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
+import { LETTER_IDS_MAX } from '../../src/layers/messages/envelope-ids.ts';
+import { ASKS_MAX, QUESTION_BYTES_MAX, QUESTIONS_PER_STEP, STEP_MS } from '../../src/layers/messages/questions.ts';
+import { HELD_BYTES_MAX, HELD_LETTERS_MAX, HELD_MS } from '../../src/layers/messages/senders.ts';
+import { RUMORS_KEPT } from '../../src/layers/reports/reports.ts';
+import { LINES_MAX, zones } from '../../src/layers/zones/index.ts';
+import { PAYLOAD_BYTES_MAX } from '../../src/leaf/neighbours.ts';
+import { LISTS_PER_SECOND, REPLACED_PER_SECOND } from '../../src/leaf/overlay/hyparview.ts';
 import {
   GRAFTS_PER_SECOND,
   IDS_MAX,
   KEPT_BYTES_MAX,
   MESSAGE_AGE_MS_MAX,
   MISSING_MAX,
-} from '../../src/layers/partial/plumtree.ts';
-import { ASKS_MAX, QUESTION_BYTES_MAX, QUESTIONS_PER_STEP, STEP_MS } from '../../src/layers/questions.ts';
-import { RUMORS_KEPT } from '../../src/layers/reports.ts';
-import { HELD_BYTES_MAX, HELD_LETTERS_MAX, HELD_MS } from '../../src/layers/senders.ts';
-import { LINES_MAX, zones } from '../../src/layers/zones/index.ts';
-import { PAYLOAD_BYTES_MAX } from '../../src/leaf/neighbours.ts';
-import { lan } from '../../src/protocol/config.ts';
-import { REPEAT_MS } from '../../src/protocol/crowd-rounds.ts';
-import { REMEMBER_COUNT_MAX } from '../../src/protocol/failed-members.ts';
-import { ANSWER_RATIO, ANSWERS_MAX } from '../../src/protocol/gate.ts';
-import { CALL_MS_MAX } from '../../src/protocol/layers.ts';
-import { WAITING_BYTES_MAX } from '../../src/protocol/merger.ts';
-import { MOVE_CHECKS_MAX } from '../../src/protocol/moves.ts';
-import { NEWCOMER_PINGS, NEWCOMERS_MAX } from '../../src/protocol/newcomers.ts';
-import { NEWS_KEPT } from '../../src/protocol/news-memory.ts';
-import { ENTRIES_MAX } from '../../src/protocol/news-queue.ts';
-import { RECALL_MS } from '../../src/protocol/reconnect.ts';
-import { RELAYS_MAX } from '../../src/protocol/responder.ts';
-import { STATE_BYTES_MAX } from '../../src/protocol/state-draft.ts';
-import { SUSPICIONS_KEPT } from '../../src/protocol/suspicion-log.ts';
-import { ZONES_MAX } from '../../src/protocol/zones.ts';
+} from '../../src/leaf/overlay/plumtree.ts';
+import { lan } from '../../src/protocol/base/config.ts';
+import { REPEAT_MS } from '../../src/protocol/fast/crowd-rounds.ts';
+import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
+import { ANSWER_RATIO, ANSWERS_MAX } from '../../src/protocol/packets/gate.ts';
+import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
+import { NEWCOMER_PINGS, NEWCOMERS_MAX } from '../../src/protocol/probe/address-validation.ts';
+import { RELAYS_MAX } from '../../src/protocol/probe/responder.ts';
+import { WAITING_BYTES_MAX } from '../../src/protocol/sync/merger.ts';
+import { MOVE_CHECKS_MAX } from '../../src/protocol/sync/moves.ts';
+import { RECALL_MS } from '../../src/protocol/sync/reconnect.ts';
+import { STATE_BYTES_MAX } from '../../src/protocol/sync/state-draft.ts';
+import { SUSPICIONS_KEPT } from '../../src/protocol/table/suspicion-log.ts';
+import { NEWS_KEPT } from '../../src/protocol/table/update-memory.ts';
+import { ZONES_MAX } from '../../src/protocol/zones/zones.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';

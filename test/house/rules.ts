@@ -104,14 +104,14 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/transport/proc-drops.ts': ['node:fs'],
   // It hashes single keys. A call into C++ pays only for many at once.
   'src/state/reconcile/hashes.ts': ['../../kernels/js/hash64.ts'],
-  'src/state/snapshot.ts': ['../kernels/js/hash64.ts'],
-  'src/state/packing.ts': ['node:zlib'],
+  'src/state/store/snapshot.ts': ['../kernels/js/hash64.ts'],
+  'src/state/replication/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.
   'src/util/options.ts': ['node:process'],
   // Logs which profile its Cluster has chosen.
   'src/agent/agent.ts': ['../protocol/tuning.ts'],
   // Sends datagrams to a unix socket. Node cannot do this.
-  'src/agent/notify/systemd.ts': ['../../kernels/native.ts'],
+  'src/agent/system/systemd.ts': ['../../kernels/native.ts'],
 };
 
 /** All modules that a file imports or re-exports, also dynamically, and also for types only. */

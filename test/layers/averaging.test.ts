@@ -8,8 +8,8 @@ import {
   CYCLES_MAX,
   encodeAverage,
   parseAverage,
-} from '../../src/layers/average-message.ts';
-import { AVERAGINGS_MAX, JOINED_MAX } from '../../src/layers/averaging.ts';
+} from '../../src/layers/averaging/average-message.ts';
+import { AVERAGINGS_MAX, JOINED_MAX } from '../../src/layers/averaging/averaging.ts';
 import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';

@@ -8,9 +8,9 @@ import {
   encodeSerfCoordinate,
   parseCoordinate,
   parseSerfCoordinate,
-} from '../../src/layers/coordinate-message.ts';
-import { COORDINATES_MAX, type Distances } from '../../src/layers/coordinates.ts';
-import { ORIGIN } from '../../src/layers/vivaldi.ts';
+} from '../../src/layers/coordinates/coordinate-message.ts';
+import { COORDINATES_MAX, type Distances } from '../../src/layers/coordinates/coordinates.ts';
+import { ORIGIN } from '../../src/layers/coordinates/vivaldi.ts';
 import type { LayerPort, MemberRef } from '../../src/protocol/layer.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';

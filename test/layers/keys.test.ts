@@ -1,7 +1,7 @@
 // cluster.keys.rotate(): one call gives all members a new key, and no member is cut off meanwhile.
 import { describe, expect, it } from 'vitest';
 import type { KeySurvey } from '../../src/index.ts';
-import { ROTATION_MS } from '../../src/layers/key-steps.ts';
+import { ROTATION_MS } from '../../src/layers/messages/key-steps.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Keyring } from '../../src/wire/keyring.ts';

@@ -1,10 +1,10 @@
 // What strangers can do to core members and leaves with the messages of the layer `leaves`.
 import { describe, expect, it } from 'vitest';
+import { GUESTS_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
 import { Channel, LETTERS_MAX } from '../../src/layers/leaves/channel.ts';
-import { GUESTS_MAX, LEASE_MS } from '../../src/layers/leaves/guests.ts';
 import { encodeGuest, encodeLetter, GUEST, LETTER, parseGuest } from '../../src/layers/leaves/message.ts';
-import { NEWS_BYTES_MAX, NEWS_MAX, NewsLog } from '../../src/layers/leaves/news-log.ts';
-import { Patience } from '../../src/layers/leaves/patience.ts';
+import { Patience } from '../../src/layers/leaves/retransmit-timeout.ts';
+import { NEWS_BYTES_MAX, NEWS_MAX, NewsLog } from '../../src/layers/leaves/update-log.ts';
 import { PEER, TOLD_PER_SECOND } from '../../src/leaf/neighbours.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';

@@ -1,7 +1,7 @@
 // Leaves in virtual time: they attach to core members, get every broadcast, and are found by name.
 import { describe, expect, it } from 'vitest';
 import { LETTER, textField } from '../../src/layers/leaves/message.ts';
-import type { GossipEvent } from '../../src/protocol/types.ts';
+import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type SimLeaf, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 

@@ -1,9 +1,9 @@
 // Messages of programs between hearsay members (docs/internals/wire.md §13). If an observer records a message
 // and sends it again, it is dropped.
 import { describe, expect, it } from 'vitest';
-import { encodeLetter, LETTER } from '../../src/layers/letter.ts';
-import { messages } from '../../src/layers/messages.ts';
-import { HELD_LETTERS_MAX } from '../../src/layers/senders.ts';
+import { encodeLetter, LETTER } from '../../src/layers/messages/envelope.ts';
+import { messages } from '../../src/layers/messages/messages.ts';
+import { HELD_LETTERS_MAX } from '../../src/layers/messages/senders.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf, concatBytes } from '../../src/util/bytes.ts';

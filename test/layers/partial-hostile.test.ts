@@ -1,9 +1,9 @@
 // What members can do to one with a partial view: little, however many messages they send.
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LISTS_PER_SECOND, REPLACED_PER_SECOND, VIEW_SETTINGS } from '../../src/layers/partial/hyparview.ts';
-import { PartialMember, type PartialMessage } from '../../src/layers/partial/member.ts';
-import type { Sighting } from '../../src/layers/partial/passive-view.ts';
-import { ANNOUNCED_MAX, GRAFTS_PER_SECOND, KEPT_BYTES_MAX, MISSING_MAX } from '../../src/layers/partial/plumtree.ts';
+import { LISTS_PER_SECOND, REPLACED_PER_SECOND, VIEW_SETTINGS } from '../../src/leaf/overlay/hyparview.ts';
+import { PartialMember, type PartialMessage } from '../../src/leaf/overlay/member.ts';
+import type { Sighting } from '../../src/leaf/overlay/passive-view.ts';
+import { ANNOUNCED_MAX, GRAFTS_PER_SECOND, KEPT_BYTES_MAX, MISSING_MAX } from '../../src/leaf/overlay/plumtree.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { Prng } from '../../src/util/prng.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { PartialMessage } from '../../src/layers/partial/member.ts';
-import { encodePartial, parsePartial } from '../../src/layers/partial/message.ts';
+import type { PartialMessage } from '../../src/leaf/overlay/member.ts';
+import { encodePartial, parsePartial } from '../../src/leaf/overlay/message.ts';
 import { Prng } from '../../src/util/prng.ts';
 
 const here = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };

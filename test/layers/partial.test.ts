@@ -7,8 +7,8 @@ import {
   type PartialNode,
   type PartialOptions,
 } from '../../bench/overlay/partial-cluster.ts';
-import { VIEW_SETTINGS } from '../../src/layers/partial/hyparview.ts';
-import type { Sighting } from '../../src/layers/partial/passive-view.ts';
+import { VIEW_SETTINGS } from '../../src/leaf/overlay/hyparview.ts';
+import type { Sighting } from '../../src/leaf/overlay/passive-view.ts';
 
 const MINUTE_MS = 60_000;
 const far = (chance: number): number => 10 + 40 * chance;

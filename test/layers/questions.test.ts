@@ -1,9 +1,9 @@
 // @module-tag slow
 // Questions to many members (cluster.ask), and the change of keys that is built on them, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { QUESTIONS_OPEN_MAX } from '../../src/layers/answers.ts';
-import { ABOUT, ASKS_MAX, QUESTION_BYTES_MAX } from '../../src/layers/questions.ts';
-import type { GossipEvent } from '../../src/protocol/types.ts';
+import { QUESTIONS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
+import { ABOUT, ASKS_MAX, QUESTION_BYTES_MAX } from '../../src/layers/messages/questions.ts';
+import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
 

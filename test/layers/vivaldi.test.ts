@@ -1,7 +1,7 @@
 // Network coordinates: the same numbers as Serf's (test/vectors/vivaldi.json holds what its client computed).
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { type Coordinate, distance, ORIGIN, Vivaldi } from '../../src/layers/vivaldi.ts';
+import { type Coordinate, distance, ORIGIN, Vivaldi } from '../../src/layers/coordinates/vivaldi.ts';
 
 interface SerfCoordinate {
   readonly Vec: number[];

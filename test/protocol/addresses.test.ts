@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { addressOf } from '../../src/loadtest/addresses.ts';
 import { introduction, stateOf } from '../../src/loadtest/introduction.ts';
-import { Roster } from '../../src/protocol/roster.ts';
-import { Strangers } from '../../src/protocol/strangers.ts';
+import { Roster } from '../../src/protocol/table/table-view.ts';
+import { Strangers } from '../../src/protocol/table/unverified-members.ts';
 import { Group } from '../helpers/pair.ts';
 
 it('the engines of a thread search for the member at an address once for all', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { type Address, parseIp } from '../../src/util/address.ts';
 import { toHex } from '../../src/util/bytes.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type EngineConfig, lan, local, validateConfig, wan } from '../../src/protocol/config.ts';
-import { createStats, REJECT_NAMES } from '../../src/protocol/stats.ts';
+import { type EngineConfig, lan, local, validateConfig, wan } from '../../src/protocol/base/config.ts';
+import { createStats, REJECT_NAMES } from '../../src/protocol/base/stats.ts';
 import type { HearsayError } from '../../src/util/errors.ts';
 
 const NEEDED = { name: 'a', address: { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 } };

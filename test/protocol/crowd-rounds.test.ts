@@ -1,8 +1,8 @@
 // @module-tag slow
 // Many members that join through one (protocol §24.5), in simulated clusters.
 import { describe, expect, it } from 'vitest';
-import { EXPECTED_MS } from '../../src/protocol/crowd-rounds.ts';
-import type { EngineStats } from '../../src/protocol/stats.ts';
+import type { EngineStats } from '../../src/protocol/base/stats.ts';
+import { EXPECTED_MS } from '../../src/protocol/fast/crowd-rounds.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 
 const JOINING = 300;

@@ -1,8 +1,8 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
-import { TOLD_DEATHS_MAX } from '../../src/protocol/dissemination.ts';
-import { ringPosition } from '../../src/protocol/ring.ts';
-import { sliceRank } from '../../src/protocol/slices.ts';
+import { sliceRank } from '../../src/protocol/fast/slices.ts';
+import { TOLD_DEATHS_MAX } from '../../src/protocol/gossip/dissemination.ts';
+import { ringPosition } from '../../src/protocol/table/ring.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';

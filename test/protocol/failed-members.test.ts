@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { FailedMembers } from '../../src/protocol/failed-members.ts';
-import type { GossipEvent, MemberInfo } from '../../src/protocol/types.ts';
+import { FailedMembers } from '../../src/driver/failed-members.ts';
+import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 

@@ -3,8 +3,8 @@
 // that no healthy member is declared dead.
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
-import { type EngineConfig, fast } from '../../src/protocol/config.ts';
-import { ringDistance, ringPosition } from '../../src/protocol/ring.ts';
+import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
+import { ringDistance, ringPosition } from '../../src/protocol/table/ring.ts';
 import { FalsePositiveChecker, flipFlop, lossAt, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { bytesOf, fromHex } from '../../src/util/bytes.ts';

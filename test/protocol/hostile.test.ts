@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { HEADER, INTERNER } from '../../src/kernels/layout.ts';
-import { fast } from '../../src/protocol/config.ts';
-import { ENTRIES_MAX } from '../../src/protocol/news-queue.ts';
+import { fast } from '../../src/protocol/base/config.ts';
+import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
 import { concatBytes, fromHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KeySet } from '../../src/protocol/key-set.ts';
+import { KeySet } from '../../src/protocol/sync/key-set.ts';
 
 it('a set of keys counts each key once', () => {
   const keys = [0, 2 ** 53 - 1, ...Array.from({ length: 500 }, (_, i) => [i + 1, (i + 1) * 2 ** 32]).flat()];

@@ -2,7 +2,7 @@
 // a lie must end soon.
 import { describe, expect, it } from 'vitest';
 import { TABLE } from '../../src/kernels/layout.ts';
-import { fast, lan } from '../../src/protocol/config.ts';
+import { fast, lan } from '../../src/protocol/base/config.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import { STATUS } from '../../src/wire/constants.ts';

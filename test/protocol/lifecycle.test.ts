@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../src/wire/messages.ts';
 import { Group, pair, type TestNode, text } from '../helpers/pair.ts';

@@ -13,7 +13,7 @@ import {
   suspicionTimeoutMs,
   transmitLimit,
   worstDetectionPeriods,
-} from '../../src/protocol/math.ts';
+} from '../../src/protocol/base/math.ts';
 
 const NS_PER_MS = 1e6;
 const vectors = JSON.parse(readFileSync(new URL('../vectors/formulas.json', import.meta.url), 'utf8')) as Record<

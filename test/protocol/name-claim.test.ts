@@ -1,6 +1,6 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/config.ts';
+import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/base/config.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { EXT, STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { worstDetectionPeriods } from '../../src/protocol/math.ts';
+import { worstDetectionPeriods } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Group, type TestNode } from '../helpers/pair.ts';
 

@@ -1,8 +1,8 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
-import { validateConfig } from '../../src/protocol/config.ts';
-import { ArrivalWindow, phiNormal } from '../../src/protocol/phi.ts';
-import { PHI_WATCHED } from '../../src/protocol/phi-monitor.ts';
+import { validateConfig } from '../../src/protocol/base/config.ts';
+import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';
+import { PHI_WATCHED } from '../../src/protocol/probe/phi-monitor.ts';
 import { oneWay, Simulation } from '../../src/sim/index.ts';
 
 const PHI = { phiThreshold: 8 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { fromHex } from '../../src/util/bytes.ts';
 import { decodeCompound } from '../../src/wire/compound.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';

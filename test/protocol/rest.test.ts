@@ -1,9 +1,9 @@
 // Members of the fast profile at rest (protocol §24.8): they probe less while nothing happens, and all
 // failures are still found.
 import { describe, expect, it } from 'vitest';
-import type { EngineConfig } from '../../src/protocol/config.ts';
-import { ringPosition } from '../../src/protocol/ring.ts';
-import type { EngineStats } from '../../src/protocol/stats.ts';
+import type { EngineConfig } from '../../src/protocol/base/config.ts';
+import type { EngineStats } from '../../src/protocol/base/stats.ts';
+import { ringPosition } from '../../src/protocol/table/ring.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
-import { pushGossipRounds, transmitLimit } from '../../src/protocol/math.ts';
+import { pushGossipRounds, transmitLimit } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Group, type GroupOptions, type TestNode, text } from '../helpers/pair.ts';
 

@@ -1,7 +1,7 @@
 // When timers are late, a node postpones work that can wait (protocol §24.6).
 import { describe, expect, it } from 'vitest';
-import type { Context } from '../../src/protocol/context.ts';
-import { Shedding } from '../../src/protocol/shedding.ts';
+import { Shedding } from '../../src/protocol/packets/shedding.ts';
+import type { Context } from '../../src/protocol/table/context.ts';
 import { Simulation } from '../../src/sim/index.ts';
 
 function shedding(isFast: boolean): { readonly shedding: Shedding; readonly stats: { ticksShed: number } } {

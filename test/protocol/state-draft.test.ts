@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
-import { StateDraft } from '../../src/protocol/state-draft.ts';
-import { Strangers } from '../../src/protocol/strangers.ts';
+import { StateDraft } from '../../src/protocol/sync/state-draft.ts';
+import { Strangers } from '../../src/protocol/table/unverified-members.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { readNodeState } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';

@@ -3,7 +3,7 @@ import { broadcastQueueSections } from '../../src/kernels/arenas/broadcast-queue
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import type { EngineKernels } from '../../src/kernels/contract.ts';
 import { HEADER, QUEUE_ENTRY, ROW, TABLE } from '../../src/kernels/layout.ts';
-import { lan } from '../../src/protocol/config.ts';
+import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { formatIp, parseIp } from '../../src/util/address.ts';
 import { bytesOf, textOf, toHex } from '../../src/util/bytes.ts';

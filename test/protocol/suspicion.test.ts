@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Awareness } from '../../src/protocol/awareness.ts';
-import { Suspicion } from '../../src/protocol/suspicion.ts';
-import { SUSPICIONS_KEPT, SuspicionLog } from '../../src/protocol/suspicion-log.ts';
+import { Awareness } from '../../src/protocol/base/awareness.ts';
+import { Suspicion } from '../../src/protocol/table/suspicion.ts';
+import { SUSPICIONS_KEPT, SuspicionLog } from '../../src/protocol/table/suspicion-log.ts';
 
 const LAN = { suspicionMult: 4, suspicionMaxTimeoutMult: 6, probeIntervalMs: 1000 };
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SeenSet } from '../../src/protocol/seen-set.ts';
-import { TIMER, Timers } from '../../src/protocol/timers.ts';
+import { TIMER, Timers } from '../../src/protocol/base/timers.ts';
+import { SeenSet } from '../../src/protocol/gossip/seen-set.ts';
 
 describe('Timers', () => {
   it('timers fire by time, and those that are due together in the order in which they were made', () => {

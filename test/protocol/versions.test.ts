@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { isAllowed, type Network, parseCidr } from '../../src/protocol/cidr.ts';
-import { VersionCheck } from '../../src/protocol/versions.ts';
+import { isAllowed, type Network, parseCidr } from '../../src/protocol/base/cidr.ts';
+import { VersionCheck } from '../../src/protocol/sync/versions.ts';
 import { parseIp } from '../../src/util/address.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { pair } from '../helpers/pair.ts';

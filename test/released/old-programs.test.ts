@@ -1,9 +1,9 @@
 // Programs that were written against 83dd618, for behaviour that its names alone do not show.
 import { BoundsChecker, Simulation } from 'hearsay/sim';
 import { expect, it } from 'vitest';
-import type { HostLink } from '../../src/cluster/link.ts';
-import { driveMaps } from '../../src/cluster/map-host.ts';
-import { systemClock } from '../../src/cluster/system-clock.ts';
+import { driveMaps } from '../../src/cluster/features/map-host.ts';
+import type { HostLink } from '../../src/cluster/link/link.ts';
+import { systemClock } from '../../src/cluster/link/system-clock.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 
 function pair(): Simulation {

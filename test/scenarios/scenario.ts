@@ -1,7 +1,7 @@
 import type { BackendName } from '../../src/kernels/contract.ts';
-import { type EngineConfig, PROFILES, type ProfileName } from '../../src/protocol/config.ts';
-import { isMemberEvent, type MemberEventName } from '../../src/protocol/events.ts';
-import type { GossipEvent } from '../../src/protocol/types.ts';
+import { type EngineConfig, PROFILES, type ProfileName } from '../../src/protocol/base/config.ts';
+import { isMemberEvent, type MemberEventName } from '../../src/protocol/base/events.ts';
+import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type Address, formatAddress, parseAddress } from '../../src/util/address.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Group, type Observer, type TestNode } from '../helpers/pair.ts';
@@ -170,7 +170,7 @@ export class Scenario implements Observer {
 const COMMANDS = {
   /**
    * `start a b c`: members that know each other. `probers=a`: only a probes, so that the log is short.
-   * `profile=fast`: another profile than lan. `indirectChecks=1`: any value of src/protocol/tuning.ts.
+   * `profile=fast`: another profile than lan. `indirectChecks=1`: any value of src/protocol/base/tuning.ts.
    */
   start(scenario: Scenario, args: readonly string[]) {
     const settings = args.filter((arg) => arg.includes('=')).map((arg) => arg.split('=') as [string, string]);

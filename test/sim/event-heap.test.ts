@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { EventHeap } from '../../src/sim/event-heap.ts';
+import { EventHeap } from '../../src/sim/time/event-heap.ts';
 
 it('events come in order of time, and those of the same time in the order in which they were added', () => {
   fc.assert(

@@ -2,11 +2,11 @@
 // between them, which pass on neither the extension word nor the layers.
 import { describe, expect, it } from 'vitest';
 import { DIGEST } from '../../src/kernels/layout.ts';
-import { coordinates } from '../../src/layers/coordinates.ts';
+import { coordinates } from '../../src/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../src/layers/index.ts';
 import type { LayerSetup } from '../../src/protocol/layer.ts';
-import { Roster } from '../../src/protocol/roster.ts';
-import { Strangers } from '../../src/protocol/strangers.ts';
+import { Roster } from '../../src/protocol/table/table-view.ts';
+import { Strangers } from '../../src/protocol/table/unverified-members.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { START_BIT, STATUS } from '../../src/wire/constants.ts';

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { runMapTrial } from '../../src/sim/index.ts';
-import { MapStore } from '../../src/state/map-store.ts';
+import { MapStore } from '../../src/state/store/map-store.ts';
 
 /**
  * Seeds that found a bug during development: an expired value that let an older one through, a tombstone that

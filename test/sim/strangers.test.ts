@@ -2,7 +2,7 @@
 // Thousands of invented members in a cluster of twelve, told by members that lie. Failure detection must stay
 // as fast as before, and new members can still join.
 import { describe, expect, it, vi } from 'vitest';
-import { Strangers } from '../../src/protocol/strangers.ts';
+import { Strangers } from '../../src/protocol/table/unverified-members.ts';
 import type { SimNode } from '../../src/sim/index.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { madeUpMembers } from '../../src/sim/trial/lies.ts';

@@ -1,6 +1,6 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
-import type { SimNode } from '../../src/sim/sim-node.ts';
+import type { SimNode } from '../../src/sim/node/sim-node.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { zonedCluster, zoneOfName } from '../helpers/zones.ts';
 

@@ -4,8 +4,8 @@
 //   RECORD=1 node_modules/.bin/vitest run test/wire/settled.test.ts
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../src/layers/average-message.ts';
-import { encodeCoordinate, parseCoordinate } from '../../src/layers/coordinate-message.ts';
+import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../src/layers/averaging/average-message.ts';
+import { encodeCoordinate, parseCoordinate } from '../../src/layers/coordinates/coordinate-message.ts';
 import {
   BEAT,
   encodeGuest,
@@ -17,7 +17,7 @@ import {
   textField,
   words,
 } from '../../src/layers/leaves/message.ts';
-import { encodeLetter, LETTER, parseLetter } from '../../src/layers/letter.ts';
+import { encodeLetter, LETTER, parseLetter } from '../../src/layers/messages/envelope.ts';
 import { Replicator } from '../../src/state/replicator.ts';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';

@@ -1,7 +1,7 @@
 // Delta push-pulls with as many rows as a table may hold; compressed ones with many times more; and one that
 // asks for five million.
 import { chooseBackend } from '../../../modules/kernels/backend.js';
-import { lan } from '../../../modules/protocol/config.js';
+import { lan } from '../../../modules/protocol/base/config.js';
 import { GossipEngine } from '../../../modules/protocol/engine.js';
 import { pack } from '../../../modules/wire/stream-job.js';
 import { decodeSync, EMPTY_PARTS, encodeSync, SYNC_PART } from '../../../modules/wire/sync-message.js';

@@ -5,8 +5,8 @@ import { isEmptyList, type Question } from '../api/blocking.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
 import { isOn, parameter } from '../http/query.ts';
-import { warningHeaders } from '../saved-files.ts';
 import { entriesBelow, type KvEntry, readEntry, VALUE_BYTES_MAX, writeEntry } from '../services/kv-store.ts';
+import { warningHeaders } from '../system/saved-files.ts';
 import { answerList, type ConsulContext, LISTED } from './asked.ts';
 import { KvIndex } from './kv-index.ts';
 

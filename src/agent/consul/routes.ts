@@ -3,7 +3,7 @@ import { BlockingQueries } from '../api/blocking.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
-import { NOT_SAVED, warningHeaders } from '../saved-files.ts';
+import { NOT_SAVED, warningHeaders } from '../system/saved-files.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';
 import { aboutService, catalogRoutes } from './catalog.ts';

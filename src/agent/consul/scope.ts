@@ -1,4 +1,4 @@
-import { describe } from '../../cluster/describe.ts';
+import { describe } from '../../cluster/input/describe.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';

@@ -1,7 +1,7 @@
-import { systemClock } from '../../cluster/system-clock.ts';
+import { systemClock } from '../../cluster/link/system-clock.ts';
 import { formatHostPort } from '../../util/address.ts';
 import type { AgentContext } from '../context.ts';
-import { addressOf } from '../http-settings.ts';
+import { addressOf } from '../settings/http-settings.ts';
 import type { Settings } from '../settings/table.ts';
 import { Names } from './names.ts';
 import { Responder } from './responder.ts';

@@ -1,4 +1,4 @@
-import { describe } from '../../cluster/describe.ts';
+import { describe } from '../../cluster/input/describe.ts';
 import { parseBoolean, parseChoice, parseDuration } from '../../util/parse.ts';
 import { decodeText } from '../input/text.ts';
 import { HttpError } from './answers.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
-import { DEFAULT_PORT } from '../../cluster/resolve.ts';
+import { DEFAULT_PORT } from '../../cluster/input/resolve.ts';
 import { formatAddress, parseIp } from '../../util/address.ts';
 
 /** What Kubernetes puts into each pod. */

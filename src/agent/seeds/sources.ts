@@ -1,5 +1,5 @@
 import dns from 'node:dns/promises';
-import { DEFAULT_PORT, parseHostPort, resolveHost } from '../../cluster/resolve.ts';
+import { DEFAULT_PORT, parseHostPort, resolveHost } from '../../cluster/input/resolve.ts';
 import { formatAddress } from '../../util/address.ts';
 import { parseList } from '../../util/parse.ts';
 import { runScript } from '../handlers/run-script.ts';

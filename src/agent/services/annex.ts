@@ -1,4 +1,4 @@
-import { isRecord } from '../../cluster/checks.ts';
+import { isRecord } from '../../cluster/input/checks.ts';
 import type { Instance } from '../../index.ts';
 import { encodeRecord } from '../../registry/record.ts';
 import { type Announcement, toAnnounced } from '../../registry/registration.ts';

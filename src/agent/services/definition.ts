@@ -1,4 +1,4 @@
-import { isRecord } from '../../cluster/checks.ts';
+import { isRecord } from '../../cluster/input/checks.ts';
 import { encodeRecord } from '../../registry/record.ts';
 import { toAnnounced } from '../../registry/registration.ts';
 import { parseAddressParts } from '../../util/address.ts';

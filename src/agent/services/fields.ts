@@ -1,5 +1,5 @@
-import { isRecord } from '../../cluster/checks.ts';
-import { describe } from '../../cluster/describe.ts';
+import { isRecord } from '../../cluster/input/checks.ts';
+import { describe } from '../../cluster/input/describe.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { closest } from '../../util/misspelling.ts';
 import {

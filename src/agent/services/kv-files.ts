@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterMap, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../context.ts';
-import type { SavedFile, SavedFiles } from '../saved-files.ts';
+import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 /**
  * The KV store on disk. `kv.snapshot` has all keys and follows each change with a delay. `kv.recent` is a

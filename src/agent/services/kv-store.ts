@@ -1,5 +1,5 @@
 import type { Cluster, ClusterMap } from '../../index.ts';
-import { NOT_SAVED } from '../saved-files.ts';
+import { NOT_SAVED } from '../system/saved-files.ts';
 import type { KvFiles } from './kv-files.ts';
 import { SecondCopy } from './second-copy.ts';
 

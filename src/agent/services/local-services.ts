@@ -6,7 +6,7 @@ import type { CheckResult } from '../checks/run.ts';
 import { CheckHost, RunningCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../context.ts';
 import { withOneTimer } from '../one-timer.ts';
-import type { SavedFile } from '../saved-files.ts';
+import type { SavedFile } from '../system/saved-files.ts';
 import { announcementOf } from './annex.ts';
 import type { CheckDefinition, CheckStatus, CheckWay, ServiceDefinition } from './definition.ts';
 

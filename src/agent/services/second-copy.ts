@@ -1,4 +1,4 @@
-import { zoneNameOf } from '../../cluster/zone-name.ts';
+import { zoneNameOf } from '../../cluster/features/zone-name.ts';
 import type { Cluster, ClusterMap } from '../../index.ts';
 
 /** Time for one member to take a copy, ms, and members that are tried for one write. */

@@ -1,10 +1,10 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from '../../cluster/whole-file.ts';
+import { writeWhole } from '../../cluster/features/whole-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
-import type { SavedFile } from '../saved-files.ts';
 import type { Settings } from '../settings/table.ts';
+import type { SavedFile } from '../system/saved-files.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { KvFiles } from './kv-files.ts';
 import type { LocalServices } from './local-services.ts';

@@ -1,5 +1,5 @@
-import { isRecord, parseKey } from '../../cluster/checks.ts';
-import { describe } from '../../cluster/describe.ts';
+import { isRecord, parseKey } from '../../cluster/input/checks.ts';
+import { describe } from '../../cluster/input/describe.ts';
 import { parseAddressParts } from '../../util/address.ts';
 import {
   formatDuration,

@@ -1,4 +1,4 @@
-import { DEFAULT_PORT, parseHostPort } from '../../cluster/resolve.ts';
+import { DEFAULT_PORT, parseHostPort } from '../../cluster/input/resolve.ts';
 import { parseList, plainName } from '../../util/parse.ts';
 import { HANDLER_MEANING, parseHandler } from '../handlers/handler.ts';
 import { COMPAT_NAMES } from '../metrics/compat.ts';

@@ -1,14 +1,14 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { resolveOptions } from '../../cluster/resolve-options.ts';
+import { resolveOptions } from '../../cluster/input/resolve-options.ts';
 import { INSTANCES_MAX } from '../../registry/record.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { readCertificate } from '../http/certificate.ts';
 import { chooseServer } from '../http/listen.ts';
-import { httpOptions } from '../http-settings.ts';
 import type { Warn } from '../input/text.ts';
-import { clusterOptions, readKeys } from '../options.ts';
 import { CHECKS_MAX } from '../services/local-services.ts';
+import { httpOptions } from './http-settings.ts';
+import { clusterOptions, readKeys } from './options.ts';
 import { type ReadSettings, readSettings, type SettingsSources } from './read.ts';
 import type { Settings } from './table.ts';
 

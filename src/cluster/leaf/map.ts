@@ -1,6 +1,6 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import { AS_IS, MS, readOptions } from '../../util/options.ts';
-import { dataArgument, msArgument, optionsArgument } from '../arguments.ts';
+import { dataArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { type LeafQuestion, parseMixed, piecesOf } from './question.ts';
 
 /** Asks the program of a core member. */

@@ -1,6 +1,6 @@
 import type { ServiceStatus } from '../../registry/types.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { stopped } from '../endings.ts';
+import { stopped } from '../link/abort.ts';
 import type { LeafQuestion, LeafService } from './question.ts';
 
 /** How long register() waits for a core member, ms. */

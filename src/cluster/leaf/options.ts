@@ -5,8 +5,8 @@ import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../util/options.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../wire/label.ts';
-import { isAbortSignal, isRecord, parseKey, seedProblems } from '../checks.ts';
-import { complaint } from '../describe.ts';
+import { isAbortSignal, isRecord, parseKey, seedProblems } from '../input/checks.ts';
+import { complaint } from '../input/describe.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). */
 export interface LeafOptions {

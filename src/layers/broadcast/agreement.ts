@@ -1,6 +1,6 @@
 import type { LayerView, MemberDigest } from '../../protocol/layer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import type { Agreement } from '../reports.ts';
+import type { Agreement } from '../reports/reports.ts';
 import { answersOf } from './combine.ts';
 import { membersOf, type Tally } from './tally.ts';
 

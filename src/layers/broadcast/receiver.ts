@@ -1,6 +1,6 @@
 import type { LayerPort } from '../../protocol/layer.ts';
 import { textOf } from '../../util/bytes.ts';
-import { OUTCOME } from '../questions.ts';
+import { OUTCOME } from '../messages/questions.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';

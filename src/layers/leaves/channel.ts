@@ -1,6 +1,6 @@
 import { concatBytes } from '../../util/bytes.ts';
 import { encodeGuest, GUEST, type GuestMessage } from './message.ts';
-import type { Patience } from './patience.ts';
+import type { Patience } from './retransmit-timeout.ts';
 
 /** Bytes of a letter in one packet. */
 const PART_BYTES = 1200;

@@ -3,9 +3,9 @@ import { type Address, socketHost } from '../../util/address.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { countOf, idOf, lifeOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
+import { type Guest, Guests } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
-import { type Guest, Guests } from './guests.ts';
 import {
   CORE,
   encodeLetter,

@@ -1,6 +1,6 @@
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { ClusterMap } from '../../cluster/map.ts';
-import type { Member } from '../../cluster/member.ts';
+import type { ClusterMap } from '../../cluster/features/map.ts';
+import type { Member } from '../../cluster/members/member.ts';
 import { textOf } from '../../util/bytes.ts';
 import { type CallId, type CallKind, DELETED, type Life, type Report, type View } from './history.ts';
 

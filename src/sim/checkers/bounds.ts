@@ -1,6 +1,6 @@
 import { HEADER, QUEUE, QUEUE_ENTRY, TABLE } from '../../kernels/layout.ts';
-import { transmitLimit } from '../../protocol/math.ts';
-import type { SimNode } from '../sim-node.ts';
+import { transmitLimit } from '../../protocol/base/math.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /** Largest datagram of IPv4. */

@@ -1,6 +1,6 @@
-import type { GossipEvent } from '../../protocol/types.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /** How long a broadcast may take when nothing is wrong, ms. */

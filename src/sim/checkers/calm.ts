@@ -1,7 +1,7 @@
-import { transmitLimit } from '../../protocol/math.ts';
-import { PROOF_PERIODS } from '../../protocol/prober.ts';
-import type { GossipEvent } from '../../protocol/types.ts';
-import type { SimNode } from '../sim-node.ts';
+import { transmitLimit } from '../../protocol/base/math.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import { PROOF_PERIODS } from '../../protocol/probe/prober.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { GossipEvent } from '../../protocol/types.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**

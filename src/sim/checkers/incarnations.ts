@@ -1,6 +1,6 @@
-import type { GossipEvent } from '../../protocol/types.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
 import { STATUS } from '../../wire/constants.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**

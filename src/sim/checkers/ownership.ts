@@ -1,7 +1,7 @@
 import type { Interner } from '../../kernels/contract.ts';
 import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**

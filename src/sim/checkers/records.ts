@@ -1,10 +1,10 @@
-import { supersedes } from '../../state/precedence.ts';
 import type { StateEntry } from '../../state/reconcile/port.ts';
-import { copyEntry, decodeValue, nodeOf, parseKey, SPACE } from '../../state/record.ts';
-import { KIND } from '../../state/record-table.ts';
 import type { ReplicatedMap } from '../../state/replicated-map.ts';
+import { supersedes } from '../../state/store/precedence.ts';
+import { copyEntry, decodeValue, nodeOf, parseKey, SPACE } from '../../state/store/record.ts';
+import { KIND } from '../../state/store/record-table.ts';
 import { latin1 } from '../../util/bytes.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 
 interface Written {
   readonly node: SimNode;

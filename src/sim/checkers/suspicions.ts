@@ -1,6 +1,6 @@
-import type { EngineStats } from '../../protocol/stats.ts';
-import type { GossipEvent } from '../../protocol/types.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { EngineStats } from '../../protocol/base/stats.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 interface Counts {

@@ -1,6 +1,6 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { Prng } from '../../util/prng.ts';
-import { flipFlop, lossAt, oneWay, slow } from '../network.ts';
+import { flipFlop, lossAt, oneWay, slow } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
 import { drawFalseState, drawLie, LIAR } from './lies.ts';
 import { type Fault, SAFETY_PERIODS } from './parameters.ts';

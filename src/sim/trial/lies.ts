@@ -1,4 +1,4 @@
-import type { MemberInfo } from '../../protocol/types.ts';
+import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';

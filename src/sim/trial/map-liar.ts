@@ -1,6 +1,6 @@
-import type { MapStore } from '../../state/map-store.ts';
-import { encodeValue, nodeOf, recordKey, SPACE, type Space } from '../../state/record.ts';
-import { KIND } from '../../state/record-table.ts';
+import type { MapStore } from '../../state/store/map-store.ts';
+import { encodeValue, nodeOf, recordKey, SPACE, type Space } from '../../state/store/record.ts';
+import { KIND } from '../../state/store/record-table.ts';
 import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 

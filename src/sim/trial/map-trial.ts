@@ -4,7 +4,7 @@ import { concatBytes } from '../../util/bytes.ts';
 import { asIs, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { RecordChecker } from '../checkers/records.ts';
-import { LATENCY, lossAt } from '../network.ts';
+import { LATENCY, lossAt } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
 import { tellLie } from './map-liar.ts';
 import { type Playable, play } from './play.ts';

@@ -1,6 +1,6 @@
-import type { EngineConfig, ProfileName } from '../../protocol/config.ts';
+import type { EngineConfig, ProfileName } from '../../protocol/base/config.ts';
 import { Prng } from '../../util/prng.ts';
-import { LATENCY, type NetworkOptions } from '../network.ts';
+import { LATENCY, type NetworkOptions } from '../network/network.ts';
 
 /** A fault that lasts for a while. Times are protocol periods from the start of the safety phase. */
 export interface Fault {

@@ -1,14 +1,14 @@
 import type { BackendName } from '../../kernels/contract.ts';
 import { TABLE } from '../../kernels/layout.ts';
-import type { EngineConfig } from '../../protocol/config.ts';
+import type { EngineConfig } from '../../protocol/base/config.ts';
 import {
   pushGossipRounds,
   pushPullScaleMs,
   scaledProbeIntervalMs,
   suspicionTimeoutMs,
   worstDetectionPeriods,
-} from '../../protocol/math.ts';
-import { tuningOf } from '../../protocol/tuning.ts';
+} from '../../protocol/base/math.ts';
+import { tuningOf } from '../../protocol/base/tuning.ts';
 import { sameEndpoint } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
 import type { HearsayError } from '../../util/errors.ts';
@@ -21,7 +21,7 @@ import { IncarnationChecker } from '../checkers/incarnations.ts';
 import { OwnershipChecker } from '../checkers/ownership.ts';
 import { SuspicionChecker } from '../checkers/suspicions.ts';
 import { TombstoneChecker } from '../checkers/tombstones.ts';
-import type { SimNode } from '../sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
 import { momentsOf } from './faults.ts';
 import { drawTrial, SAFETY_PERIODS, type TrialParameters } from './parameters.ts';

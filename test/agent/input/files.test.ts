@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
-import { httpOptions, readTokens } from '../../../src/agent/http-settings.ts';
-import { clusterOptions, readKeys } from '../../../src/agent/options.ts';
+import { httpOptions, readTokens } from '../../../src/agent/settings/http-settings.ts';
+import { clusterOptions, readKeys } from '../../../src/agent/settings/options.ts';
 import { verifiedSettings } from '../../../src/agent/settings/verify.ts';
-import { silentLogger } from '../../../src/cluster/logger.ts';
-import { resolveOptions } from '../../../src/cluster/resolve-options.ts';
+import { silentLogger } from '../../../src/cluster/events/logger.ts';
+import { resolveOptions } from '../../../src/cluster/input/resolve-options.ts';
 
 const KEY = 'AQEBAQEBAQEBAQEBAQEBAQ==';
 const folder = mkdtempSync(join(tmpdir(), 'hearsay-input-'));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { urlOf } from '../../../src/agent/client.ts';
-import { parseKey } from '../../../src/cluster/checks.ts';
+import { parseKey } from '../../../src/cluster/input/checks.ts';
 import { parseAddressParts } from '../../../src/util/address.ts';
 import {
   formatDuration,

@@ -1,5 +1,5 @@
 import type { Suspicion, SuspicionStep } from '../../../src/agent/view/messages.ts';
-import { ceilLog10, confirmationsWanted, remainingSuspicionMs } from '../../../src/protocol/math.ts';
+import { ceilLog10, confirmationsWanted, remainingSuspicionMs } from '../../../src/protocol/base/math.ts';
 import type { Prng } from '../../../src/util/prng.ts';
 import type { Invented } from './members.ts';
 

@@ -2,8 +2,8 @@
 // What counters, sets and registers cost after a long history.
 import { describe, expect, it, vi } from 'vitest';
 import { Simulation } from '../../../src/sim/index.ts';
-import { FOLDED_MIN } from '../../../src/state/counter-folds.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
+import { FOLDED_MIN } from '../../../src/state/store/counter-folds.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 import { mapCluster, untilSame } from './simulated.ts';
 

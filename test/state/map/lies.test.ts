@@ -3,11 +3,11 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { Simulation } from '../../../src/sim/index.ts';
-import type { MapStore } from '../../../src/state/map-store.ts';
 import { StateHash } from '../../../src/state/reconcile/hashes.ts';
-import { encodeValue, recordKey, SPACE, type Space, tagOf, writerOf } from '../../../src/state/record.ts';
-import { KIND } from '../../../src/state/record-table.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
+import type { MapStore } from '../../../src/state/store/map-store.ts';
+import { encodeValue, recordKey, SPACE, type Space, tagOf, writerOf } from '../../../src/state/store/record.ts';
+import { KIND } from '../../../src/state/store/record-table.ts';
 import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
 import { type MapCluster, mapCluster, untilSame } from './simulated.ts';
 

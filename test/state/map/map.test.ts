@@ -1,8 +1,8 @@
 // The replicated map on simulated nodes: reading, writing, and convergence.
 import { describe, expect, it } from 'vitest';
 import type { StateEntry } from '../../../src/state/reconcile/port.ts';
-import { copyEntry, recordKey, SPACE } from '../../../src/state/record.ts';
 import type { MapChange, MapConflict } from '../../../src/state/replicated-map.ts';
+import { copyEntry, recordKey, SPACE } from '../../../src/state/store/record.ts';
 import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
 import type { HearsayError } from '../../../src/util/errors.ts';
 import { mapCluster, untilSame } from './simulated.ts';

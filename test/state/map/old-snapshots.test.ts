@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { ClusterMap } from '../../../src/cluster/map.ts';
+import type { ClusterMap } from '../../../src/cluster/features/map.ts';
 import { Simulation } from '../../../src/sim/index.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'hearsay-old-'));

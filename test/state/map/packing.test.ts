@@ -1,6 +1,6 @@
 // Messages of exchanges are packed for members that can read them.
 import { describe, expect, it } from 'vitest';
-import { packMessage, unpackMessage } from '../../../src/state/packing.ts';
+import { packMessage, unpackMessage } from '../../../src/state/replication/packing.ts';
 import { Replicator } from '../../../src/state/replicator.ts';
 import { mapCluster } from './simulated.ts';
 

@@ -2,8 +2,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { MapMail } from '../../../src/layers/maps.ts';
-import { ByteHeap, blockBytes } from '../../../src/state/byte-heap.ts';
-import { HybridClock } from '../../../src/state/clock.ts';
+import { readRumors } from '../../../src/state/replication/rumors.ts';
+import { ByteHeap, blockBytes } from '../../../src/state/store/byte-heap.ts';
+import { HybridClock } from '../../../src/state/store/clock.ts';
 import {
   decodeValue,
   dotOf,
@@ -17,10 +18,9 @@ import {
   SPACE,
   tagOf,
   writerOf,
-} from '../../../src/state/record.ts';
-import { KIND } from '../../../src/state/record-table.ts';
-import { readRumors } from '../../../src/state/rumors.ts';
-import { SlotSets } from '../../../src/state/slot-sets.ts';
+} from '../../../src/state/store/record.ts';
+import { KIND } from '../../../src/state/store/record-table.ts';
+import { SlotSets } from '../../../src/state/store/slot-sets.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 import { Prng } from '../../../src/util/prng.ts';
 import { mapCluster, untilSame } from './simulated.ts';

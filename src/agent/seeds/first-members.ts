@@ -1,0 +1,26 @@
+import { formatHostPort } from '../../util/address.ts';
+import { AgentClient } from '../client.ts';
+import type { Settings } from '../settings/table.ts';
+import { findAgents } from '../system/places.ts';
+import { parseSource } from './sources.ts';
+
+/** Whom the agent joins. */
+export interface FirstMembers {
+  /** Addresses and host names. MemberFinder knows the other ways to find members. */
+  readonly seeds: readonly string[];
+  /** What the log calls them. */
+  readonly through: string;
+}
+
+/** Without a setting the first agent of this machine: so two agents need no settings to find each other. */
+export async function findFirstMembers({ join, alone }: Settings): Promise<FirstMembers> {
+  if (join) return { seeds: join.filter((way) => !parseSource(way)), through: join.join(', ') };
+  const [first] = alone ? [] : await findAgents();
+  if (!first) return { seeds: [], through: '' };
+  const { Config, Member } = await AgentClient.ofSocket(first.socket).json<{
+    readonly Config: { readonly NodeName: string };
+    readonly Member: { readonly Addr: string; readonly Port: number };
+  }>('GET', '/v1/agent/self');
+  const through = `${Config.NodeName}, the first agent of this machine`;
+  return { seeds: [formatHostPort(Member.Addr, Member.Port)], through };
+}

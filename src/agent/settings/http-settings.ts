@@ -1,0 +1,63 @@
+import { HearsayError } from '../../index.ts';
+import { parseAddressParts } from '../../util/address.ts';
+import type { ListenOptions } from '../http/listen.ts';
+import { checkProtection } from '../http/protection.ts';
+import { tokensIn } from '../input/secrets.ts';
+import { readText, type Warn } from '../input/text.ts';
+import { HTTP_PORT } from '../system/places.ts';
+import type { Settings } from './table.ts';
+
+/** Ports that the agents of one machine take one after the other. */
+const HTTP_PORTS = 16;
+/** Where programs look for Consul. */
+const CONSUL_PORT = 8500;
+
+/** Where the HTTP server listens and whom it serves, by the settings. */
+export function httpOptions(settings: Settings, warn?: Warn): Omit<ListenOptions, 'routes'> {
+  const { httpServer, httpCertificate, httpKey, httpName, behindProxy, allowRemoteWrite } = settings;
+  if ((httpCertificate === undefined) !== (httpKey === undefined)) {
+    throw invalid('httpCertificate and httpKey go together: give both, or none');
+  }
+  const certificate = httpCertificate && httpKey ? { certFile: httpCertificate, keyFile: httpKey } : undefined;
+  const access = {
+    tokens: readTokens(settings, warn),
+    hostNames: httpName,
+    isBehindProxy: behindProxy,
+    allowsRemoteWrite: allowRemoteWrite,
+  };
+  const addresses = addressesOf(settings.http);
+  for (const { host } of addresses) checkProtection(host, access, certificate);
+  const [first] = addresses;
+  const alsoAt = first && settings.consulCompat ? [{ host: first.host, port: CONSUL_PORT }] : [];
+  return { addresses, alsoAt, server: httpServer, access, ...(certificate ? { certificate } : {}) };
+}
+
+/** The tokens of the file, one on each line. */
+export function readTokens({ httpTokens }: Settings, warn: Warn = () => undefined): readonly string[] {
+  if (httpTokens === undefined) return [];
+  try {
+    return tokensIn(readText(httpTokens), warn);
+  } catch (error) {
+    throw invalid(`httpTokens: ${(error as Error).message}`);
+  }
+}
+
+export function addressesOf(http: string | undefined): ListenOptions['addresses'] {
+  const host = '127.0.0.1';
+  if (http === 'off') return [];
+  if (http === undefined) {
+    const ports = [...Array.from({ length: HTTP_PORTS }, (_, i) => HTTP_PORT + i), 0];
+    return ports.map((port) => ({ host, port }));
+  }
+  return [addressOf(http, HTTP_PORT)];
+}
+
+/** `8600`, `:8600`, `10.0.0.1` or `10.0.0.1:8600`. A port alone is one of this machine only. */
+export function addressOf(text: string, defaultPort: number): { readonly host: string; readonly port: number } {
+  const { host = '127.0.0.1', port = defaultPort } = parseAddressParts(text) ?? {};
+  return { host: host || '0.0.0.0', port };
+}
+
+function invalid(message: string): HearsayError {
+  return new HearsayError('ERR_CONFIG_INVALID', message);
+}

@@ -1,0 +1,50 @@
+import { HearsayError } from '../../index.ts';
+import type { AgentContext } from '../context.ts';
+import type { AgentLogbook } from '../log.ts';
+import type { ReadSettings } from './read.ts';
+import { shownSettings } from './show.ts';
+import { allSettings, type SettingName, type Settings } from './table.ts';
+
+/** The settings in use. They can be read again while the agent runs; some of them count at once. */
+export class LiveSettings {
+  #read: ReadSettings;
+  readonly #readAgain: () => ReadSettings;
+  readonly #log: AgentLogbook;
+
+  constructor(read: ReadSettings, readAgain: () => ReadSettings, log: AgentLogbook) {
+    this.#read = read;
+    this.#readAgain = readAgain;
+    this.#log = log;
+  }
+
+  get values(): Settings {
+    return this.#read.values;
+  }
+
+  /** With their origins, without secrets. */
+  get shown(): AgentContext['settings'] {
+    return shownSettings(this.#read);
+  }
+
+  /** Answers which settings have changed and count now. Throws when one of them is wrong: then all stay. */
+  reload(): readonly SettingName[] {
+    const next = this.#readAgain();
+    if (next.problems.length > 0) throw new HearsayError('ERR_CONFIG_INVALID', next.problems.join('; '));
+    for (const warning of next.warnings) this.#log.warn({}, warning);
+    const { values, origins } = this.#read;
+    const live: SettingName[] = [];
+    for (const [name, { isLive }] of allSettings()) {
+      if (JSON.stringify(values[name]) === JSON.stringify(next.values[name])) continue;
+      if (isLive) live.push(name);
+      else this.#log.warn({}, `the new value of ${name} counts after a restart`);
+    }
+    const pick = (from: Readonly<Record<SettingName, unknown>>): object =>
+      Object.fromEntries(live.map((name) => [name, from[name]]));
+    this.#read = {
+      ...this.#read,
+      values: { ...values, ...pick(next.values) },
+      origins: { ...origins, ...pick(next.origins) },
+    };
+    return live;
+  }
+}

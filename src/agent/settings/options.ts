@@ -1,0 +1,56 @@
+import { type ClusterOptions, HearsayError, type Logger } from '../../index.ts';
+import { keysIn } from '../input/secrets.ts';
+import { readText, type Warn } from '../input/text.ts';
+import type { Settings } from './table.ts';
+
+/** Who looks in the morning sees what failed in the night. Serf keeps them as long. */
+const KEEP_GONE_MS = 24 * 3600 * 1000;
+
+/** The options of the Cluster that these settings mean. */
+export function clusterOptions(settings: Settings, seeds: readonly string[], logger: Logger): ClusterOptions {
+  const { name, bind, advertise, profile, tags, zone, label, allowedCidrs, tuning, serfPool } = settings;
+  const keys = readKeys(settings);
+  return withoutUndefined({
+    name,
+    bind,
+    advertise,
+    seeds,
+    profile,
+    tags,
+    zone,
+    label,
+    allowedCidrs,
+    tuning: { keepGoneMs: KEEP_GONE_MS, ...tuning },
+    serfPool,
+    keys: keys.length > 0 ? keys : undefined,
+    verifyIncoming: settings.verifyIncoming,
+    verifyOutgoing: settings.verifyOutgoing,
+    rejoinIntervalMs: settings.rejoinInterval,
+    logger,
+  });
+}
+
+/**
+ * The keys of the settings, and those of the file. Once the file exists it counts alone: it follows each
+ * rotation.
+ */
+export function readKeys(
+  { keys = [], keysFile }: Pick<Settings, 'keys' | 'keysFile'>,
+  warn: Warn = () => undefined,
+): readonly string[] {
+  if (keysFile === undefined) return keys;
+  try {
+    return keysIn(readText(keysFile), warn);
+  } catch (error) {
+    const { message, cause } = error as Error;
+    // The agent writes it after the first start.
+    if ((cause as NodeJS.ErrnoException | undefined)?.code === 'ENOENT' && keys.length > 0) return keys;
+    throw new HearsayError('ERR_CONFIG_INVALID', `keysFile: ${message}`);
+  }
+}
+
+type Possible<T> = { readonly [K in keyof T]: T[K] | undefined };
+
+function withoutUndefined(options: Possible<ClusterOptions>): ClusterOptions {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as ClusterOptions;
+}

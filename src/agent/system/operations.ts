@@ -1,0 +1,109 @@
+import { HearsayError } from '../../index.ts';
+import { healthRoutes } from '../api/health.ts';
+import type { AgentContext } from '../context.ts';
+import { startDns } from '../dns/dns.ts';
+import type { DnsServer } from '../dns/server.ts';
+import { parseHandler } from '../handlers/handler.ts';
+import { Handlers } from '../handlers/handlers.ts';
+import { listen } from '../http/listen.ts';
+import type { HttpServer } from '../http/port.ts';
+import { metricsRoutes } from '../metrics/routes.ts';
+import { MemberFinder } from '../seeds/member-finder.ts';
+import { parseSource } from '../seeds/sources.ts';
+import { ServiceSources } from '../services/sources.ts';
+import { addressesOf } from '../settings/http-settings.ts';
+import type { Settings } from '../settings/table.ts';
+import { Systemd } from './systemd.ts';
+
+/**
+ * What connects the agent with the machine that it runs on: scripts, systemd, monitoring, lists of members.
+ */
+export class Operations {
+  readonly #agent: AgentContext;
+  readonly #systemd: Systemd;
+  readonly #handlers: Handlers;
+  readonly #finder: MemberFinder;
+  readonly #services: ServiceSources;
+  #monitoring: HttpServer | undefined;
+  #dns: DnsServer | undefined;
+
+  constructor(agent: AgentContext, settings: Settings) {
+    const { join = [], handlers = [] } = settings;
+    this.#agent = agent;
+    this.#services = new ServiceSources(agent, settings);
+    this.#systemd = new Systemd(agent.log);
+    this.#handlers = new Handlers(agent.cluster, agent.log, handlers.map(parseHandler));
+    this.#finder = new MemberFinder(
+      agent.cluster,
+      agent.log,
+      join.flatMap((way) => parseSource(way) ?? []),
+    );
+    agent.metricSources.push(() => this.#handlers.metrics());
+  }
+
+  /** Loads what the last run has saved. No request may come before this. */
+  restore(settings: Settings): Promise<void> {
+    return this.#services.start(settings);
+  }
+
+  /** Resolves when members were looked for once. The agent is ready then, also when nobody was found. */
+  async start(settings: Settings): Promise<void> {
+    if (settings.metrics !== undefined) await this.#listen(settings.metrics);
+    // An agent can show that an instance has crashed only if it knew the instance before.
+    void this.#agent.catalog.open().catch(() => undefined);
+    this.#dns = await startDns(this.#agent, settings);
+    await this.#finder.start();
+  }
+
+  ready(): void {
+    this.#systemd.ready(this.#agent);
+  }
+
+  /** Something was sent to all members. */
+  broadcast(data: Uint8Array): void {
+    this.#handlers.broadcast(data);
+  }
+
+  async reload(settings: Settings): Promise<void> {
+    this.#systemd.reloading();
+    this.#handlers.replace((settings.handlers ?? []).map(parseHandler));
+    await this.#services
+      .apply(settings)
+      .catch((err: unknown) => this.#agent.log.error({ err }, 'services of the settings'));
+    this.#systemd.reloaded();
+  }
+
+  /** The agent begins to leave the cluster. */
+  leaving(): void {
+    this.#systemd.stopping();
+    this.#finder.stop();
+    void this.#dns?.close();
+  }
+
+  /** The agent has left. Scripts that hear of it have this time to end. */
+  async close(deadlineMs: number): Promise<void> {
+    await Promise.all([
+      this.#agent.files.close(),
+      this.#handlers.close(deadlineMs),
+      this.#monitoring?.close(deadlineMs),
+    ]);
+    this.#systemd.stop();
+  }
+
+  /**
+   * Opens the address for Prometheus and for orchestrators, which come from other machines and have no token.
+   * They may read what says nothing about single members.
+   */
+  async #listen(address: string): Promise<void> {
+    const routes = [...healthRoutes(this.#agent), ...metricsRoutes(this.#agent)];
+    const options = {
+      addresses: addressesOf(address),
+      routes: routes.map((route) => ({ ...route, access: 'open' as const })),
+      onFault: (err: unknown, request: string) => this.#agent.log.error({ err, request }, 'a request failed'),
+    };
+    this.#monitoring = await listen(options).catch((error: HearsayError) => {
+      throw new HearsayError(error.code, error.message.replace(/^http:/, 'metrics:'), { cause: error });
+    });
+    this.#agent.log.info({ addresses: this.#monitoring.addresses }, 'metrics and health for everybody');
+  }
+}

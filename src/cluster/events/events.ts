@@ -1,0 +1,153 @@
+import { channel } from 'node:diagnostics_channel';
+import { PROGRESS_EVENT } from '../../layers/broadcast/receiver.ts';
+import type { MemberEventName } from '../../protocol/base/events.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import { formatAddress } from '../../util/address.ts';
+import type { Member } from '../members/member.ts';
+import type { MemberHandle } from '../members/member-reader.ts';
+
+/** A message from the program of another member. */
+export interface Message {
+  /** Name of the sender; '' when the packet came from an address without a member. */
+  readonly from: string;
+  /** The address from which it came, `ip:port`. */
+  readonly address: string;
+  readonly data: Uint8Array;
+  /** 'packet' and 'stream' messages were sent to this node, a 'broadcast' to all members. */
+  readonly via: 'packet' | 'stream' | 'broadcast';
+}
+
+/** An event from a layer for the program (docs/layers.md). */
+export interface LayerMessage {
+  /** Name of the layer. */
+  readonly layer: string;
+  /** Name of the member that caused it; '' when there is none. */
+  readonly from: string;
+  readonly data: Uint8Array;
+}
+
+/** Another living process claims the name of a member. */
+export interface Conflict {
+  /** The known member, which keeps its name. */
+  readonly member: Member;
+  /** The other address, `ip:port`. */
+  readonly other: string;
+}
+
+/** How far a long broadcast is, which travels in parts. */
+export interface BroadcastProgress {
+  /** Name of the member that sends it; the sender hears of it too. */
+  readonly from: string;
+  /** Bytes that are here; at the sender those that have gone out. */
+  readonly done: number;
+  /** Bytes in all. */
+  readonly size: number;
+}
+
+/** What the engine reports for a layer. */
+export type LayerEvent = Extract<GossipEvent, { readonly type: 'layer' }>;
+
+export function messageOf(event: Extract<GossipEvent, { readonly type: 'message' }>): Message {
+  const { from, address, payload: data, via } = event;
+  return { from, address: formatAddress(address), data, via };
+}
+
+/** undefined when an event of the layer `broadcast` is a question. */
+export function progressOf(from: string, payload: Uint8Array): BroadcastProgress | undefined {
+  const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
+  if (payload.length < 24 || view.getFloat64(0, true) !== PROGRESS_EVENT) return undefined;
+  return { from, done: view.getFloat64(8, true), size: view.getFloat64(16, true) };
+}
+
+/** Everything a cluster reports, by event name. */
+export interface ClusterEventMap {
+  /**
+   * A member has joined, or is back after it was dead or left. At the start also this node itself (`isSelf`).
+   */
+  join: [member: Member];
+  /** A member's metadata changed. */
+  update: [member: Member];
+  /** A member did not answer. It has time to refute the suspicion. */
+  suspect: [member: Member];
+  /** A suspicion was refuted. */
+  alive: [member: Member];
+  /** A member failed: it did not refute its suspicion in time, or a new process has taken its place. */
+  dead: [member: Member];
+  /** A member left on purpose. Also this node itself (`isSelf`), when leave() is called. */
+  leave: [member: Member];
+  /**
+   * This node was declared dead, after a pause or a partition, and is a member again. It has missed the
+   * broadcasts of that time and others may have taken its roles: flush caches here.
+   */
+  rejoined: [];
+  message: [message: Message];
+  /** An event from one of the program's own layers. */
+  layer: [message: LayerMessage];
+  /** A broadcast of more than 64 KiB is under way, here or to others. At most ten in a second. */
+  progress: [progress: BroadcastProgress];
+  /** A member's process answers, but its application thread is blocked. */
+  stall: [member: Member];
+  /** The application thread of a stalled member runs again. */
+  resume: [member: Member];
+  conflict: [conflict: Conflict];
+  /**
+   * No member of our zone can reach this one any more. Its members keep their last status. Only nodes with a
+   * `zone` get this event.
+   */
+  zoneUnreachable: [zone: string];
+  zoneReachable: [zone: string];
+  /**
+   * The shared memory with the members was replaced by a larger one. Pass the handle to other threads that
+   * read it (MemberReader).
+   */
+  handle: [handle: MemberHandle];
+  /** An operational error; its `code` is stable (docs/errors.md). */
+  error: [error: Error];
+}
+
+export type ClusterEventName = keyof ClusterEventMap;
+
+/**
+ * The elements of `cluster.events()`: the event's name and its one argument. Every event of ClusterEventMap
+ * except 'rejoined', 'progress', 'handle' and 'error'.
+ */
+export type ClusterEvent =
+  | {
+      readonly type: MemberEventName;
+      readonly member: Member;
+    }
+  | { readonly type: 'message'; readonly message: Message }
+  | { readonly type: 'layer'; readonly message: LayerMessage }
+  | { readonly type: 'conflict'; readonly conflict: Conflict }
+  | { readonly type: 'zoneUnreachable' | 'zoneReachable'; readonly zone: string };
+
+/** The size of an event in a buffer: the data of a message. Other events are small and count as 0. */
+export function dataBytes(event: ClusterEvent): number {
+  return 'message' in event ? event.message.data.length : 0;
+}
+
+/**
+ * The messages that hearsay publishes on channels of `node:diagnostics_channel`, by channel name. Subscribers
+ * run on the application's thread.
+ *
+ * ```ts
+ * subscribe('hearsay:probe', (message) => {
+ *   const { member, rttMs } = message as DiagnosticsChannels['hearsay:probe'];
+ * });
+ * ```
+ */
+export interface DiagnosticsChannels {
+  /** Every event of every cluster in this thread. */
+  'hearsay:event': { readonly cluster: string; readonly event: ClusterEvent };
+  /** A member answered a probe. Published only by clusters that start after the first subscription. */
+  'hearsay:probe': { readonly cluster: string; readonly member: string; readonly rttMs: number };
+}
+
+export const eventChannel = channel('hearsay:event');
+export const probeChannel = channel('hearsay:probe');
+
+/** A member answered a probe. */
+export function publishProbe(cluster: string, member: string, rttMs: number): void {
+  const message: DiagnosticsChannels['hearsay:probe'] = { cluster, member, rttMs };
+  if (probeChannel.hasSubscribers) probeChannel.publish(message);
+}

@@ -1,0 +1,281 @@
+import { type Distances, PLACE_NUMBERS, type Places } from '../../layers/coordinates/coordinates.ts';
+import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts';
+import type { AgedNews, Agreement, Arrivals } from '../../layers/reports/reports.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { isIntegerWithin } from '../../util/numbers.ts';
+import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../../util/options.ts';
+import {
+  booleanArgument,
+  functionArgument,
+  msArgument,
+  optionsArgument,
+  signalArgument,
+  targetArgument,
+  targetsArgument,
+} from '../input/arguments.ts';
+import { complaint, describe } from '../input/describe.ts';
+import type { HostLink } from '../link/link.ts';
+import type { SuspicionReport } from '../link/suspicion-report.ts';
+import type { Member } from '../members/member.ts';
+import { pairsOf } from './nearest.ts';
+import { answerOperator, isSuspicionReport, type OperatorHost, type OperatorQuestion } from './operator-questions.ts';
+import type { Questions } from './questions.ts';
+
+export { type Coordinate, distance } from '../../layers/coordinates/vivaldi.ts';
+export type { Agreement } from '../../layers/reports/reports.ts';
+
+const ASK_DEFAULT = 64;
+const TIMEOUT_MS = 2000;
+/** This many members are given up at a time. The next ones follow after that news has been sent. */
+const PRUNED_PER_STEP = 32;
+const PRUNE_PAUSE_MS = 100;
+/** Do not wait longer than this, because other news may keep the queue full. */
+const PRUNE_PAUSES_MAX = 50;
+
+/** A piece of news that this node has received. */
+export interface News {
+  /** `broadcast`: sent by a program. `rumor`: a test rumor, which programs do not receive. */
+  readonly kind: 'joined' | 'updated' | 'failed' | 'left' | 'broadcast' | 'rumor';
+  /** The member that the news is about, or the member that sent it. */
+  readonly about: string;
+  /** For a broadcast or a rumor: the same at all members. For all other news: ''. */
+  readonly id: string;
+  /** When this node received it, ms since 1970. */
+  readonly heardAt: number;
+}
+
+/** How a piece of news has spread. */
+export interface Spread {
+  /** When each member received it, by name, in ms after the first member. The first member comes first. */
+  readonly arrivals: ReadonlyMap<string, number>;
+  /** Members that answered, but have not received it or have forgotten it. */
+  readonly unaware: readonly string[];
+  readonly silent: readonly string[];
+}
+
+/** Which members answer. */
+export interface Reachability {
+  /** The round trips of the members that answered, by name, in ms. */
+  readonly answered: ReadonlyMap<string, number>;
+  /** Living members that did not answer five pings. */
+  readonly missing: readonly string[];
+}
+
+export interface AskOptions {
+  /** How many random members to ask. */
+  readonly ask?: number;
+  /** How long to wait for answers, in ms. Default 2000. */
+  readonly timeoutMs?: number;
+}
+
+export interface DrainOptions {
+  /** Only the instances of this service. Default: all. */
+  readonly service?: string;
+  /** Put them back. */
+  readonly undo?: boolean;
+}
+
+export interface PruneOptions {
+  /** Only these members. Default: all that have failed. */
+  readonly names?: readonly (Member | string)[];
+  /** Only members that failed at least this long ago, in ms. Default 0. */
+  readonly olderThanMs?: number;
+  /** Stops the work. Members that were already pruned stay so. */
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
+}
+
+const KINDS = {
+  join: 'joined',
+  update: 'updated',
+  dead: 'failed',
+  leave: 'left',
+  broadcast: 'broadcast',
+  rumor: 'rumor',
+} as const;
+const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind]));
+
+/**
+ * Questions of operators to a cluster. The engines answer most of them, so a busy program does not matter;
+ * suspicionAt(), mapNames() and drain() need the application thread of the member that is asked.
+ */
+export class ClusterAdmin {
+  readonly #call: HostLink['call'];
+  readonly #clock: () => Clock;
+  readonly #questions: Questions;
+
+  constructor(call: HostLink['call'], clock: () => Clock, questions: Questions, host: OperatorHost) {
+    this.#call = call;
+    this.#clock = clock;
+    this.#questions = questions;
+    questions.operator = (question) => answerOperator(host, () => this.suspicions(), question);
+  }
+
+  /**
+   * Do all members see the same members? Asks random members that run hearsay (64, unless `ask` is given),
+   * and compares. With `ask: 'all'` all members answer at once, over the tree that carries broadcasts.
+   */
+  async agreement(options: Omit<AskOptions, 'ask'> & { readonly ask?: number | 'all' } = {}): Promise<Agreement> {
+    const { ask, ...others } = options;
+    const isForAll = ask === 'all';
+    const request = askArguments(isForAll ? others : (options as AskOptions), ASK_DEFAULT);
+    return (await this.#call('layer', isForAll ? 'broadcast' : 'reports', 'agreement', request)) as Agreement;
+  }
+
+  /**
+   * The last 64 changes of members and the last 64 broadcasts that this node has received, the latest first.
+   */
+  async news(): Promise<News[]> {
+    return ((await this.#call('layer', 'reports', 'news')) as AgedNews[]).map((news) => this.#dated(news));
+  }
+
+  /**
+   * Sends a test rumor through the cluster. Programs do not receive it. spread() tells which members have it.
+   */
+  async rumor(): Promise<News> {
+    return this.#dated((await this.#call('layer', 'reports', 'rumor')) as AgedNews);
+  }
+
+  /**
+   * When did the members receive this news? `news` comes from news() or rumor(). Asks all members that run
+   * hearsay, or `ask` random ones. No clocks are compared: each member tells how long ago it was.
+   */
+  async spread(news: News, options: AskOptions = {}): Promise<Spread> {
+    const kind = KINDS_BACK[news?.kind];
+    if (kind === undefined) throw invalid(complaint('news', news, 'what news() or rumor() gave'));
+    const { about, id, heardAt } = news;
+    const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
+    const request = { ...askArguments(options, undefined), news: aged };
+    const { names, afterMs, unaware, silent } = (await this.#call('layer', 'reports', 'spread', request)) as Arrivals;
+    return { arrivals: new Map(pairsOf({ names, rttMs: afterMs })), unaware, silent };
+  }
+
+  /**
+   * The suspicions of the last hour on this node, at most 128, the latest first: why members were declared
+   * dead.
+   */
+  suspicions(): Promise<readonly SuspicionReport[]> {
+    return this.#call('suspicions');
+  }
+
+  /**
+   * The latest suspicion of `suspect` as `member` saw it. Ask the member that declared it dead. undefined:
+   * that member remembers none, does not answer, or runs an older release.
+   */
+  async suspicionAt(member: Member | string, suspect: Member | string): Promise<SuspicionReport | undefined> {
+    const name = targetArgument('suspect', suspect);
+    const [report] = (await this.#ask([targetArgument('member', member)], { what: 'suspicion', name })).values();
+    return isSuspicionReport(report) && report.name === name ? report : undefined;
+  }
+
+  /** The names of the replicated maps that these members have open, in order. */
+  async mapNames(members: readonly (Member | string)[]): Promise<string[]> {
+    const answers = await this.#ask(targetsArgument('members', members), { what: 'maps' });
+    return [...new Set([...answers.values()].flat().filter((name) => typeof name === 'string'))].sort();
+  }
+
+  /**
+   * Takes the service instances of a member out of rotation, or with `undo` puts them back. They stay drained
+   * until then, or until their process restarts. Returns how many there are. Rejects with ERR_TIMEOUT when
+   * the member does not answer, and with ERR_LAYER_UNKNOWN when it cannot do this.
+   */
+  async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
+    const name = targetArgument('member', member);
+    const { service, undo } = optionsArgument(options, { service: AS_IS, undo: BOOLEAN });
+    if (service !== undefined && typeof service !== 'string') throw invalid(complaint('service', service, 'a name'));
+    const answers = await this.#ask([name], { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
+    const count = answers.get(name);
+    if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
+    if (!answers.has(name)) throw new HearsayError('ERR_TIMEOUT', `drain: ${describe(name)} does not answer`);
+    throw new HearsayError('ERR_LAYER_UNKNOWN', `drain: ${describe(name)} is no member whose version can do this`);
+  }
+
+  #ask(to: readonly string[], question: OperatorQuestion): Promise<Map<string, unknown>> {
+    return this.#clock().during(this.#questions.askOperator(to, question, TIMEOUT_MS));
+  }
+
+  /** Pings all living members, also those of memberlist and Serf: 2,000 per second, each up to five times. */
+  async reachability(): Promise<Reachability> {
+    const { trips, missing } = await this.#call('callRoll');
+    return { answered: new Map(pairsOf(trips)), missing };
+  }
+
+  /**
+   * Estimated round trips from this node, by name, in ms. It has them for members that it has probed, or that
+   * answered reachability(). Sends nothing.
+   */
+  async roundTrips(): Promise<ReadonlyMap<string, number>> {
+    return new Map(pairsOf((await this.#call('layer', 'coordinates', 'distances')) as Distances));
+  }
+
+  /**
+   * Network coordinates of this node and of the members whose round trip is known, by name. The distance
+   * between two coordinates is the round trip between these members, also when this node is neither of them.
+   */
+  async coordinates(): Promise<ReadonlyMap<string, Coordinate>> {
+    const { names, numbers } = (await this.#call('layer', 'coordinates', 'places')) as Places;
+    const at = (i: number): Coordinate => {
+      const own = numbers.subarray(i * PLACE_NUMBERS, (i + 1) * PLACE_NUMBERS);
+      const [error = 0, height = 0, adjustment = 0] = own.subarray(DIMENSIONS);
+      return { vec: [...own.subarray(0, DIMENSIONS)], error, height, adjustment };
+    };
+    return new Map(names.map((name, i) => [name, at(i)]));
+  }
+
+  /**
+   * Gives up failed members: all members then see them as left, and no longer try to reach them. This goes
+   * slowly, so that thousands cause no burst. If such a member is still alive, it comes back by itself.
+   * Returns how many were given up. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
+   */
+  async prune(options: PruneOptions = {}): Promise<number> {
+    const { names, olderThanMs, signal, onProgress } = optionsArgument(options, {
+      names: LIST,
+      olderThanMs: MS,
+      signal: AS_IS,
+      onProgress: AS_IS,
+    });
+    const wanted = names === undefined ? undefined : new Set(targetsArgument('names', names));
+    const aborter = signalArgument('signal', signal);
+    const report = functionArgument('onProgress', onProgress as PruneOptions['onProgress']);
+    const failed = await this.#call('failed', msArgument('olderThanMs', olderThanMs, 0));
+    const chosen = wanted === undefined ? failed : failed.filter((name) => wanted.has(name));
+    const others = [...(wanted ?? [])].filter((name) => !failed.includes(name));
+    if (others.length > 0) throw invalid(`names: expected members that have failed, got also ${others.join(', ')}`);
+    let pruned = 0;
+    for (let done = 0; done < chosen.length && !aborter?.aborted; ) {
+      const step = chosen.slice(done, done + PRUNED_PER_STEP);
+      pruned += await this.#call('giveUp', step);
+      done += step.length;
+      report?.({ done, total: chosen.length });
+      if (done < chosen.length) await this.#untilNewsHasLeft(aborter);
+    }
+    return pruned;
+  }
+
+  async #untilNewsHasLeft(signal: AbortSignal | undefined): Promise<void> {
+    const clock = this.#clock();
+    for (let i = 0; i < PRUNE_PAUSES_MAX && !signal?.aborted; i++) {
+      await clock.during(new Promise<void>((resolve) => clock.after(PRUNE_PAUSE_MS, resolve)));
+      if ((await this.#call('stats')).queued.news < PRUNED_PER_STEP) return;
+    }
+  }
+
+  #dated({ kind, about, id, agoMs }: AgedNews): News {
+    return { kind: KINDS[kind], about, id, heardAt: this.#clock().wallMs() - agoMs };
+  }
+}
+
+function askArguments(
+  options: AskOptions,
+  fallback: number | undefined,
+): { ask: number | undefined; timeoutMs: number } {
+  const { ask = fallback, timeoutMs } = optionsArgument(options, { ask: NUMBER, timeoutMs: MS });
+  if (ask !== undefined && !isIntegerWithin(ask, 1, Number.MAX_SAFE_INTEGER))
+    throw invalid(complaint('ask', ask, 'a whole number from 1 up'));
+  return { ask, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
+}
+
+function invalid(message: string): HearsayError {
+  return new HearsayError('ERR_ARGUMENT_INVALID', message);
+}

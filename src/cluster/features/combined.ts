@@ -1,0 +1,91 @@
+import { answersOf, COMBINE, LIMIT_MAX, numberOf, numbersOf } from '../../layers/broadcast/combine.ts';
+import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
+import { ASKED } from '../../layers/broadcast/question.ts';
+import type { Tally } from '../../layers/broadcast/tally.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { isIntegerWithin } from '../../util/numbers.ts';
+import { AS_IS, MS, NUMBER } from '../../util/options.ts';
+import { msArgument, optionsArgument } from '../input/arguments.ts';
+import { complaint } from '../input/describe.ts';
+
+const TIMEOUT_MS = 5000;
+const LIMIT_DEFAULT = 10;
+
+/** How the answers of all members become one. */
+export type Combine = keyof typeof COMBINE;
+
+export interface CombineOptions<C extends Combine = Combine> {
+  /**
+   * `count`: how many members have given each answer. `sum`: of numbers. `top`: the largest numbers. `first`:
+   * the first answers that are not empty.
+   */
+  readonly combine: C;
+  /** Most answers of `top` and `first`, up to 100. Default 10. */
+  readonly limit?: number;
+  /** How long members have to answer, ms. Default 5000, at most 8000. */
+  readonly timeoutMs?: number;
+}
+
+/** Who has answered a question to all. */
+export interface Turnout {
+  readonly answered: number;
+  readonly silent: number;
+  /** Members that take no questions, or whose answer could not be used. */
+  readonly unable: number;
+  /** Names of silent members, at most 16. */
+  readonly silentNames: readonly string[];
+}
+
+/** What comes of a question to all, by `combine`. */
+export interface Combined {
+  /** The most frequent answer first; at most 64 different ones, each with up to 8 names. */
+  readonly count: Turnout & {
+    readonly answers: readonly {
+      readonly data: Uint8Array;
+      readonly members: number;
+      readonly names: readonly string[];
+    }[];
+  };
+  readonly sum: Turnout & { readonly sum: number; readonly least: number; readonly most: number };
+  readonly top: Turnout & { readonly top: readonly { readonly name: string; readonly value: number }[] };
+  readonly first: Turnout & { readonly answers: ReadonlyMap<string, Uint8Array> };
+}
+
+/** Checks the options of a question to all. Throws ERR_ARGUMENT_INVALID. */
+export function combineArguments(text: Uint8Array, options: CombineOptions): TreeAskRequest {
+  const {
+    combine,
+    limit = LIMIT_DEFAULT,
+    timeoutMs,
+  } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS });
+  const kind = COMBINE[combine as Combine];
+  if (kind === undefined) throw invalid(complaint('combine', combine, Object.keys(COMBINE).join(', ')));
+  if (!isIntegerWithin(limit, 1, LIMIT_MAX))
+    throw invalid(complaint('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
+  return { kind, limit, about: ASKED.program, text, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
+}
+
+export function combinedAnswer<C extends Combine>(combine: C, tally: Tally): Combined[C] {
+  const { delivered, silent, unconfirmed, names, answer } = tally;
+  const turnout = { answered: delivered, silent, unable: unconfirmed, silentNames: names };
+  const read: { readonly [K in Combine]: () => Combined[K] } = {
+    count: () => ({ ...turnout, answers: answersOf(answer).map((one) => ({ ...one, data: one.data.slice() })) }),
+    sum: () => {
+      const [sum, least, most] = numbersOf(answer) ?? [0, Number.NaN, Number.NaN];
+      return { ...turnout, sum, least, most };
+    },
+    top: () => ({
+      ...turnout,
+      top: answersOf(answer).map((one) => ({ name: one.names[0] ?? '', value: numberOf(one) })),
+    }),
+    first: () => ({
+      ...turnout,
+      answers: new Map(answersOf(answer).map(({ names: [name = ''], data }) => [name, data.slice()])),
+    }),
+  };
+  return read[combine]();
+}
+
+function invalid(message: string): HearsayError {
+  return new HearsayError('ERR_ARGUMENT_INVALID', message);
+}

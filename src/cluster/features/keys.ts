@@ -1,0 +1,96 @@
+import { BOOLEAN } from '../../util/options.ts';
+import { booleanArgument, functionArgument, keyArgument, optionsArgument } from '../input/arguments.ts';
+import type { KeyChangeOptions, KeyRotation, KeySurvey } from '../link/key-rotation.ts';
+import type { HostLink } from '../link/link.ts';
+import type { Questions } from './questions.ts';
+
+/**
+ * The keys of a cluster. A key has 16, 24 or 32 bytes, as an array or as base64. Anything else is refused
+ * with ERR_KEY_INVALID.
+ */
+export class ClusterKeys {
+  readonly #call: HostLink['call'];
+  readonly #questions: Pick<Questions, 'keySaver'>;
+
+  constructor(call: HostLink['call'], questions: Pick<Questions, 'keySaver'>) {
+    this.#call = call;
+    this.#questions = questions;
+    // Programs may take these off the object.
+    for (const name of ['rotate', 'change', 'survey', 'add', 'use', 'remove', 'list', 'onChange'] as const)
+      Object.defineProperty(this, name, { value: this[name].bind(this), writable: true, configurable: true });
+  }
+
+  /**
+   * Gives all members this key and removes their other keys. Change the key in the settings with which
+   * members start, too. Members that cannot follow are in `missing`: those that do not answer or have
+   * failed within a day, and those that run memberlist or Serf. Then all members keep the old key too, and
+   * another call, on any member, continues from there. Rejects with ERR_ENCRYPTION_OFF when this node sends
+   * or accepts plain messages.
+   */
+  async rotate(next: Uint8Array | string, options: KeyChangeOptions = {}): Promise<KeyRotation> {
+    return this.#call('rotateKeys', keyArgument(next), isForced(options));
+  }
+
+  /**
+   * Does one step of rotate() at all members: accept another key, encrypt with it, or forget it. For `use`
+   * and `remove`, the fingerprint from survey() is enough. While a member encrypts with a key, no member
+   * forgets it.
+   */
+  async change(
+    step: 'add' | 'use' | 'remove',
+    key: Uint8Array | string,
+    options: KeyChangeOptions = {},
+  ): Promise<KeyRotation> {
+    const isFingerprint = step !== 'add' && typeof key === 'string' && /^[0-9a-f]{16}$/.test(key);
+    return this.#call('changeKeys', step, isFingerprint ? key : keyArgument(key), isForced(options));
+  }
+
+  /** Which keys do the members have? Returns fingerprints, never keys. */
+  survey(): Promise<KeySurvey> {
+    return this.#call('surveyKeys');
+  }
+
+  /**
+   * Makes this node accept another key. These are the steps of rotate() by hand: add() on all members, then
+   * use() on all, then remove() on all.
+   */
+  async add(key: Uint8Array | string): Promise<void> {
+    await this.#call('addKey', keyArgument(key));
+    await this.#questions.keySaver?.();
+  }
+
+  /** Makes this node encrypt with this key. It must have been added before. */
+  async use(key: Uint8Array | string): Promise<void> {
+    await this.#call('useKey', keyArgument(key));
+    await this.#questions.keySaver?.();
+  }
+
+  /**
+   * Makes this node forget a key, but not the primary (ERR_KEY_IN_USE). As in memberlist, an unknown key is
+   * no error.
+   */
+  async remove(key: Uint8Array | string): Promise<void> {
+    await this.#call('removeKey', keyArgument(key));
+    await this.#questions.keySaver?.();
+  }
+
+  /** All keys of this node, the primary first. */
+  list(): Promise<readonly Uint8Array[]> {
+    return this.#call('keys');
+  }
+
+  /**
+   * Sets a function that stores this node's keys for its next start. It gets them, the primary first, after
+   * each change. The change counts as done at this node when the function has resolved; when it throws,
+   * rotate() stops and names this node. undefined: store nothing.
+   */
+  async onChange(save: ((keys: readonly Uint8Array[]) => void | Promise<void>) | undefined): Promise<void> {
+    const handler = functionArgument('save', save);
+    this.#questions.keySaver = handler && (async () => handler(await this.list()));
+    await this.#call('layer', 'messages', 'savesKeys', handler !== undefined);
+  }
+}
+
+function isForced(options: KeyChangeOptions): boolean {
+  return booleanArgument('force', optionsArgument(options, { force: BOOLEAN }).force, false);
+}

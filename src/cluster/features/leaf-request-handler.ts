@@ -1,0 +1,117 @@
+import type { Asker, LeafAnswer } from '../../layers/leaves/index.ts';
+import { OUTCOME } from '../../layers/leaves/message.ts';
+import type { Registry } from '../../registry/registry.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import { HearsayError } from '../../util/errors.ts';
+import type { Cluster } from '../cluster.ts';
+import { encodeMixed, type LeafQuestion, parseMixed } from '../leaf/question.ts';
+import { GuestServices } from './leaf-services.ts';
+import type { ClusterMap } from './map.ts';
+import { SERVICES_MAP } from './registry-host.ts';
+
+/** Longest list of entries for a leaf, in bytes of keys and values. */
+export const ENTRIES_BYTES_MAX = 1024 * 1024;
+
+type Desk = Pick<Cluster, 'name' | 'registry' | 'ask' | 'callLayer'>;
+/** A map that leaves may use. */
+type Lend = (name: string) => Promise<ClusterMap | undefined>;
+
+/**
+ * Answers the questions of leaves that are attached to this member: about maps and services, or to members.
+ */
+export class LeafDesk {
+  readonly #cluster: Desk;
+  readonly #lend: Lend;
+  readonly #services: GuestServices;
+
+  constructor(cluster: Desk, lend: Lend) {
+    this.#cluster = cluster;
+    this.#lend = lend;
+    this.#services = new GuestServices((session) => cluster.callLayer('leaves', 'gone', session));
+  }
+
+  /** Answers a question, which comes as an event of the layer `leaves`. */
+  async answer(event: Uint8Array): Promise<void> {
+    const question = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
+    const answer: LeafAnswer = await this.#answerTo(question, event.subarray(8)).then(
+      (data) => ({ question, outcome: OUTCOME.done, data }),
+      (error: unknown) => {
+        const code = error instanceof HearsayError ? error.code : 'ERR_ARGUMENT_INVALID';
+        return { question, outcome: OUTCOME.failed, data: bytesOf(`${code} ${(error as Error).message}`) };
+      },
+    );
+    // When the node stops, nobody waits for the answer.
+    await this.#cluster.callLayer('leaves', 'answer', answer).catch(() => undefined);
+  }
+
+  async #answerTo(number: number, data: Uint8Array): Promise<Uint8Array> {
+    const { head, bytes } = parseMixed(data);
+    const question = head as LeafQuestion;
+    switch (question.do) {
+      case 'get': {
+        const value = (await this.#map(question.map)).get(question.key);
+        return encodeMixed(value !== undefined, ...(value ? [value] : []));
+      }
+      case 'set': {
+        const { map, key, ttlMs } = question;
+        (await this.#map(map)).set(key, bytes, ttlMs === undefined ? {} : { ttlMs });
+        return encodeMixed(true);
+      }
+      case 'delete':
+        return encodeMixed((await this.#map(question.map)).delete(question.key));
+      case 'entries':
+        return entriesOf(await this.#map(question.map), question.prefix);
+      case 'services':
+        return encodeMixed((await this.#registry()).names);
+      case 'instances': {
+        const { service, tag } = question;
+        return encodeMixed((await this.#registry()).instances(service, tag === undefined ? {} : { tag }));
+      }
+      case 'offer':
+      case 'withdraw': {
+        const asker = (await this.#cluster.callLayer('leaves', 'asker', number)) as Asker | undefined;
+        if (asker === undefined) return encodeMixed(false);
+        if (question.do === 'offer') await this.#services.offer(asker, question, await this.#registry());
+        else await this.#services.withdraw(asker, question.service);
+        return encodeMixed(true);
+      }
+      case 'ask': {
+        const { members, timeoutMs } = question;
+        const { answers, errors, silent, unable } = await this.#cluster.ask(members, bytes, { timeoutMs });
+        const lengths = [...answers].map(([name, { length }]) => [name, length]);
+        return encodeMixed({ lengths, errors: [...errors], silent, unable }, ...answers.values());
+      }
+      default:
+        throw new HearsayError('ERR_ARGUMENT_INVALID', `${this.#cluster.name} knows no such question of a leaf`);
+    }
+  }
+
+  async #map(name: string): Promise<ClusterMap> {
+    const map = await this.#lend(name);
+    if (map) return map;
+    const text = `map: no member that ${JSON.stringify(this.#cluster.name)} knows has a map ${JSON.stringify(name)}; open it on a member with cluster.map()`;
+    throw new HearsayError('ERR_MAP_UNAVAILABLE', text);
+  }
+
+  async #registry(): Promise<Registry> {
+    const opened = this.#cluster.registry();
+    await this.#lend(SERVICES_MAP);
+    return opened;
+  }
+}
+
+function entriesOf(map: ClusterMap, prefix: string): Uint8Array {
+  const lengths: [key: string, length: number][] = [];
+  const values: Uint8Array[] = [];
+  let left = ENTRIES_BYTES_MAX;
+  for (const [key, value] of map.entries({ prefix })) {
+    left -= key.length + value.length;
+    if (left < 0) {
+      const text = `entries: expected at most ${ENTRIES_BYTES_MAX} bytes, and there are more; ask for a longer prefix`;
+      throw new HearsayError('ERR_MESSAGE_TOO_LARGE', text);
+    }
+    lengths.push([key, value.length]);
+    values.push(value);
+  }
+  return encodeMixed(lengths, ...values);
+}

@@ -1,0 +1,396 @@
+import { EventEmitter } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import type { Counter, MapSet, MultiRegister } from '../../state/crdts.ts';
+import type {
+  ConflictHandler,
+  MapChange,
+  MapConflict,
+  MapRecord,
+  MapStats,
+  Namespace,
+  ReplicatedMap,
+  SetOptions,
+  SnapshotOptions,
+} from '../../state/replicated-map.ts';
+import type { ExchangeReport } from '../../state/replication/exchanges.ts';
+import { MAGIC_BYTES_MAX, newerVersionProblem, type RestoredSnapshot } from '../../state/store/snapshot.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { EventBuffer } from '../../util/event-buffer.ts';
+import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
+import { readStart, writeWhole } from './whole-file.ts';
+
+const BUFFER_DEFAULT = 1024;
+/** An exchange is given up after this time, ms. Normally the conversation itself ends earlier. */
+const EXCHANGE_TIMEOUT_MS = 60_000;
+/** How long restore() waits for the comparison with other members, ms. */
+const VERIFY_MS = 5000;
+
+export interface RestoreResult extends RestoredSnapshot {
+  /**
+   * True when keys that were deleted after the snapshot was taken have stayed deleted. False when that cannot
+   * be known: no member with a memory of that time has answered, so deleted keys may be back.
+   */
+  readonly isVerified: boolean;
+}
+
+export interface SubscribeOptions {
+  /** Only changes of keys with this beginning. Default all. */
+  readonly prefix?: string;
+  readonly signal?: AbortSignal;
+  /**
+   * Most changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
+   */
+  readonly capacity?: number;
+}
+
+export interface ClusterMapEvents {
+  change: [change: MapChange];
+  conflict: [conflict: MapConflict];
+}
+
+/**
+ * A map that every node of a cluster reads and writes locally, and that becomes the same everywhere
+ * (docs/maps.md).
+ *
+ * ```js
+ * const services = cluster.map('services');
+ * services.own.setJson('web', { port: 8080 });           // removed a minute after this node is gone
+ * services.set('config/limit', '100', { ttlMs: 60_000 }); // everybody may write it; the last writer wins
+ * services.get('config/limit');                           // bytes, at once, from memory
+ * for await (const { type, key } of services.subscribe({ prefix: 'config/' })) console.log(type, key);
+ * ```
+ *
+ * Reading and writing are synchronous and wait for nobody. Other members get a write within some tenths of a
+ * second. Writes that get lost, in a partition or a restart, are found later by comparing. Values are bytes;
+ * texts are written as UTF-8.
+ */
+export class ClusterMap extends EventEmitter<ClusterMapEvents> {
+  readonly #map: ReplicatedMap;
+  readonly #clock: Clock;
+  readonly #buffers = new Set<EventBuffer<MapChange>>();
+  readonly #forget: () => void;
+  #handler: ConflictHandler | undefined;
+  /** Ends the waiting calls of synced(). */
+  readonly #waiting = new Set<() => void>();
+  /** Snapshots and restores run one after the other. */
+  #disk: Promise<unknown> = Promise.resolve();
+
+  /** Created by Cluster.map(). */
+  constructor(map: ReplicatedMap, clock: Clock, forget: () => void) {
+    super();
+    this.#map = map;
+    this.#clock = clock;
+    this.#forget = forget;
+    map.onChange(
+      (change) => this.#emitChange(change),
+      () => this.#buffers.size > 0 || this.listenerCount('change') > 0,
+    );
+    map.onConflict((conflict) => {
+      this.emit('conflict', conflict);
+      return this.#handler?.(conflict);
+    });
+  }
+
+  get name(): string {
+    return this.#map.name;
+  }
+
+  /** A copy of the value; undefined when there is none. */
+  get(key: string): Uint8Array | undefined {
+    return this.#map.get(key);
+  }
+
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  getJson(key: string): unknown {
+    return this.#map.getJson(key);
+  }
+
+  has(key: string): boolean {
+    return this.#map.has(key);
+  }
+
+  /**
+   * Writes a value. Throws ERR_MAP_LIMIT (which names the limit: key, value, records or totalBytes),
+   * ERR_ARGUMENT_INVALID and ERR_MAP_CLOSED, and then changes nothing.
+   */
+  set(key: string, value: Uint8Array | string, options?: SetOptions): void {
+    this.#map.set(key, value, options);
+  }
+
+  setJson(key: string, value: unknown, options?: SetOptions): void {
+    this.#map.setJson(key, value, options);
+  }
+
+  /** Deletes a key. Returns false when it does not exist. */
+  delete(key: string): boolean {
+    return this.#map.delete(key);
+  }
+
+  /** Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order. */
+  entries(options?: { readonly prefix?: string }): IterableIterator<[key: string, value: Uint8Array]> {
+    return this.#map.entries(options);
+  }
+
+  /**
+   * All values with their writers, for people who look into the map. They are valid until the map changes.
+   */
+  records(): IterableIterator<MapRecord> {
+    return this.#map.records();
+  }
+
+  keys(options?: { readonly prefix?: string }): IterableIterator<string> {
+    return this.#map.keys(options);
+  }
+
+  [Symbol.iterator](): IterableIterator<[key: string, value: Uint8Array]> {
+    return this.#map.entries();
+  }
+
+  /** Number of keys that everybody may write. They are counted at each call, so this is O(n). */
+  get size(): number {
+    return this.#map.size;
+  }
+
+  /**
+   * The namespace of this node: only this node writes here. It is removed everywhere `ownerTtlMs` (a minute)
+   * after the node is gone.
+   */
+  get own(): ReplicatedMap['own'] {
+    return this.#map.own;
+  }
+
+  /** The namespace of another node, for reading. */
+  of(owner: string): Namespace {
+    return this.#map.of(owner);
+  }
+
+  /** Names of the nodes with records in their namespace. */
+  owners(): string[] {
+    return this.#map.owners();
+  }
+
+  /** A counter to which all nodes add. */
+  counter(name: string): Counter {
+    return this.#map.counter(name);
+  }
+
+  /** A set. An element that is added survives a deletion by a node that had not seen the addition. */
+  orSet(name: string): MapSet {
+    return this.#map.orSet(name);
+  }
+
+  /** A register that keeps all concurrent values. */
+  register(name: string): MultiRegister {
+    return this.#map.register(name);
+  }
+
+  /**
+   * Sets a handler for conflicts: two nodes have written the same key without knowing of each other's write.
+   * It is called on every node where both values meet, and 'conflict' is emitted too. The last writer has
+   * won. If the handler returns a value, the node whose write has lost writes it once, in place of both. If
+   * that node is gone, nobody does.
+   */
+  onConflict(handler: ConflictHandler | undefined): void {
+    this.#handler = handler;
+  }
+
+  /**
+   * Changes as an async iterator, with those of this node. Ends when the map is closed, the cluster stops or
+   * `signal` aborts.
+   */
+  subscribe(options: SubscribeOptions = {}): EventBuffer<MapChange> {
+    const forms = { prefix: AS_IS, signal: AS_IS, capacity: NUMBER };
+    const { prefix = '', signal, capacity = BUFFER_DEFAULT } = readOptions('map.subscribe()', options, forms);
+    if (!Number.isInteger(capacity) || capacity < 1) {
+      throw new HearsayError(
+        'ERR_ARGUMENT_INVALID',
+        `capacity: expected a whole number from 1 up, got ${String(capacity)}`,
+      );
+    }
+    const close = (): void => buffer.close();
+    const buffer = new EventBuffer<MapChange>(
+      capacity,
+      () => {
+        this.#buffers.delete(buffer);
+        signal?.removeEventListener('abort', close);
+      },
+      ({ value }) => value?.length ?? 0,
+      undefined,
+      ({ key }) => key.startsWith(prefix),
+    );
+    if (signal?.aborted || this.#map.isClosed) buffer.close();
+    else {
+      this.#buffers.add(buffer);
+      signal?.addEventListener('abort', close, { once: true });
+    }
+    return buffer;
+  }
+
+  /**
+   * Compares with a member now and resolves with the result. Rejects with ERR_MEMBER_UNKNOWN when no member
+   * of this name shares the map, and with ERR_TIMEOUT.
+   */
+  async exchange(member: string): Promise<ExchangeReport> {
+    if (!this.#map.peers.includes(member)) {
+      throw new HearsayError(
+        'ERR_MEMBER_UNKNOWN',
+        `member: expected one that shares map ${JSON.stringify(this.name)} (${this.#map.peers.join(', ') || 'none yet'}), got ${JSON.stringify(member)}`,
+      );
+    }
+    const report = new Promise<ExchangeReport>((resolve, reject) => {
+      const forget = this.#clock.after(EXCHANGE_TIMEOUT_MS, () =>
+        reject(new HearsayError('ERR_TIMEOUT', `exchange with ${member}: not over after ${EXCHANGE_TIMEOUT_MS} ms`)),
+      );
+      this.#map.exchange(member, (outcome) => {
+        forget();
+        resolve(outcome);
+      });
+    });
+    return this.#clock.during(report);
+  }
+
+  /**
+   * Resolves when this node's copy is up to date after a start: it was compared with three other members
+   * since the map was opened, or with all that share it when there are fewer. Resolves with their number.
+   * When this node is alone, this is 0, at once; use `requireJoin` when it must not be alone. Members that do
+   * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, and
+   * with ERR_MAP_CLOSED when the map is closed in the meantime.
+   */
+  synced(options: { readonly signal?: AbortSignal } = {}): Promise<number> {
+    const { signal } = readOptions('map.synced()', options, { signal: AS_IS });
+    const compared = new Promise<number>((resolve, reject) => {
+      const finish = (settle: () => void): void => {
+        this.#waiting.delete(close);
+        signal?.removeEventListener('abort', abort);
+        settle();
+      };
+      const close = (): void => finish(() => reject(closed(this.name)));
+      const abort = (): void =>
+        finish(() =>
+          reject(
+            new HearsayError(
+              'ERR_ABORTED',
+              `map ${JSON.stringify(this.name)}: the wait for a comparison with ${this.peers.join(', ')} was aborted`,
+              { cause: signal?.reason },
+            ),
+          ),
+        );
+      if (signal?.aborted) return abort();
+      this.#map.synced((count) => finish(() => resolve(count)));
+      this.#waiting.add(close);
+      signal?.addEventListener('abort', abort, { once: true });
+    });
+    return this.#clock.during(compared);
+  }
+
+  /** Known members that share the map, without this node. */
+  get peers(): readonly string[] {
+    return this.#map.peers;
+  }
+
+  /** Equal on two nodes with the same records. Deleted records that are still remembered count too. */
+  get digest(): string {
+    return this.#map.digest;
+  }
+
+  /** The whole content as sorted lines of text. For tests. */
+  dump(): string[] {
+    return this.#map.dump();
+  }
+
+  get stats(): MapStats {
+    return this.#map.stats;
+  }
+
+  /**
+   * Writes the whole map to a file. An existing file is replaced only when everything is on disk, so a crash
+   * or a full disk leaves the old one. Only the user of this process may read the file. The map may be
+   * changed in the meantime. Resolves with the number of bytes. Rejects with ERR_SNAPSHOT_FAILED, also when
+   * the file is a snapshot from a newer version.
+   */
+  snapshot(file: string, options?: SnapshotOptions): Promise<number> {
+    return this.#queue(async () => {
+      try {
+        const problem = newerVersionProblem(await readStart(file, MAGIC_BYTES_MAX));
+        if (problem !== undefined) throw new Error(problem);
+        return await writeWhole(file, this.#map.snapshot(options));
+      } catch (cause) {
+        throw failed('write', file, cause);
+      }
+    });
+  }
+
+  /**
+   * Adds the content of a snapshot; newer records stay, and deleted ones stay deleted. Best called right
+   * after map(), before the node has written anything. Then it compares the map with other members, for at
+   * most 5 s. Rejects with ERR_SNAPSHOT_INVALID when the file is damaged, belongs to another map or is from a
+   * newer version, and with ERR_MAP_LIMIT; then it changes nothing. Rejects with ERR_SNAPSHOT_FAILED when the
+   * file cannot be read.
+   */
+  async restore(file: string): Promise<RestoreResult> {
+    const release = this.#map.hold();
+    const restored = await this.#queue(() => this.#read(file)).finally(release);
+    const limit = new AbortController();
+    const cancel = this.#clock.after(VERIFY_MS, () => limit.abort());
+    const isCompared = await this.synced({ signal: limit.signal }).then(
+      () => true,
+      () => false,
+    );
+    cancel();
+    return { ...restored, isVerified: isCompared && this.#map.knowsDeletionsSinceSnapshot };
+  }
+
+  async #read(file: string): Promise<RestoredSnapshot> {
+    let bytes: Uint8Array;
+    try {
+      bytes = await readFile(file);
+    } catch (cause) {
+      throw failed('read', file, cause);
+    }
+    try {
+      return this.#map.restore(bytes);
+    } catch (error) {
+      if (error instanceof HearsayError) throw new HearsayError(error.code, `${file}: ${error.message}`);
+      throw error;
+    }
+  }
+
+  /** Stops replication. The content can still be read. */
+  close(): void {
+    this.#map.close();
+    this.end();
+    this.#forget();
+  }
+
+  /** The cluster has stopped. */
+  end(): void {
+    for (const buffer of this.#buffers) buffer.close();
+    for (const close of this.#waiting) close();
+  }
+
+  #queue<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.#disk.then(step);
+    this.#disk = result.catch(() => undefined);
+    return result;
+  }
+
+  #emitChange(change: MapChange): void {
+    for (const buffer of this.#buffers) buffer.push(change);
+    this.emit('change', change);
+  }
+}
+
+function closed(name: string): HearsayError {
+  return new HearsayError('ERR_MAP_CLOSED', `map ${JSON.stringify(name)} was closed; open it again`);
+}
+
+function failed(what: string, file: string, cause: unknown): HearsayError {
+  return new HearsayError(
+    'ERR_SNAPSHOT_FAILED',
+    `could not ${what} the snapshot ${file}: ${(cause as Error).message}`,
+    {
+      cause,
+    },
+  );
+}

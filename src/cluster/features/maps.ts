@@ -1,0 +1,104 @@
+import type { MapDriver } from '../../driver/map-driver.ts';
+import type { MapOptions } from '../../state/map-options.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import type { ClusterSettings } from '../link/attachment.ts';
+import { ClusterMap } from './map.ts';
+
+/** Maps that one member opens for leaves. */
+export const LENT_MAX = 16;
+/** How long a node that leaves waits for another member to take its last writes, ms. */
+const HAND_OVER_MS = 1000;
+
+/**
+ * The maps of one Cluster. They are on the application's thread, so that reading and writing are synchronous.
+ */
+export class ClusterMaps {
+  readonly #driver: MapDriver;
+  readonly #clock: Clock;
+  readonly #maps = new Map<string, ClusterMap>();
+  /** Names of those that only leaves use. */
+  readonly #lent = new Set<string>();
+
+  constructor(driver: MapDriver, clock: Clock) {
+    this.#driver = driver;
+    this.#clock = clock;
+  }
+
+  open(name: string, options: MapOptions | undefined): ClusterMap {
+    // The options are for the program to choose.
+    if (this.#lent.delete(name) && options !== undefined) this.#maps.get(name)?.close();
+    const known = this.#maps.get(name);
+    if (known) {
+      if (options !== undefined) {
+        throw new HearsayError(
+          'ERR_ARGUMENT_INVALID',
+          `map: ${JSON.stringify(name)} is open already; give options only the first time, or close() it before`,
+        );
+      }
+      return known;
+    }
+    const map = new ClusterMap(this.#driver.open(name, options), this.#clock, () => this.#maps.delete(name));
+    this.#maps.set(name, map);
+    return map;
+  }
+
+  /**
+   * The map for a leaf, with what other members have. undefined when neither our program nor another member
+   * has opened it: a leaf must not fill our memory with maps.
+   */
+  async lend(name: string): Promise<ClusterMap | undefined> {
+    if (!this.#maps.has(name)) {
+      if (this.#lent.size >= LENT_MAX) return undefined;
+      this.open(name, undefined);
+      this.#lent.add(name);
+    }
+    const map = this.#maps.get(name) as ClusterMap;
+    await map.synced();
+    // Another call of a leaf has found out the same, and has closed the map.
+    if (this.#maps.get(name) !== map) return undefined;
+    if (!this.#lent.has(name) || map.peers.length > 0) return map;
+    this.#lent.delete(name);
+    map.close();
+    return undefined;
+  }
+
+  get names(): string[] {
+    return [...this.#maps.keys()];
+  }
+
+  /** Receives a piece of state from another member. */
+  receive(from: string, bytes: Uint8Array): void {
+    this.#driver.receive(from, bytes);
+  }
+
+  /** Call this when members may have changed. */
+  onMembersChanged(): void {
+    this.#driver.onMembersChanged();
+  }
+
+  /**
+   * Calls `leave` when another member has the last writes, which rumors may not have carried yet. That gets
+   * a part of the timeout, and `leave` the rest.
+   */
+  beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
+    const beganMs = this.#clock.now();
+    const limitMs = Math.min(HAND_OVER_MS, timeoutMs > 0 ? timeoutMs / 4 : HAND_OVER_MS);
+    const leftMs = (): number => timeoutMs && Math.max(1, Math.round(timeoutMs - (this.#clock.now() - beganMs)));
+    return this.#clock.during(new Promise((resolve) => this.#driver.handOver(limitMs, () => resolve(leave(leftMs())))));
+  }
+
+  stop(): void {
+    this.#driver.stop();
+    for (const map of this.#maps.values()) map.end();
+  }
+}
+
+/** Throws ERR_MAP_UNAVAILABLE when a node with these settings has no maps. */
+export function checkMaps({ tuning }: ClusterSettings): void {
+  if (tuning.extensions !== false) return;
+  throw new HearsayError(
+    'ERR_MAP_UNAVAILABLE',
+    'map: this node has `extensions` off, so it speaks plain memberlist, which knows no maps',
+  );
+}

@@ -1,0 +1,90 @@
+import type { Distances } from '../../layers/coordinates/coordinates.ts';
+import type { ZoneLine } from '../../layers/zones/index.ts';
+import type { MemberInfo } from '../../protocol/base/types.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { isIntegerWithin } from '../../util/numbers.ts';
+import { AS_IS } from '../../util/options.ts';
+import { zoneOf } from '../../wire/zone.ts';
+import type { Cluster } from '../cluster.ts';
+import { optionsArgument } from '../input/arguments.ts';
+import { complaint } from '../input/describe.ts';
+import type { Member } from '../members/member.ts';
+import { zoneNameOf } from './zone-name.ts';
+
+export interface NearestOptions {
+  /** Selects members, for example `({ tags }) => tags.role === 'cache'`. */
+  readonly filter?: (member: Member) => boolean;
+}
+
+/** Chooses the nearest of some members, as far as their distances are known. */
+type Choose = (members: readonly Member[], distances: Distances) => Member[];
+
+/** Names of members with the round trip from here, ms. */
+export function pairsOf({ names, rttMs }: Distances): [string, number][] {
+  return names.map((name, i) => [name, rttMs[i] as number]);
+}
+
+/** Checks the arguments of nearest(). Throws ERR_ARGUMENT_INVALID. */
+export function nearestArguments(count: number, options: NearestOptions): Choose {
+  const { filter = () => true } = optionsArgument(options, { filter: AS_IS });
+  if (!isIntegerWithin(count, 1, Number.MAX_SAFE_INTEGER)) {
+    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('count', count, 'a whole number from 1 up'));
+  }
+  if (typeof filter !== 'function') {
+    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('filter', filter, 'a function that takes a member'));
+  }
+  return (members, distances) => {
+    const known = new Map(pairsOf(distances));
+    const farOf = ({ name }: Member): number => known.get(name) ?? Number.MAX_VALUE;
+    return members
+      .filter((member) => member.status === 'alive' && !member.isSelf && filter(member))
+      .sort((a, b) => farOf(a) - farOf(b))
+      .slice(0, count);
+  };
+}
+
+/** Round trips to the other zones, ms, by name. Empty for a member without a zone. */
+async function tripsToZones(cluster: Pick<Cluster, 'self' | 'callLayer'>): Promise<Map<string, number>> {
+  if (zoneOf(cluster.self.meta) === undefined) return new Map();
+  const lines = (await cluster.callLayer('zones', 'lines')) as readonly ZoneLine[];
+  return new Map(
+    lines.flatMap(({ zone, report }) => (report?.roundTripMs === undefined ? [] : [[zone, report.roundTripMs]])),
+  );
+}
+
+/**
+ * Distances from this node to all members. Nobody probes members of other zones, so they are as far as their
+ * zone.
+ */
+export async function distancesTo(
+  members: readonly Pick<MemberInfo, 'name' | 'meta'>[],
+  cluster: Pick<Cluster, 'self' | 'callLayer'>,
+): Promise<Distances> {
+  const near = (await cluster.callLayer('coordinates', 'distances')) as Distances;
+  const trips = await tripsToZones(cluster);
+  if (trips.size === 0) return near;
+  const known = new Set(near.names);
+  const far = members.flatMap(({ name, meta }): [string, number][] => {
+    const ms = known.has(name) ? undefined : trips.get(zoneOf(meta)?.name ?? '');
+    return ms === undefined ? [] : [[name, ms]];
+  });
+  return {
+    names: [...near.names, ...far.map(([name]) => name)],
+    rttMs: Float64Array.from([...near.rttMs, ...far.map(([, ms]) => ms)]),
+  };
+}
+
+/** Estimated round trip between two members, ms. One in our zone is as far from another zone as we are. */
+export async function roundTripOf(
+  cluster: Pick<Cluster, 'self' | 'member' | 'callLayer'>,
+  a: string,
+  b: string,
+): Promise<number | undefined> {
+  const near = (await cluster.callLayer('coordinates', 'rtt', { a, b })) as number | undefined;
+  const [own, first, second] = [cluster.self.name, a, b].map((name) => {
+    const member = cluster.member(name);
+    return member && zoneNameOf(member);
+  });
+  if (near !== undefined || first === second || (first !== own && second !== own)) return near;
+  return (await tripsToZones(cluster)).get((first === own ? second : first) ?? '');
+}

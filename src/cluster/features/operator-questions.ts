@@ -1,0 +1,55 @@
+import type { Registration } from '../../registry/registration.ts';
+import { isRecord } from '../input/checks.ts';
+import type { SuspicionReport } from '../link/suspicion-report.ts';
+
+/** What ClusterAdmin asks the application thread of another member. Question and answer are JSON. */
+export type OperatorQuestion =
+  | { readonly what: 'maps' }
+  | { readonly what: 'suspicion'; readonly name: string }
+  | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
+
+/** The parts of a node that answer. */
+export interface OperatorHost {
+  mapNames(): readonly string[];
+  /** The instances that this node has registered. */
+  instances(): readonly Registration[];
+}
+
+/** Names of maps in one answer, so that it stays within the size of an answer. */
+const NAMES_MAX = 200;
+
+/** The question is from the network. undefined: it is none that this version knows. */
+export async function answerOperator(
+  host: OperatorHost,
+  suspicions: () => Promise<readonly SuspicionReport[]>,
+  question: unknown,
+): Promise<unknown> {
+  const { what, name, service, undo } = isRecord(question) ? question : ({} as Record<string, unknown>);
+  if (what === 'maps') return host.mapNames().slice(0, NAMES_MAX);
+  if (what === 'suspicion') return (await suspicions()).find((one) => one.name === name) ?? null;
+  if (what !== 'drain') return undefined;
+  const chosen = host.instances().filter((one) => service === undefined || one.name === service);
+  for (const registration of chosen) registration.hold(undo !== true);
+  return chosen.length;
+}
+
+const OUTCOMES: readonly unknown[] = ['waiting', 'answered', 'failed', 'left'];
+const STEPS: readonly unknown[] = ['unanswered', 'suspected', 'confirmed', 'answered', 'failed', 'left'];
+
+/** Whether the answer of another member is a report. */
+export function isSuspicionReport(value: unknown): value is SuspicionReport {
+  if (!isRecord(value)) return false;
+  const { name, startedAt, longestMs, shortestMs, outcome, steps } = value;
+  const isStep = (step: unknown): boolean =>
+    isRecord(step) &&
+    STEPS.includes(step['kind']) &&
+    typeof step['by'] === 'string' &&
+    [step['afterMs'], step['leftMs']].every(Number.isFinite);
+  return (
+    typeof name === 'string' &&
+    [startedAt, longestMs, shortestMs].every(Number.isFinite) &&
+    OUTCOMES.includes(outcome) &&
+    Array.isArray(steps) &&
+    steps.every(isStep)
+  );
+}

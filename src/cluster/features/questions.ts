@@ -1,0 +1,206 @@
+import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
+import type { TreeAnswerRequest } from '../../layers/broadcast/receiver.ts';
+import type { Tally } from '../../layers/broadcast/tally.ts';
+import { QUESTIONS_OPEN_MAX } from '../../layers/messages/answers.ts';
+import type { AnswerRequest } from '../../layers/messages/messages.ts';
+import {
+  ABOUT,
+  type AskRequest,
+  type AskResult,
+  OUTCOME,
+  QUESTION_BYTES_MAX,
+} from '../../layers/messages/questions.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { MS } from '../../util/options.ts';
+import { dataArgument, msArgument, optionsArgument, targetsArgument } from '../input/arguments.ts';
+import { dataProblem } from '../input/checks.ts';
+import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
+
+/** Most characters of an error that are sent to the asking member. */
+const ERROR_CHARACTERS = 1000;
+const ASK_TIMEOUT_MS = 5000;
+/** Longest question to all members. It has to fit into a packet. */
+const ASKED_ALL_BYTES_MAX = 1000;
+/** Time for a member to describe the problem of its service, ms. */
+const EXPLAIN_TIMEOUT_MS = 5000;
+
+/** A question of another member's program, or our own. */
+export interface Question {
+  /** Name of the member that asks. */
+  readonly from: string;
+  readonly data: Uint8Array;
+}
+
+/** Answers a question. If it throws, the asking member finds the message under `errors`. */
+export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
+type Answer = Uint8Array | string | number;
+
+/** The result of a question to several members. Each member is in exactly one of the four groups. */
+export interface Answers {
+  /** Answers by the members' names. */
+  readonly answers: ReadonlyMap<string, Uint8Array>;
+  /** Errors that the programs of these members threw, by name. */
+  readonly errors: ReadonlyMap<string, string>;
+  /** Members that did not answer in time, are dead or have left. */
+  readonly silent: readonly string[];
+  /** Members that cannot answer: they run memberlist or Serf, or their program has not called answer(). */
+  readonly unable: readonly string[];
+}
+
+/** Sends a command to a layer that carries questions. */
+type CallLayer = (
+  layer: 'messages' | 'broadcast',
+  command: 'ask' | 'answer',
+  args: AskRequest | AnswerRequest | TreeAskRequest | TreeAnswerRequest,
+) => Promise<unknown>;
+
+/** Questions and answers between programs, on the application's thread. */
+export class Questions {
+  readonly #call: CallLayer;
+  handler: QuestionHandler | undefined;
+  /** Describes the problem of an instance that runs on this node. */
+  explainer: ((instance: string) => string) | undefined;
+  /** Saves the keys after another member has changed them. */
+  keySaver: (() => Promise<void>) | undefined;
+  /** Answers the JSON of an operator's question. undefined: it does not know the question. */
+  operator: ((question: unknown) => Promise<unknown>) | undefined;
+  /** Number of questions that the handler has not answered yet. */
+  #open = 0;
+
+  constructor(call: CallLayer) {
+    this.#call = call;
+  }
+
+  /** Checks the arguments of Cluster.ask(), in either form. */
+  async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
+    if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);
+    const { timeoutMs } = optionsArgument(third, { timeoutMs: MS });
+    const waitMs = msArgument('timeoutMs', timeoutMs, ASK_TIMEOUT_MS);
+    return this.#ask(targetsArgument('members', first), dataArgument('data', second), waitMs);
+  }
+
+  async #ask(to: readonly string[], data: Uint8Array, timeoutMs: number): Promise<Answers> {
+    if (data.length > QUESTION_BYTES_MAX) {
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `ask: expected a question of at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`,
+      );
+    }
+    const result = (await this.#call('messages', 'ask', { to, about: ABOUT.program, data, timeoutMs })) as AskResult;
+    const answers = new Map<string, Uint8Array>();
+    const errors = new Map<string, string>();
+    const unable: string[] = [];
+    for (const answer of result.answers) {
+      if (answer.outcome === OUTCOME.answer) answers.set(answer.name, answer.data);
+      else if (answer.outcome === OUTCOME.unable) unable.push(answer.name);
+      else errors.set(answer.name, textOf(answer.data));
+    }
+    return { answers, errors, silent: result.silent, unable };
+  }
+
+  /** Asks all members, which combine their answers on the way back. */
+  async #askAll(question: Uint8Array, options: CombineOptions): Promise<Combined[Combine]> {
+    const request = combineArguments(question, options);
+    if (question.length > ASKED_ALL_BYTES_MAX) {
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `ask: expected a question to all of at most ${ASKED_ALL_BYTES_MAX} bytes, got ${question.length}`,
+      );
+    }
+    return combinedAnswer(options.combine, (await this.#call('broadcast', 'ask', request)) as Tally);
+  }
+
+  /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
+  async explain(member: string, instance: string): Promise<string> {
+    const question = { to: [member], about: ABOUT.services, data: bytesOf(instance), timeoutMs: EXPLAIN_TIMEOUT_MS };
+    const { answers } = (await this.#call('messages', 'ask', question)) as AskResult;
+    if (answers[0]) return textOf(answers[0].data);
+    throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
+  }
+
+  /** Asks members a question of ClusterAdmin. undefined is the answer of a member that does not know it. */
+  async askOperator(to: readonly string[], question: object, timeoutMs: number): Promise<Map<string, unknown>> {
+    const request = { to, about: ABOUT.operator, data: bytesOf(JSON.stringify(question)), timeoutMs };
+    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    return new Map(
+      answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOf(data) : undefined]),
+    );
+  }
+
+  /** Receives a question for this thread: its id (f64), its subject (u8) and the data. */
+  async receive(layer: 'messages' | 'broadcast', from: string, event: Uint8Array): Promise<void> {
+    const id = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
+    const asked = event.subarray(layer === 'messages' ? 9 : 8);
+    const { outcome, data } =
+      layer === 'broadcast' || event[8] === ABOUT.program
+        ? await this.#answer({ from, data: asked })
+        : event[8] === ABOUT.keys
+          ? await this.#saveKeys()
+          : event[8] === ABOUT.operator
+            ? await this.#answerOperator(asked)
+            : this.#explain(event[8], asked);
+    // When the node stops, nobody waits for the answer.
+    await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
+  }
+
+  async #saveKeys(): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+    try {
+      await this.keySaver?.();
+      return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
+    } catch (error) {
+      return failed(`cannot save its keys: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  #explain(about: number | undefined, instance: Uint8Array): { readonly outcome: number; readonly data: Uint8Array } {
+    if (about !== ABOUT.services || !this.explainer)
+      return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
+    return { outcome: OUTCOME.answer, data: bytesOf(this.explainer(textOf(instance))) };
+  }
+
+  async #answerOperator(question: Uint8Array): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+    const answer = await this.operator?.(jsonOf(question)).catch(() => undefined);
+    if (answer === undefined) return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
+    return { outcome: OUTCOME.answer, data: bytesOf(JSON.stringify(answer)) };
+  }
+
+  async #answer(question: Question): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+    if (!this.handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
+    // The engine forgets questions for which nobody waits any more. With a handler that never answers, this
+    // object would keep them all.
+    if (this.#open >= QUESTIONS_OPEN_MAX)
+      return failed(`${QUESTIONS_OPEN_MAX} questions wait for this member's program`);
+    this.#open++;
+    try {
+      const given = await this.handler(question);
+      const answer = typeof given === 'number' ? String(given) : given;
+      const problem = dataProblem('answer', answer);
+      if (problem !== undefined) return failed(problem);
+      const data = typeof answer === 'string' ? bytesOf(answer) : answer;
+      if (data.length <= QUESTION_BYTES_MAX) return { outcome: OUTCOME.answer, data };
+      return failed(`answer: expected at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`);
+    } catch (error) {
+      return failed(error instanceof Error ? error.message : String(error));
+    } finally {
+      this.#open--;
+    }
+  }
+}
+
+/** True for the notice of another member that it had declared this one dead. The engine has answered it. */
+export function isDeathNotice(event: Uint8Array): boolean {
+  return event[8] === ABOUT.declaredDead;
+}
+
+function jsonOf(data: Uint8Array): unknown {
+  try {
+    return JSON.parse(textOf(data));
+  } catch {
+    return undefined;
+  }
+}
+
+function failed(why: string): { readonly outcome: number; readonly data: Uint8Array } {
+  return { outcome: OUTCOME.error, data: bytesOf(why.slice(0, ERROR_CHARACTERS)) };
+}

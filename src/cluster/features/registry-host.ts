@@ -1,0 +1,76 @@
+import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
+import { Registry, type RegistryHost, type RegistryOptions } from '../../registry/registry.ts';
+import type { MapOptions } from '../../state/map-options.ts';
+import type { Clock } from '../../util/clock.ts';
+import { zoneOf } from '../../wire/zone.ts';
+import type { Cluster } from '../cluster.ts';
+import { type Logger, warn } from '../events/logger.ts';
+import type { ClusterSettings } from '../link/attachment.ts';
+import type { HostLink } from '../link/link.ts';
+import { distancesTo, pairsOf } from './nearest.ts';
+import type { Questions } from './questions.ts';
+import { abroadReader } from './zones.ts';
+
+/** Name of the map that contains the registry's data. */
+export const SERVICES_MAP = 'hearsay.services';
+/**
+ * Records are small, and changes must reach everybody within a second. Records are kept longer than the
+ * registry may offer them after a mass loss.
+ */
+const OPTIONS: MapOptions = {
+  gossipIntervalMs: 100,
+  // A member that misses the news that an instance is draining continues to call it until the next
+  // comparison.
+  antiEntropyIntervalMs: 5000,
+  ownerTtlMs: 120_000,
+  // So a member that lists millions of services cannot fill the memory of others. Closed instances count for
+  // some minutes.
+  limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
+};
+
+/** Makes the registry of a cluster. Warns once when failures will be detected late. */
+export function openRegistry(
+  cluster: Cluster,
+  link: HostLink,
+  clock: Clock,
+  { profile, tuning }: ClusterSettings,
+  logger: Logger,
+  questions: Questions,
+  options: RegistryOptions | undefined,
+): Registry {
+  const tell: RegistryHost['warn'] = (code, fields, message) => {
+    // A simulation has no operator.
+    if (profile !== undefined) warn(logger, code, { cluster: cluster.name, ...fields }, message);
+  };
+  const host: RegistryHost = {
+    node: cluster.name,
+    startedMs: cluster.self.startedAt ?? 0,
+    clock,
+    map: cluster.map(SERVICES_MAP, OPTIONS),
+    members: () => link.members(),
+    distances: async () => pairsOf(await distancesTo(link.members(), cluster)),
+    abroad: abroadReader(link, cluster.name),
+    zoneOf: (meta) => zoneOf(meta)?.name,
+    ping: (member) => cluster.ping(member),
+    explain: (member, key) => clock.during(questions.explain(member, key)),
+    warn: tell,
+  };
+  const registry = new Registry(host, options);
+  questions.explainer = (key) => registry.explainOwn(key);
+  if (host.abroad().size > 0) void noteLostZones(cluster, registry);
+  if (profile !== 'fast' && !tuning.ringIntervalMs) {
+    tell(
+      'HEARSAY_SLOW_REGISTRY',
+      { profile },
+      `${JSON.stringify(cluster.name)} has the profile '${profile}', so the registry offers a crashed instance for 5 to 15 s; with profile: 'fast' on all members it is 1 s`,
+    );
+  }
+  return registry;
+}
+
+/** Tells a new registry of the zones that are lost already. */
+async function noteLostZones(cluster: Cluster, registry: Registry): Promise<void> {
+  // A cluster that has stopped meanwhile does not answer.
+  const zones = await cluster.zones().catch(() => []);
+  for (const { name, isReachable } of zones) if (!isReachable) registry.onZoneChange(name, true);
+}

@@ -1,0 +1,216 @@
+import type { RejoinPort } from '../../driver/rejoin-port.ts';
+import { countReject } from '../../protocol/base/stats.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import { REJECT, STATUS } from '../../wire/constants.ts';
+import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
+
+/** Agents that get an intent of ours in one round, and that get a relayed one. They gossip it further. */
+const TOLD = 32;
+const RELAYED = 3;
+/** Most intents per second that the network can make us send. Push/pull repairs what is left out. */
+const REACTIONS_MAX = 64;
+/** Serf's gossip interval on a LAN, ms. */
+const ROUND_MS = 200;
+/** Pauses after each question whether the pool lists this node, ms. */
+const ASK_PAUSES_MS = [20, 40, 80, 160, 320, 640, 1280];
+
+export const REFUSED =
+  'the Serf pool refuses this node: its agents answer, but do not list it. Nomad admits only its own servers, and Consul no member whose tags name another `dc` or a taken `id`';
+
+/**
+ * Takes part in Serf's join and leave intents (docs/interop.md). Serf ignores memberlist's difference between
+ * a leave and a failure: a member has left only if a leave intent about it is newer than its last join
+ * intent. "Agents" are the members that do not run hearsay.
+ */
+export class SerfPool {
+  readonly #port: Omit<RejoinPort, 'intervalMs'>;
+  readonly #onRefused: () => void;
+  readonly #name: string;
+  readonly #agents = new Set<string>();
+  /** The latest intent about each known member. */
+  readonly #intents = new Map<string, Intent>();
+  /** Serf's Lamport clock for members: later than every intent that we know. */
+  #time = 1;
+  /** The time of our last join intent; 0 before the first. */
+  #joinTime = 0;
+  #isLeaving = false;
+  #isStopped = false;
+  /** Whether an agent's state has had this node in it, and the number of such states. */
+  #isListed = false;
+  #states = 0;
+  #asking: Promise<boolean> | undefined;
+  #reactions = 0;
+  #secondMs = 0;
+  /** Ends each running pause. */
+  readonly #pauses = new Set<() => void>();
+
+  constructor(port: Omit<RejoinPort, 'intervalMs'>, onRefused: () => void) {
+    this.#port = port;
+    this.#onRefused = onRefused;
+    this.#name = port.engine.config.name;
+  }
+
+  localState(): Uint8Array {
+    return encodeSerfState(this.#time, this.#name, this.#joinTime);
+  }
+
+  mergeRemoteState(bytes: Uint8Array): void {
+    const { engine } = this.#port;
+    const state = parseSerfState(bytes);
+    if (state === undefined) {
+      countReject(engine.stats, REJECT.malformed);
+      return;
+    }
+    this.#time = Math.max(this.#time, state.time);
+    if (state.isComplete) {
+      this.#isListed ||= state.intents.some(({ name }) => name === this.#name);
+      this.#states++;
+    }
+    this.#later(() => {
+      for (const name of this.#intents.keys()) if (!engine.member(name)) this.#intents.delete(name);
+      for (const intent of state.intents) this.#learn(intent);
+      if (this.#joinTime === 0) this.#announce();
+    });
+  }
+
+  /** Takes every event of the engine. Returns true for an intent, which is not for the program. */
+  takes(event: GossipEvent): boolean {
+    if (event.type === 'message') {
+      const intent = event.via === 'broadcast' ? undefined : parseIntent(event.payload);
+      if (intent) this.#later(() => this.#learn(intent) && this.#mayReact() && this.#send(event.payload, RELAYED));
+      return intent !== undefined;
+    }
+    if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return false;
+    const { name, extended } = event.member;
+    const intent = this.#intents.get(name);
+    if (event.type !== 'join') {
+      this.#agents.delete(name);
+      if (intent?.isLeave) this.#later(() => this.#giveUp(name));
+      return false;
+    }
+    if (intent) this.#intents.set(name, { ...intent, isLeave: false });
+    if (extended || name === this.#name) return false;
+    if (this.#agents.add(name).size === 1) this.#later(() => void this.isRefused());
+    return false;
+  }
+
+  /**
+   * An agent answers a join before it decides on it, so a refusal shows only in its later states. Resolves
+   * with false when one lists this node, and when no agent answers.
+   */
+  isRefused(): Promise<boolean> {
+    this.#asking ??= this.#ask().finally(() => {
+      this.#asking = undefined;
+    });
+    return this.#asking;
+  }
+
+  /** Serf's force-leave, for members that this node has given up. */
+  forceLeave(names: readonly string[]): void {
+    for (const name of names) {
+      const intent = { name, time: this.#time++, isLeave: true };
+      this.#intents.set(name, intent);
+      this.#send(encodeIntent(intent), RELAYED);
+    }
+  }
+
+  /** Resolves when our leave intent has had the time to reach all agents, or after `limitMs`. */
+  async leave(limitMs: number): Promise<void> {
+    this.#isLeaving = true;
+    if (this.#agents.size === 0) return;
+    const intent = encodeIntent({ name: this.#name, time: this.#time++, isLeave: true });
+    const rounds = 2 + Math.ceil(Math.log10(this.#agents.size));
+    for (let round = 0; round < rounds && !this.#isStopped; round++) {
+      this.#send(intent, TOLD);
+      await this.#pause(Math.min(ROUND_MS, limitMs / rounds));
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const end of this.#pauses) end();
+  }
+
+  async #ask(): Promise<boolean> {
+    const { engine, turn } = this.#port;
+    const states = this.#states;
+    for (const pauseMs of ASK_PAUSES_MS) {
+      const [agent] = this.#sample(1);
+      // Serf also lists an earlier process of our name, while memberlist's list has our address.
+      if (agent === undefined || this.#isStopped || (this.#isListed && engine.isSeen)) return false;
+      turn((nowMs) => engine.exchange(nowMs, agent));
+      await this.#pause(pauseMs);
+    }
+    const isRefused = !(this.#isListed && engine.isSeen) && this.#states > states + 1 && !this.#isStopped;
+    if (isRefused) this.#onRefused();
+    return isRefused;
+  }
+
+  /** Applies an intent. Returns true when it is news that other agents need. */
+  #learn(intent: Intent): boolean {
+    const { name, time, isLeave } = intent;
+    this.#time = Math.max(this.#time, time + 1);
+    if (name === this.#name) {
+      // It is about an earlier process of this name, or somebody has forced this one to leave.
+      if (time > this.#joinTime) this.#announce();
+      return false;
+    }
+    if (time <= (this.#intents.get(name)?.time ?? 0) || !this.#port.engine.member(name)) return false;
+    this.#intents.set(name, intent);
+    if (isLeave) this.#giveUp(name);
+    return true;
+  }
+
+  #announce(): void {
+    if (this.#isLeaving || this.#agents.size === 0 || !this.#mayReact()) return;
+    this.#joinTime = this.#time++;
+    this.#send(encodeIntent({ name: this.#name, time: this.#joinTime, isLeave: false }), TOLD);
+  }
+
+  /** Does nothing unless the member has failed. */
+  #giveUp(name: string): void {
+    this.#port.turn((nowMs) => this.#port.engine.giveUp(nowMs, name));
+  }
+
+  #mayReact(): boolean {
+    const nowMs = this.#port.clock.now();
+    if (nowMs - this.#secondMs >= 1000) [this.#secondMs, this.#reactions] = [nowMs, 0];
+    return this.#reactions++ < REACTIONS_MAX;
+  }
+
+  /** Gossip would mostly reach members that run hearsay, so intents go to agents directly. */
+  #send(message: Uint8Array, count: number): void {
+    const { engine, turn } = this.#port;
+    turn((nowMs) => {
+      for (const agent of this.#sample(count)) engine.send(nowMs, agent, message, false);
+    });
+  }
+
+  #sample(count: number): string[] {
+    const { engine, prng } = this.#port;
+    const names = [...this.#agents];
+    const chosen: string[] = [];
+    while (chosen.length < count && names.length > 0) {
+      const [name = ''] = names.splice(prng.below(names.length), 1);
+      if ((engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect) chosen.push(name);
+    }
+    return chosen;
+  }
+
+  /** The engine cannot be called while it merges a state or reports events. */
+  #later(step: () => unknown): void {
+    this.#port.clock.soon(() => void (this.#isStopped || step()));
+  }
+
+  #pause(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        this.#pauses.delete(end);
+        cancel();
+        resolve();
+      };
+      const cancel = this.#port.clock.after(ms, end);
+      this.#pauses.add(end);
+    });
+  }
+}

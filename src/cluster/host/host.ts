@@ -1,0 +1,390 @@
+import { performance } from 'node:perf_hooks';
+import { MemberList } from '../../driver/member-list.ts';
+import { NodeDriver } from '../../driver/node-driver.ts';
+import { Rejoiner } from '../../driver/rejoiner.ts';
+import type { JoinOutcome, Seeds, SeedWatch } from '../../driver/seed-watch.ts';
+import { STREAM_BYTES_MAX } from '../../driver/stream-budget.ts';
+import type { NodeWorld } from '../../driver/world.ts';
+import type { EngineKernels } from '../../kernels/contract.ts';
+import { HEADER } from '../../kernels/layout.ts';
+import { preparePiscina } from '../../pool/piscina.ts';
+import { workerFileProblem } from '../../pool/worker-file.ts';
+import { validateConfig } from '../../protocol/base/config.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import { GossipEngine } from '../../protocol/engine.ts';
+import type { Transport, TransportHandlers } from '../../transport/transport.ts';
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { Prng } from '../../util/prng.ts';
+import { Keyring } from '../../wire/keyring.ts';
+import { REFUSED, SerfPool } from '../features/serf-pool.ts';
+import { loadLayers } from '../input/layer-modules.ts';
+import { stopped } from '../link/abort.ts';
+import { EventOutbox } from '../link/event-outbox.ts';
+import type { HostCommandName, HostCommands, HostHello, HostSink } from '../link/link.ts';
+import { StallWatch } from '../link/stall-watch.ts';
+import { type ClusterStats, statsOfEngine } from '../link/stats.ts';
+import { systemClock } from '../link/system-clock.ts';
+import type { SharedArenas } from '../members/shared-table.ts';
+import type { HostHooks, HostSettings } from '../options.ts';
+import { acquireKernels } from './acquire-kernels.ts';
+import { advertisedAddress, isSelf, withName } from './advertise.ts';
+import { CommandRunner } from './command-runner.ts';
+import { engineConfig } from './engine-config.ts';
+import { openTransport } from './open-transport.ts';
+import { Complaints } from './operator-warnings.ts';
+import { PoolJobs } from './pool-jobs.ts';
+import { findSeeds } from './seeds.ts';
+import { joinFailed } from './targets.ts';
+
+/** Longest delay of setTimeout. With a longer one it fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/**
+ * Connects the driver of one engine with the machine's clock and sockets. Only here do they meet. It runs in
+ * a worker thread or inline, without knowing which.
+ */
+export class ClusterHost {
+  readonly #settings: HostSettings;
+  readonly #hooks: HostHooks;
+  readonly #shared: boolean;
+  readonly #sink: HostSink;
+  readonly #keyring: Keyring;
+  readonly #startedMs = performance.now();
+  #engine!: GossipEngine;
+  #driver!: NodeDriver;
+  /** Created together with the engine. */
+  #commands: CommandRunner | undefined;
+  #kernels!: EngineKernels;
+  #transport!: Transport;
+  readonly #jobs = new PoolJobs();
+  readonly #streamBytesMax: number;
+  #hello: HostHello | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #stallWatch: StallWatch | undefined;
+  #rejoiner: Rejoiner | undefined;
+  #pool: SerfPool | undefined;
+  #arenas: SharedArenas | undefined;
+  #members: MemberList | undefined;
+  #complaints!: Complaints;
+  readonly #outbox: EventOutbox;
+  /** Events of the engine in this turn. */
+  #events: GossipEvent[] = [];
+  #stopped = false;
+  /** The error that ended this node. */
+  #failure: HearsayError | undefined;
+  #isBound = false;
+  #closing: Promise<void> | undefined;
+
+  /**
+   * `shared`: keep the member table in shared memory, for readers on other threads. `streamBytesMax` limits
+   * the memory for unfinished messages of all streams that others opened.
+   */
+  constructor(
+    settings: HostSettings,
+    hooks: HostHooks,
+    shared: boolean,
+    sink: HostSink,
+    streamBytesMax = STREAM_BYTES_MAX,
+  ) {
+    this.#streamBytesMax = streamBytesMax;
+    this.#settings = settings;
+    this.#hooks = hooks;
+    this.#shared = shared;
+    this.#sink = sink;
+    this.#outbox = new EventOutbox((events, taken) => sink.events(events, taken));
+    this.#keyring = Keyring.create(settings.keys, settings.keys[0] ?? new Uint8Array(0));
+  }
+
+  /** Binds, starts the engine, and waits until a seed has answered or all have failed. */
+  async start(requireJoin: boolean): Promise<HostHello> {
+    const handlers: TransportHandlers = {
+      packet: (from, bytes) => this.#receive(from, bytes),
+      turn: () => this.#driver.handlePackets(),
+      stream: (connection) => this.#driver.accept(connection),
+      isMember: (ip) => this.#engine.isMemberHost(this.#now(), ip),
+      error: (error) => this.#fail(error),
+      fault: (error) => this.#complaints.noteFault(error),
+      unreachable: (to) => this.#driver.unreachable(to),
+    };
+    if (!preparePiscina(this.#settings.workerFile)) {
+      const why = workerFileProblem(this.#settings.workerFile) ?? 'the worker file of hearsay cannot be loaded';
+      this.#sink.log('warn', {}, `large messages are compressed and read on this thread: ${why}`);
+    }
+    const layers = await loadLayers(this.#settings.layers);
+    // From here on packets arrive. So do not await anything before the engine exists.
+    const { transport, packets, bound, routed } = await openTransport(this.#settings, this.#hooks, handlers);
+    this.#transport = transport;
+    this.#isBound = true;
+    try {
+      this.#assertRunning();
+      const self = advertisedAddress(this.#settings.advertise, bound, routed);
+      const settings = withName(this.#settings, self);
+      this.#complaints = new Complaints(this.#sink, settings, self);
+      const resolve = (seeds: readonly string[]) =>
+        findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
+      const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
+      validateConfig(config);
+      const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
+      this.#kernels = kernels;
+      this.#jobs.start(backend.name, this.#settings.workerFile);
+      this.#engine = new GossipEngine(config, kernels);
+      this.#members = new MemberList(this.#engine, kernels);
+      this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
+      this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
+      const commands = new CommandRunner({
+        pool: this.#pool,
+        engine: this.#engine,
+        keyring: this.#keyring,
+        clock: systemClock(false),
+        turn: (step) => this.#driver.turn(step),
+        resolve,
+        stats: () => this.#stats(),
+        leaving: () => this.#rejoiner?.stop(),
+        stop: () => this.stop(),
+      });
+      this.#commands = commands;
+      this.#driver.turn((now) => this.#engine.start(now));
+      this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
+      const { seeds } = this.#rejoiner;
+      const first = seeds && (await this.#firstJoin(settings, seeds, commands, requireJoin));
+      this.#assertRunning();
+      this.#hello = { name: settings.name, backend, packets, joined: first?.joined ?? 0 };
+      this.#complaints.begin();
+      return this.#hello;
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+  }
+
+  /** Closes everything. May be called during start(), which then rejects, and may be called twice. */
+  async stop(): Promise<void> {
+    if (!this.#stopped) {
+      this.#stopped = true;
+      clearTimeout(this.#timer);
+      this.#rejoiner?.stop();
+      this.#pool?.stop();
+      this.#commands?.close();
+      this.#driver?.stop();
+    }
+    // If the transport is still binding, start() closes it afterwards.
+    if (!this.#isBound) return;
+    this.#closing ??= this.#close();
+    await this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    await this.#transport.close();
+    await this.#jobs.close();
+  }
+
+  /** From now on tells the others when the application's thread is stalled. `ask` asks it for an answer. */
+  watchApplication(memory: SharedArrayBuffer, ask: () => void): StallWatch | undefined {
+    const { stallAfterMs } = this.#settings;
+    if (stallAfterMs === 0) return undefined;
+    const report = (isStalled: boolean) => this.#driver.turn((now) => this.#engine.setStalled(now, isStalled));
+    this.#stallWatch = new StallWatch(memory, stallAfterMs, systemClock(true), ask, report);
+    return this.#stallWatch;
+  }
+
+  /** The arenas that readers on other threads need. */
+  arenas(): SharedArenas {
+    const { table, names, profiles } = this.#kernels;
+    return {
+      table: table.arena,
+      names: names.arena,
+      profiles: profiles.arena,
+      rowsOffset: table.rowsOffset,
+      orderOffset: table.orderOffset,
+      home: table.u32[HEADER.home / 4] as number,
+    };
+  }
+
+  /** All rows, with dead and left members. Returns the same array until something changes. */
+  members(): readonly MemberInfo[] {
+    return (this.#members as MemberList).read();
+  }
+
+  /** Runs a command of the Cluster object. */
+  async call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {
+    this.#assertRunning();
+    return (this.#commands as CommandRunner).call(name, ...args);
+  }
+
+  #assertRunning(): void {
+    if (this.#failure) throw this.#failure;
+    if (this.#stopped) throw stopped();
+  }
+
+  /** The transport is broken, so the node ends. A running start() rejects with the same error. */
+  #fail(cause: Error): void {
+    if (this.#stopped) return;
+    this.#failure = new HearsayError(
+      'ERR_TRANSPORT_FAILED',
+      `the node has stopped because its transport failed: ${cause.message}; start a new cluster`,
+      { cause },
+    );
+    void this.stop();
+    if (this.#hello) this.#sink.error(this.#failure);
+  }
+
+  /** Integer ms of a clock that never goes back. */
+  #now(): number {
+    return Math.floor(performance.now() - this.#startedMs);
+  }
+
+  /**
+   * Collects the datagrams of a turn, so that they need only one call of the kernel. This is not possible
+   * when other engines of this thread use the same codec in between.
+   */
+  #receive(from: Address, bytes: Uint8Array): void {
+    this.#driver.addPacket(from, bytes);
+    if (!this.#shared) this.#driver.handlePackets();
+  }
+
+  #world(): NodeWorld {
+    const { unref } = this.#settings;
+    return {
+      ...systemClock(unref),
+      now: () => performance.now() - this.#startedMs,
+      jobs: this.#jobs,
+      send: (to, bytes) => this.#transport.send(to, bytes),
+      flush: () => this.#transport.flush(),
+      connect: (to, timeoutMs, done) =>
+        void this.#transport
+          .connect(to, timeoutMs)
+          .catch((error: Error) => this.#complaints.noteStreamError(error))
+          .then(done),
+      onEvent: (event) => this.#onEvent(event),
+      wakeAt: (dueMs) => {
+        clearTimeout(this.#timer);
+        // A timer may fire a fraction of a ms too early for the rounded clock. Then the engine simply asks
+        // again.
+        const inMs = Math.min(TIMER_MS_MAX, Math.max(0, dueMs - this.#now()));
+        this.#timer = setTimeout(() => {
+          this.#stallWatch?.look(this.#now());
+          this.#driver.wake(dueMs);
+        }, inMs);
+        if (unref) this.#timer.unref();
+      },
+      onTurnEnd: () => this.#onTurnEnd(),
+    };
+  }
+
+  #onEvent(event: GossipEvent): void {
+    if (this.#pool?.takes(event)) return;
+    this.#rejoiner?.onEvent(event);
+    if (event.type === 'done') this.#commands?.onDone(event);
+    else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
+      if (this.#complaints.wouldReport(event.member.name)) void this.#checkConflict(event);
+    } else if (this.#complaints.isNews(event)) this.#events.push(event);
+  }
+
+  async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
+    if ((await this.#commands?.isConflictReal(event)) && this.#complaints.isNews(event)) this.#outbox.push([event]);
+  }
+
+  /** In a Serf pool, the user state of a push/pull is Serf's. */
+  #engineHooks(): HostHooks {
+    if (!this.#settings.serfPool) return this.#hooks;
+    return {
+      ...this.#hooks,
+      localState: () => (this.#pool as SerfPool).localState(),
+      mergeRemoteState: (state) => this.#pool?.mergeRemoteState(state),
+    };
+  }
+
+  #makePool({ rngSeed }: HostSettings): SerfPool {
+    return new SerfPool(
+      {
+        engine: this.#engine,
+        clock: systemClock(false),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+      },
+      () => this.#complaints.noteRefused(),
+    );
+  }
+
+  #makeRejoiner({ rejoinIntervalMs, rngSeed, seeds, unref }: HostSettings, resolve: Seeds['resolve']): Rejoiner {
+    return new Rejoiner(
+      {
+        engine: this.#engine,
+        clock: systemClock(unref),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+        intervalMs: rejoinIntervalMs,
+      },
+      seeds.length > 0
+        ? { names: seeds, resolve, report: (outcome) => this.#complaints.noteSeeds(outcome) }
+        : undefined,
+    );
+  }
+
+  #onTurnEnd(): void {
+    this.#complaints.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
+    this.#publishArenas();
+    if (this.#events.length === 0) return;
+    const events = this.#events;
+    this.#events = [];
+    // Do this last: inline, the program's listeners run here, and one that throws must not stop the clock.
+    this.#outbox.push(events);
+  }
+
+  #publishArenas(): void {
+    if (!this.#shared) return;
+    const home = this.#kernels.table.u32[HEADER.home / 4] as number;
+    if (this.#arenas?.home === home) return;
+    const isFirst = this.#arenas === undefined;
+    this.#arenas = this.arenas();
+    if (!isFirst) this.#sink.arenas(this.#arenas);
+  }
+
+  async #firstJoin(
+    settings: HostSettings,
+    watch: SeedWatch,
+    commands: CommandRunner,
+    requireJoin: boolean,
+  ): Promise<JoinOutcome> {
+    const { name, naming, seeds } = settings;
+    const [outcome, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
+      watch.start((...result) => resolve(result)),
+    );
+    this.#assertRunning();
+    const { joined, problems, onlySelf } = outcome;
+    const { namesake } = this.#complaints;
+    // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
+    if (namesake && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
+      throw new HearsayError(
+        'ERR_NAME_CONFLICT',
+        `name: the node at ${namesake} also has the name ${JSON.stringify(name)}; give each node its own name`,
+      );
+    }
+    if (await this.#pool?.isRefused()) {
+      if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
+      return { ...outcome, joined: 0 };
+    }
+    if (requireJoin && joined > 0 && !(await commands.untilSeen(answered))) {
+      this.#assertRunning();
+      throw new HearsayError(
+        'ERR_JOIN_FAILED',
+        `the seeds ${seeds.join(', ')} answered, but none of them lists this node as a member; check their allowedCidrs, filters and membersMax`,
+      );
+    }
+    if (requireJoin && joined === 0 && !onlySelf) throw joinFailed(seeds, problems);
+    return outcome;
+  }
+
+  #stats(): ClusterStats {
+    const { backend, packets } = this.#hello as HostHello;
+    return {
+      backend: backend.name,
+      packets,
+      uptimeMs: this.#now(),
+      ...statsOfEngine(this.#engine),
+      transport: { ...this.#transport.stats, faults: this.#complaints.faults },
+      events: { ...this.#outbox.stats },
+    };
+  }
+}

@@ -1,0 +1,49 @@
+import type { MemberInfo } from '../../protocol/base/types.ts';
+import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from '../link/link.ts';
+import type { HostHooks, HostSettings } from '../options.ts';
+import { ClusterHost } from './host.ts';
+
+/** A host on the caller's thread. It needs no messages between threads, but a busy event loop delays it. */
+class InlineLink implements HostLink {
+  readonly hello: HostHello;
+  readonly arenas = undefined;
+  readonly #host: ClusterHost;
+
+  constructor(host: ClusterHost, hello: HostHello) {
+    this.#host = host;
+    this.hello = hello;
+  }
+
+  call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {
+    return this.#host.call(name, ...args);
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#host.members();
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+/**
+ * Starts a host on this thread. Resolves when it is bound and the first join was tried. When `signal` aborts
+ * before that, it closes the host and rejects.
+ */
+export async function startInline(
+  settings: HostSettings,
+  hooks: HostHooks,
+  requireJoin: boolean,
+  sink: HostSink,
+  signal: AbortSignal | undefined,
+): Promise<HostLink> {
+  const host = new ClusterHost(settings, hooks, false, sink);
+  const abort = (): void => void host.stop();
+  signal?.addEventListener('abort', abort, { once: true });
+  try {
+    return new InlineLink(host, await host.start(requireJoin));
+  } finally {
+    signal?.removeEventListener('abort', abort);
+  }
+}

@@ -1,0 +1,61 @@
+import { createSocket } from 'node:dgram';
+import { isLoopback, parseIp, plainIp, socketHost } from '../../util/address.ts';
+import { DEFAULT_PORT } from '../input/resolve.ts';
+import { resolveSeed } from './seeds.ts';
+
+/** How long the start waits for the names of seeds before it chooses its address without them, ms. */
+const RESOLVE_MS = 3000;
+
+/** What the routing table says about the way to the seeds. */
+export interface Route {
+  /** Our address on that way; undefined when no seed of another machine has a route. */
+  readonly ip: Uint8Array | undefined;
+  /** True when the seed in question has only IPv6 addresses, or only those have a route. */
+  readonly needsV6: boolean;
+}
+
+const NO_ROUTE: Route = { ip: undefined, needsV6: false };
+
+/**
+ * Finds the address from which this machine sends to its seeds. The first seed with a route decides, and IPv4
+ * comes before IPv6 unless `mayUseV6` is false.
+ */
+export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean): Promise<Route> {
+  if (seeds.length === 0) return NO_ROUTE;
+  let local = NO_ROUTE;
+  const routeTo = async (seed: string): Promise<Route> => {
+    const ips = (await resolveSeed(seed)).map(({ ip }) => plainIp(ip));
+    for (const length of mayUseV6 ? [4, 16] : [4]) {
+      const to = ips.find((ip) => ip.length === length);
+      const ip = to && (await sourceFor(to));
+      if (ip === undefined) continue;
+      if (!isLoopback(ip)) return { ip, needsV6: length === 16 };
+      // Other machines cannot use a loopback address, but the seed still decides the family.
+      local = { ip: undefined, needsV6: length === 16 };
+      break;
+    }
+    throw new Error(`no route to ${seed}`);
+  };
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), RESOLVE_MS);
+  });
+  const found = await Promise.race([Promise.any(seeds.map(routeTo)).catch(() => undefined), late]);
+  clearTimeout(timer);
+  return found ?? local;
+}
+
+/**
+ * The source address of packets to an IP; undefined without a route. Connecting a UDP socket sends nothing.
+ */
+function sourceFor(to: Uint8Array): Promise<Uint8Array | undefined> {
+  return new Promise((resolve) => {
+    const socket = createSocket(to.length === 4 ? 'udp4' : 'udp6');
+    const end = (error?: Error): void => {
+      resolve(error ? undefined : parseIp(socket.address().address));
+      socket.close();
+    };
+    socket.once('error', end);
+    socket.connect(DEFAULT_PORT, socketHost(to), end);
+  });
+}

@@ -1,0 +1,43 @@
+import type { ResolvedSeeds } from '../../driver/seed-watch.ts';
+import { type Address, formatAddress } from '../../util/address.ts';
+import { DEFAULT_PORT, LOCAL_PORTS, parseHostPort, resolveHost } from '../input/resolve.ts';
+import { isOwnIp } from './advertise.ts';
+
+/**
+ * Finds the addresses of seeds. A host name gives all its A and AAAA records, because a headless service of
+ * an orchestrator lists every member there. A seed without a port is tried at 7946 and at `ownPort`. For this
+ * machine the ports after 7946 are tried too, because further processes use them. So the first process finds
+ * the others again after a restart.
+ */
+export async function findSeeds(
+  seeds: readonly string[],
+  isSelf: (address: Address) => boolean,
+  ownPort = DEFAULT_PORT,
+): Promise<Required<ResolvedSeeds>> {
+  const wanted = new Map<string, Address>();
+  const neighbours = new Map<string, Address>();
+  const problems: string[] = [];
+  for (const result of await Promise.allSettled(seeds.map(resolveSeed))) {
+    if (result.status === 'rejected') problems.push((result.reason as Error).message);
+    for (const { ip, port } of result.status === 'fulfilled' ? result.value : []) {
+      const address = { ip, port: port || DEFAULT_PORT };
+      wanted.set(formatAddress(address), address);
+      if (port !== 0) continue;
+      for (const near of isOwnIp(ip) ? [ownPort, ...LOCAL_PORTS] : [ownPort])
+        neighbours.set(formatAddress({ ip, port: near }), { ip, port: near });
+    }
+  }
+  const others = [...wanted.values()].filter((address) => !isSelf(address));
+  return {
+    others,
+    neighbours: [...neighbours].flatMap(([key, address]) => (wanted.has(key) || isSelf(address) ? [] : [address])),
+    found: wanted.size,
+    problems,
+  };
+}
+
+/** The addresses of one seed, with port 0 when it names none. Rejects with ERR_RESOLVE_FAILED. */
+export async function resolveSeed(seed: string): Promise<Address[]> {
+  const { host, port } = parseHostPort(seed, 0, 'seeds');
+  return (await resolveHost(host, 'seeds')).map((ip) => ({ ip, port }));
+}

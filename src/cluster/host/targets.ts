@@ -1,0 +1,27 @@
+import type { JoinProblem } from '../../driver/seed-watch.ts';
+import { type Address, parseAddress } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+
+/** Parses an address that was given instead of a member's name; undefined when it is none. */
+export function targetAddress(text: string): Address | undefined {
+  try {
+    return parseAddress(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** `to` is neither a member, nor an address, nor a leaf that answers. */
+export function unknownTarget(to: string): HearsayError {
+  const text = `no member and no leaf is named ${JSON.stringify(to)}, and it is no "ip:port" either`;
+  return new HearsayError('ERR_MEMBER_UNKNOWN', text);
+}
+
+export function formatProblems(problems: readonly JoinProblem[]): string {
+  return problems.map(({ at, why }) => (at ? `${at}: ${why}` : why)).join('; ');
+}
+
+export function joinFailed(seeds: readonly string[], problems: readonly JoinProblem[]): HearsayError {
+  const reasons = problems.length > 0 ? formatProblems(problems) : `${seeds.join(', ')}: this is the node itself`;
+  return new HearsayError('ERR_JOIN_FAILED', `no seed answered. ${reasons}`);
+}

@@ -1,0 +1,195 @@
+import { Worker } from 'node:worker_threads';
+import { workerFileProblem } from '../../pool/worker-file.ts';
+import type { MemberInfo } from '../../protocol/base/types.ts';
+import { type ErrorCode, HearsayError } from '../../util/errors.ts';
+import { stopped } from '../link/abort.ts';
+import type {
+  FromWorker,
+  HostCommandName,
+  HostCommands,
+  HostHello,
+  HostLink,
+  HostSink,
+  ToWorker,
+  WireError,
+} from '../link/link.ts';
+import { answerStallWatch, STALL_WATCH_BYTES } from '../link/stall-watch.ts';
+import { type SharedArenas, SharedTableReader } from '../members/shared-table.ts';
+import type { HostSettings } from '../options.ts';
+
+/** Longest wait for the end of a thread, ms. */
+const TERMINATE_MS = 1000;
+
+/** The data for a new worker. */
+export interface WorkerInput {
+  /** The purpose of the thread. The pool's threads start from the same file (scripts/worker.mjs). */
+  readonly hearsay: 'engine';
+  readonly settings: HostSettings;
+  readonly requireJoin: boolean;
+  /** Shared memory for a StallWatch. */
+  readonly stallWatch: SharedArrayBuffer;
+}
+
+/** A host in its own thread. */
+export class WorkerLink implements HostLink {
+  readonly hello: HostHello;
+  arenas: SharedArenas;
+  readonly #worker: Worker;
+  readonly #reader: SharedTableReader;
+  readonly #sink: HostSink;
+  readonly #pending = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
+  #nextId = 1;
+  #closing = false;
+
+  private constructor(worker: Worker, hello: HostHello, arenas: SharedArenas, sink: HostSink) {
+    this.#worker = worker;
+    this.hello = hello;
+    this.arenas = arenas;
+    this.#reader = new SharedTableReader(arenas);
+    this.#sink = sink;
+  }
+
+  /**
+   * Starts the thread. Resolves when its engine is bound and the first join was tried. When `signal` aborts
+   * before that, it ends the thread and rejects.
+   */
+  static start(
+    settings: HostSettings,
+    requireJoin: boolean,
+    sink: HostSink,
+    signal: AbortSignal | undefined,
+  ): Promise<WorkerLink> {
+    const problem = workerFileProblem(settings.workerFile);
+    if (problem) return Promise.reject(new HearsayError('ERR_WORKER_FILE_MISSING', problem));
+    const stallWatch = new SharedArrayBuffer(STALL_WATCH_BYTES);
+    const answers = new Int32Array(stallWatch);
+    const worker = new Worker(new URL(settings.workerFile), {
+      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch } satisfies WorkerInput,
+      name: `hearsay ${settings.name}`.slice(0, 15),
+      // Do not use the application's arguments: its --input-type would prevent loading a file, and its
+      // loaders are not meant for us.
+      execArgv: [],
+      env: workerEnv(),
+    });
+    return new Promise((resolve, reject) => {
+      let link: WorkerLink | undefined;
+      const abort = (): void => void terminate(worker).then(() => reject(stopped()));
+      signal?.addEventListener('abort', abort, { once: true });
+      const fail = (error: Error): void => {
+        signal?.removeEventListener('abort', abort);
+        if (link) link.#lost(error);
+        else reject(error);
+      };
+      worker.on('message', (message: FromWorker) => {
+        if (message.kind === 'ready') {
+          link = new WorkerLink(worker, message.hello, message.arenas, sink);
+          if (settings.unref) worker.unref();
+          signal?.removeEventListener('abort', abort);
+          resolve(link);
+        } else if (message.kind === 'failed') {
+          fail(revive(message.error));
+          void worker.terminate();
+        } else if (message.kind === 'ask') {
+          if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
+        } else if (link) link.#receive(message);
+        else deliverEarly(worker, message, sink);
+      });
+      worker.on('error', (cause) => {
+        fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread failed: ${cause.message}`, { cause }));
+      });
+      worker.on('exit', (code) => {
+        if (!link || !link.#closing)
+          fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread ended unexpectedly (exit code ${code})`));
+      });
+    });
+  }
+
+  call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {
+    if (this.#closing) return Promise.reject(stopped());
+    const id = this.#nextId++;
+    return new Promise((resolve, reject) => {
+      this.#pending.set(id, { resolve: resolve as (value: unknown) => void, reject });
+      this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker);
+    });
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#reader.read();
+  }
+
+  async close(): Promise<void> {
+    this.#closing = true;
+    await terminate(this.#worker);
+    this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
+  }
+
+  #receive(message: FromWorker): void {
+    switch (message.kind) {
+      case 'answer':
+        this.#removeWaiter(message.id)?.resolve(message.value);
+        break;
+      case 'refused':
+        this.#removeWaiter(message.id)?.reject(revive(message.error));
+        break;
+      case 'arenas':
+        this.arenas = message.arenas;
+        this.#reader.replace(message.arenas);
+        this.#sink.arenas(message.arenas);
+        break;
+      default:
+        deliverEarly(this.#worker, message, this.#sink);
+    }
+  }
+
+  #removeWaiter(id: number): { resolve: (value: unknown) => void; reject: (error: Error) => void } | undefined {
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    return pending;
+  }
+
+  #lost(error: Error): void {
+    this.#closing = true;
+    this.#rejectAll(error);
+    this.#sink.error(error);
+  }
+
+  #rejectAll(error: Error): void {
+    for (const { reject } of this.#pending.values()) reject(error);
+    this.#pending.clear();
+  }
+}
+
+/**
+ * Ends a thread. A lookup of a host name cannot be cancelled, and the thread ends only after it. With a
+ * silent name server that takes many seconds, so do not wait for it.
+ */
+async function terminate(worker: Worker): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise((resolve) => {
+    timer = setTimeout(resolve, TERMINATE_MS);
+  });
+  await Promise.race([worker.terminate(), late]);
+  clearTimeout(timer);
+}
+
+/**
+ * The environment of the engine's thread. NODE_OPTIONS stays, because package managers use it for the hook
+ * that finds modules. But --input-type is removed: it is for code from --eval or stdin, and a thread that
+ * starts from a file refuses it.
+ */
+function workerEnv(): NodeJS.ProcessEnv {
+  const options = process.env['NODE_OPTIONS'];
+  if (!options?.includes('--input-type')) return process.env;
+  return { ...process.env, NODE_OPTIONS: options.replace(/(^|\s)--input-type[=\s]\S+/g, '') };
+}
+
+/** Handles messages that may arrive before the link exists (events of the first join). */
+function deliverEarly(worker: Worker, message: FromWorker, sink: HostSink): void {
+  if (message.kind === 'events')
+    sink.events(message.events, () => worker.postMessage({ kind: 'taken' } satisfies ToWorker));
+  else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
+}
+
+function revive(error: WireError): Error {
+  return new HearsayError((error.code ?? 'ERR_WORKER_FAILED') as ErrorCode, error.message);
+}

@@ -1,0 +1,59 @@
+import { parentPort, workerData } from 'node:worker_threads';
+import { HearsayError } from '../../util/errors.ts';
+import type { FromWorker, ToWorker, WireError } from '../link/link.ts';
+import { Poster } from '../link/poster.ts';
+import type { StallWatch } from '../link/stall-watch.ts';
+import { ClusterHost } from './host.ts';
+import type { WorkerInput } from './worker-link.ts';
+
+/** The thread of an engine: a ClusterHost whose commands and reports are sent as messages. */
+export function runEngineThread(): void {
+  const port = parentPort;
+  if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
+  const { settings, requireJoin, stallWatch } = workerData as WorkerInput;
+  const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
+  const post = (message: FromWorker): void => poster.post(message);
+
+  let watch: StallWatch | undefined;
+  /** Callbacks for messages with events that are not delivered yet. Messages stay in order. */
+  const untaken: (() => void)[] = [];
+
+  const host = new ClusterHost(settings, {}, true, {
+    events: (events, taken) => {
+      untaken.push(taken);
+      post({ kind: 'events', events });
+    },
+    log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
+    error: (error) => post({ kind: 'failed', error: flatten(error) }),
+    arenas: (arenas) => post({ kind: 'arenas', arenas }),
+  });
+
+  port.on('message', (message: ToWorker) => {
+    if (message.kind === 'taken') {
+      untaken.shift()?.();
+      return;
+    }
+    if (message.kind === 'recovered') {
+      watch?.recovered();
+      return;
+    }
+    const answer = host.call(message.name, ...(message.args as never));
+    answer.then(
+      (value) => post({ kind: 'answer', id: message.id, value }),
+      (error: unknown) => post({ kind: 'refused', id: message.id, error: flatten(error) }),
+    );
+  });
+
+  host.start(requireJoin).then(
+    (hello) => {
+      watch = host.watchApplication(stallWatch, () => post({ kind: 'ask' }));
+      post({ kind: 'ready', hello, arenas: host.arenas() });
+    },
+    (error: unknown) => post({ kind: 'failed', error: flatten(error) }),
+  );
+}
+
+function flatten(error: unknown): WireError {
+  if (error instanceof HearsayError) return { code: error.code, message: error.message };
+  return { code: undefined, message: error instanceof Error ? (error.stack ?? error.message) : String(error) };
+}

@@ -1,0 +1,114 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { unknownKeys } from '../../util/misspelling.ts';
+import { isIntegerWithin } from '../../util/numbers.ts';
+import { AS_IS, converted, type Forms, NUMBER } from '../../util/options.ts';
+import { META_BYTES_MAX } from '../../wire/constants.ts';
+import { dataProblem, isAbortSignal, isRecord, parseKey, parseTags, seedProblems } from './checks.ts';
+import { complaint } from './describe.ts';
+
+/**
+ * Checks the arguments of a cluster's methods. Each function throws ERR_ARGUMENT_INVALID, which names the
+ * argument.
+ */
+
+const MS_MAX = 2 ** 31 - 1;
+/** Default capacity of events(). */
+const EVENT_BUFFER_DEFAULT = 1024;
+
+/** The bytes of a message or of metadata. */
+export function dataArgument(field: string, data: unknown): Uint8Array {
+  const problem = dataProblem(field, data);
+  if (problem !== undefined) throw invalid(problem);
+  return typeof data === 'string' ? bytesOf(data) : (data as Uint8Array);
+}
+
+/** Encodes tags as metadata. Throws ERR_META_TOO_LARGE. */
+export function tagsArgument(tags: unknown): Uint8Array {
+  const meta = parseTags(tags);
+  if (typeof meta === 'string') throw invalid(meta);
+  if (meta.length <= META_BYTES_MAX) return meta;
+  throw new HearsayError(
+    'ERR_META_TOO_LARGE',
+    `tags: expected at most ${META_BYTES_MAX} bytes with their names, got ${meta.length}`,
+  );
+}
+
+/** The name or address in a member, a name or an "ip:port". */
+export function targetArgument(field: string, target: unknown): string {
+  const name = isRecord(target) ? target['name'] : target;
+  if (typeof name !== 'string' || name === '')
+    throw invalid(complaint(field, target, 'a member, its name or its "ip:port"'));
+  return name;
+}
+
+/** Names of members. */
+export function targetsArgument(field: string, targets: unknown): string[] {
+  if (!Array.isArray(targets)) throw invalid(complaint(field, targets, 'an array of members or names'));
+  return targets.map((target, i) => targetArgument(`${field}[${i}]`, target));
+}
+
+export function functionArgument<T>(field: string, value: T): T {
+  if (value === undefined || typeof value === 'function') return value;
+  throw invalid(complaint(field, value, 'a function, or undefined'));
+}
+
+/** A list with at least one seed. */
+export function seedsArgument(seeds: unknown): readonly string[] {
+  const problems = seedProblems(seeds);
+  if (Array.isArray(seeds) && seeds.length === 0) problems.push(complaint('seeds', seeds, 'at least one "host:port"'));
+  if (problems.length > 0) throw invalid(problems.join('; '));
+  return [...(seeds as string[])];
+}
+
+/** A duration, ms. */
+export function msArgument(field: string, value: unknown, fallback: number): number {
+  if (value === undefined) return fallback;
+  if (isIntegerWithin(value, 0, MS_MAX)) return value;
+  throw invalid(complaint(field, value, `a whole number of ms from 0 to ${MS_MAX}`));
+}
+
+export function booleanArgument(field: string, value: unknown, fallback: boolean): boolean {
+  if (value === undefined || typeof value === 'boolean') return value ?? fallback;
+  throw invalid(complaint(field, value, 'true or false'));
+}
+
+export function signalArgument(field: string, signal: unknown): AbortSignal | undefined {
+  if (signal === undefined || isAbortSignal(signal)) return signal;
+  throw invalid(complaint(field, signal, 'an AbortSignal'));
+}
+
+/** Options of events(). */
+export function eventsArguments(options: unknown): {
+  readonly signal: AbortSignal | undefined;
+  readonly capacity: number;
+} {
+  const { signal, capacity = EVENT_BUFFER_DEFAULT } = optionsArgument(options, { signal: AS_IS, capacity: NUMBER });
+  if (!isIntegerWithin(capacity, 1, Number.MAX_SAFE_INTEGER)) {
+    throw invalid(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
+  }
+  return { signal: signalArgument('signal', signal), capacity };
+}
+
+/** Checks the last argument of a method: an object with these keys and no others. */
+export function optionsArgument<K extends string>(
+  options: unknown,
+  forms: Forms<Record<K, unknown>>,
+): Readonly<Partial<Record<K, unknown>>> {
+  const known = Object.keys(forms);
+  if (!isRecord(options)) throw invalid(complaint('options', options, `an object with ${known.join(', ')}`));
+  const unknown = unknownKeys('', options, known);
+  if (unknown.length > 0) throw invalid(unknown.join('; '));
+  return converted(options, forms) as Readonly<Partial<Record<K, unknown>>>;
+}
+
+/** The bytes of an encryption key. Throws ERR_KEY_INVALID. */
+export function keyArgument(key: unknown): Uint8Array {
+  const parsed = parseKey(key);
+  if (typeof parsed === 'string') throw new HearsayError('ERR_KEY_INVALID', `key: ${parsed}`);
+  return parsed;
+}
+
+function invalid(message: string): HearsayError {
+  return new HearsayError('ERR_ARGUMENT_INVALID', message);
+}

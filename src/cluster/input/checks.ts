@@ -1,0 +1,103 @@
+import { isUint8Array } from 'node:util/types';
+import { parseIp } from '../../util/address.ts';
+import { describeText } from '../../util/printable.ts';
+import { encodeTags, type Tags } from '../../wire/tags.ts';
+import { complaint, describe } from './describe.ts';
+import { parseHostPort } from './resolve.ts';
+
+/** Common checks of options and arguments. Each describes a problem as "field: expected ..., got ...". */
+
+const KEY_BYTES = [16, 24, 32];
+const KEY_FORMS = '16, 24 or 32 bytes, or their base64';
+
+const DATA_FORMS = 'a Uint8Array or text';
+
+/** True for an object with named fields. */
+export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isUint8Array(value);
+}
+
+/**
+ * True when the value has the used parts of an AbortSignal. Not `instanceof`, because test runners and
+ * polyfills have their own class.
+ */
+export function isAbortSignal(value: unknown): value is AbortSignal {
+  return (
+    isRecord(value) &&
+    typeof value['aborted'] === 'boolean' &&
+    hasMethods(value, ['addEventListener', 'removeEventListener'])
+  );
+}
+
+export function hasMethods(value: unknown, names: readonly string[]): boolean {
+  return typeof value === 'object' && value !== null && missingMethods(value, names).length === 0;
+}
+
+export function missingMethods(value: object, names: readonly string[]): string[] {
+  return names.filter((name) => typeof (value as Record<string, unknown>)[name] !== 'function');
+}
+
+/** The problems of a list of seeds. */
+export function seedProblems(seeds: unknown): string[] {
+  if (!Array.isArray(seeds)) return [complaint('seeds', seeds, 'an array of "host:port"')];
+  return seeds.flatMap((seed: unknown, i) => {
+    const field = `seeds[${i}]`;
+    if (typeof seed !== 'string') return [complaint(field, seed, '"host:port"')];
+    try {
+      if (parseHostPort(seed, 1, field).port === 0) return [complaint(field, seed, 'a port from 1 to 65535')];
+    } catch (error) {
+      return [(error as Error).message];
+    }
+    return [];
+  });
+}
+
+/** The problem of a message's text or bytes; undefined when there is none. */
+export function dataProblem(field: string, data: unknown): string | undefined {
+  if (typeof data === 'string' || isUint8Array(data)) return undefined;
+  const advice = isRecord(data) || Array.isArray(data) ? '; use JSON.stringify for objects' : '';
+  return `${complaint(field, data, DATA_FORMS)}${advice}`;
+}
+
+/** Encodes tags as metadata, or returns the problem. */
+export function parseTags(tags: unknown): Uint8Array | string {
+  if (!isRecord(tags)) return complaint('tags', tags, "an object of texts such as { role: 'web' }");
+  const wrong = Object.entries(tags).filter(([, value]) => typeof value !== 'string');
+  if (wrong.length === 0) return encodeTags(tags as Tags);
+  return wrong.map(([name, value]) => complaint(`tags.${describeText(name).slice(1, -1)}`, value, 'a text')).join('; ');
+}
+
+/** The bytes of an encryption key, or the problem. The text never contains the key. */
+export function parseKey(key: unknown): Uint8Array | string {
+  if (isUint8Array(key)) return isKeyLength(key) ? key : `expected ${KEY_FORMS}, got ${key.length} bytes`;
+  if (typeof key !== 'string') return `expected ${KEY_FORMS}, got ${describe(key)}`;
+  const text = key.trim();
+  // The hex text of a key is also valid base64, but of other bytes.
+  if ([32, 48, 64].includes(text.length) && /^[0-9a-f]+$/i.test(text)) {
+    return `expected ${KEY_FORMS}, got ${text.length} hex characters; pass Buffer.from(hex, 'hex')`;
+  }
+  const decoded = Buffer.from(text, 'base64');
+  // Node.js ignores invalid characters. Both alphabets are accepted, with or without padding.
+  const urlSafe = text
+    .replace(/={1,2}$/, '')
+    .replaceAll('+', '-')
+    .replaceAll('/', '_');
+  if (decoded.toString('base64url') !== urlSafe) return `expected ${KEY_FORMS}, got a text that is not base64`;
+  return isKeyLength(decoded)
+    ? new Uint8Array(decoded)
+    : `expected ${KEY_FORMS}, got base64 of ${decoded.length} bytes`;
+}
+
+function isKeyLength(key: Uint8Array): boolean {
+  return KEY_BYTES.includes(key.length);
+}
+
+/** True for 0.0.0.0 and ::, which mean "all our addresses". Nobody can connect to them. */
+export function isWildcard(ip: Uint8Array): boolean {
+  return ip.every((byte) => byte === 0);
+}
+
+/** True for a host without a port: an IP or a name. */
+export function isHost(text: string): boolean {
+  return parseIp(text) !== undefined || /^(?!\d+$)[^:/\s]+$/.test(text);
+}

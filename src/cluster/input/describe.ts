@@ -1,0 +1,17 @@
+import { isUint8Array } from 'node:util/types';
+import { describeText } from '../../util/printable.ts';
+
+/** Writes a value for a message: on one line, short, and without throwing. */
+export function describe(value: unknown): string {
+  if (typeof value === 'string') return describeText(value);
+  if (typeof value === 'function') return 'a function';
+  if (isUint8Array(value)) return `a Uint8Array of ${value.length} bytes`;
+  if (Array.isArray(value)) return value.length === 0 ? 'an empty array' : 'an array';
+  if (value instanceof Promise) return 'a Promise (await it)';
+  return typeof value === 'object' && value !== null ? 'an object' : String(value);
+}
+
+/** The line that describes one problem. */
+export function complaint(field: string, value: unknown, expected: string): string {
+  return `${field}: expected ${expected}, got ${describe(value)}`;
+}

@@ -1,0 +1,41 @@
+import { HearsayError } from '../../util/errors.ts';
+
+/** How a node leaves its cluster. */
+export interface LeaveOptions {
+  /**
+   * Stop waiting for the news to spread after this time, ms; 0 = never. Default 5000. The node stops in any
+   * case.
+   */
+  readonly timeoutMs?: number;
+  /**
+   * After the news was sent, continue to answer probes for this time, ms. So members that hear the news late
+   * do not suspect us first. Default 0.
+   */
+  readonly lingerMs?: number;
+}
+
+export function stopped(): HearsayError {
+  return new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped; start a new one');
+}
+
+export function aborted(signal: AbortSignal): HearsayError {
+  return new HearsayError('ERR_ABORTED', 'the start of the cluster was aborted', { cause: signal.reason });
+}
+
+/**
+ * Adds the caller's own line to an error from the engine's thread, whose stack would not help the author of
+ * the program.
+ */
+export function calledFromHere(error: unknown): unknown {
+  if (error instanceof HearsayError) Error.captureStackTrace(error, calledFromHere);
+  return error;
+}
+
+/**
+ * Calls `stop` when the signal is aborted. The returned function removes this listener, because a signal may
+ * live longer than many clusters.
+ */
+export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
+  signal.addEventListener('abort', stop, { once: true });
+  return () => signal.removeEventListener('abort', stop);
+}

@@ -1,0 +1,25 @@
+import type { MapDriver } from '../../driver/map-driver.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { HostSettings } from '../options.ts';
+import type { HostLink, HostSink } from './link.ts';
+
+/**
+ * The settings that a Cluster itself reads. A simulated one has no `profile`, because its engine is
+ * configured already.
+ */
+export type ClusterSettings = Pick<HostSettings, 'name' | 'keys' | 'label' | 'tuning'> &
+  Partial<Pick<HostSettings, 'profile'>>;
+
+/** An engine that other code drives, for example a simulation. */
+export interface Attachment {
+  readonly settings: ClusterSettings;
+  readonly clock: Clock;
+  readonly openLink: (sink: HostSink) => HostLink;
+  readonly driveMaps: () => MapDriver;
+}
+
+/**
+ * Key of the function that makes a Cluster for an Attachment. A registered symbol, because hearsay and
+ * hearsay/sim are separate bundles.
+ */
+export const ATTACH: unique symbol = Symbol.for('hearsay.attach');

@@ -1,0 +1,63 @@
+import type { BroadcastRequest, BroadcastResult } from '../../layers/broadcast/index.ts';
+import { MESSAGE_BYTES_MAX, PART_BYTES } from '../../layers/broadcast/part.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { BOOLEAN, choice } from '../../util/options.ts';
+import { booleanArgument, optionsArgument } from '../input/arguments.ts';
+import { complaint } from '../input/describe.ts';
+
+export interface BroadcastOptions {
+  /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
+  readonly ack?: boolean;
+  /**
+   * `sender`: each member gets this node's messages with this option in the order in which they were sent.
+   * Default `none`: a message does not wait for an earlier one.
+   */
+  readonly order?: 'none' | 'sender';
+}
+
+/** Throws ERR_ARGUMENT_INVALID. */
+export function broadcastArguments(options: BroadcastOptions): Omit<BroadcastRequest, 'data'> {
+  const { ack, order = 'none' } = optionsArgument(options, { ack: BOOLEAN, order: choice(['none', 'sender']) });
+  if (order !== 'none' && order !== 'sender')
+    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('order', order, 'none, sender'));
+  return { wantsReport: booleanArgument('ack', ack, true), isOrdered: order === 'sender' };
+}
+
+/** How many members have a broadcast. The sender is not counted. */
+export interface Delivery {
+  /** Members that have it. */
+  readonly delivered: number;
+  /** Members that did not answer. */
+  readonly silent: number;
+  /** Members that cannot tell whether they have it: members of memberlist and Serf, and of older versions. */
+  readonly unconfirmed: number;
+  /** Names of silent members, at most 16. */
+  readonly silentNames: readonly string[];
+  /**
+   * Zones that cannot be reached, if there are any. Their members are among the silent ones: nobody waited
+   * for them.
+   */
+  readonly lostZones?: readonly string[];
+}
+
+export function deliveryOf(result: BroadcastResult | undefined): Delivery | undefined {
+  if (result === undefined) return undefined;
+  const { delivered, silent, unconfirmed, names, lostZones } = result;
+  return { delivered, silent, unconfirmed, silentNames: names, ...(lostZones.length > 0 && { lostZones }) };
+}
+
+/** Throws ERR_BROADCAST_TOO_LARGE. */
+export function checkBroadcast({ length }: Uint8Array): void {
+  if (length <= MESSAGE_BYTES_MAX) return;
+  throw new HearsayError(
+    'ERR_BROADCAST_TOO_LARGE',
+    `broadcast: expected at most ${MESSAGE_BYTES_MAX} bytes, got ${length}`,
+  );
+}
+
+/** Checks a message to or from a leaf. Throws ERR_MESSAGE_TOO_LARGE. */
+export function checkLeafMessage(what: string, { length }: Uint8Array): void {
+  if (length <= PART_BYTES) return;
+  const text = `${what}: expected at most ${PART_BYTES} bytes to or from a leaf, got ${length}`;
+  throw new HearsayError('ERR_MESSAGE_TOO_LARGE', text);
+}

@@ -1,0 +1,43 @@
+import type { Distances } from '../../layers/coordinates/coordinates.ts';
+import type { Clock } from '../../util/clock.ts';
+
+/**
+ * This many members are asked at a time, with a pause in between. This gives 2,000 per second, as for other
+ * questions.
+ */
+const MEMBERS_PER_STEP = 20;
+const STEP_MS = 10;
+/** A packet may be lost. */
+const TRIES = 5;
+
+/**
+ * Which members answered a ping, with their round trips, and which did not. These are lists, because they are
+ * sent to another thread.
+ */
+export interface RollCall {
+  readonly trips: Distances;
+  readonly missing: readonly string[];
+}
+
+/** Pings all these members. `ping` returns the round trip in ms, and rejects when there is no answer. */
+export async function callRoll(
+  names: readonly string[],
+  ping: (name: string) => Promise<number>,
+  clock: Clock,
+): Promise<RollCall> {
+  const trips = new Map<string, number>();
+  let missing = names;
+  for (let tries = 0; tries < TRIES && missing.length > 0; tries++) {
+    const pings: Promise<void>[] = [];
+    for (let i = 0; i < missing.length; i += MEMBERS_PER_STEP) {
+      if (i > 0) await new Promise<void>((resolve) => clock.after(STEP_MS, resolve));
+      for (const name of missing.slice(i, i + MEMBERS_PER_STEP)) {
+        const answered = (ms: number): void => void trips.set(name, ms);
+        pings.push(ping(name).then(answered, () => {}));
+      }
+    }
+    await Promise.all(pings);
+    missing = missing.filter((name) => !trips.has(name));
+  }
+  return { trips: { names: [...trips.keys()], rttMs: Float64Array.from(trips.values()) }, missing };
+}

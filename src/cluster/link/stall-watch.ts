@@ -1,0 +1,87 @@
+import type { Clock } from '../../util/clock.ts';
+
+/** Places in the memory that both threads share: the number of answers, and whether one is overdue. */
+const ANSWERS = 0;
+const OVERDUE = 1;
+/** Bytes of this memory. */
+export const STALL_WATCH_BYTES = 8;
+
+/**
+ * Finds out from the engine's thread whether the application's thread is blocked. It asks, and the other
+ * thread answers from its event loop. It asks only when the engine is awake for another reason, because
+ * timers for this would cost as much as the rest of a member at rest.
+ */
+export class StallWatch {
+  readonly #shared: Int32Array;
+  readonly #stallAfterMs: number;
+  readonly #clock: Pick<Clock, 'after'>;
+  readonly #ask: () => void;
+  readonly #report: (isStalled: boolean) => void;
+  #asked = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
+  /** The answer is late, and a last look is due. */
+  #isInDoubt = false;
+  #isStalled = false;
+
+  constructor(
+    memory: SharedArrayBuffer,
+    stallAfterMs: number,
+    clock: Pick<Clock, 'after'>,
+    ask: () => void,
+    report: (isStalled: boolean) => void,
+  ) {
+    this.#shared = new Int32Array(memory);
+    this.#stallAfterMs = stallAfterMs;
+    this.#clock = clock;
+    this.#ask = ask;
+    this.#report = report;
+  }
+
+  /** The engine is awake. */
+  look(nowMs: number): void {
+    if (this.#isStalled || this.#isInDoubt) return;
+    const waitedMs = nowMs - this.#askedMs;
+    if (this.#isAnswered()) {
+      if (waitedMs < this.#stallAfterMs * 0.75) return;
+      this.#asked++;
+      this.#askedMs = nowMs;
+      this.#ask();
+    } else if (waitedMs >= this.#stallAfterMs) {
+      // When the whole process was stopped, the application answers in a moment.
+      this.#isInDoubt = true;
+      this.#clock.after(this.#stallAfterMs / 4, () => this.#decide());
+    }
+  }
+
+  /** The application has answered after it was reported as stalled. */
+  recovered(): void {
+    if (!this.#isStalled) return;
+    this.#isStalled = false;
+    this.#report(false);
+  }
+
+  #decide(): void {
+    this.#isInDoubt = false;
+    // The mark comes first: an answer that comes now either sees it, or is seen here.
+    Atomics.store(this.#shared, OVERDUE, 1);
+    if (this.#isAnswered()) {
+      Atomics.store(this.#shared, OVERDUE, 0);
+      return;
+    }
+    this.#isStalled = true;
+    this.#report(true);
+  }
+
+  #isAnswered(): boolean {
+    return Atomics.load(this.#shared, ANSWERS) === this.#asked;
+  }
+}
+
+/**
+ * Answers from the application's thread. Returns true when the engine's thread must be told that it runs
+ * again.
+ */
+export function answerStallWatch(shared: Int32Array): boolean {
+  Atomics.add(shared, ANSWERS, 1);
+  return Atomics.exchange(shared, OVERDUE, 0) === 1;
+}

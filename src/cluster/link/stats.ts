@@ -1,0 +1,53 @@
+import type { EngineStats } from '../../protocol/base/stats.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import type { TransportStats } from '../../transport/transport.ts';
+import type { EventStats } from './event-outbox.ts';
+
+/** The counters of a node since its start, and its present state. */
+export interface ClusterStats {
+  readonly backend: 'native' | 'js';
+  readonly packets: 'dgram' | 'batched' | 'custom';
+  readonly uptimeMs: number;
+  /** Rows of the member table by status, with this node. */
+  readonly members: { readonly alive: number; readonly suspect: number; readonly dead: number; readonly left: number };
+  /**
+   * Computed from the names of all living members. Nodes that see the same members have the same checksum.
+   */
+  readonly checksum: number;
+  /**
+   * Lifeguard's health score of this node: 0 when it is healthy, at most 7. It rises when probes fail or
+   * others suspect this node. The higher it is, the longer this node waits before it accuses others.
+   */
+  readonly health: number;
+  /**
+   * Messages that wait to be gossiped, for the first time or again: news of members, and broadcasts of
+   * programs.
+   */
+  readonly queued: { readonly news: number; readonly broadcasts: number };
+  /**
+   * Counters of the protocol: probes, suspicions, refutations, and everything that was dropped, with the
+   * reason.
+   */
+  readonly engine: EngineStats;
+  /**
+   * Bytes and packets of the sockets. `faults` counts temporary errors, for example a stream that could not
+   * be accepted.
+   */
+  readonly transport: TransportStats & { readonly faults: number };
+  /** Events on their way to the program, and those that were dropped because it was too slow. */
+  readonly events: EventStats;
+}
+
+/** The engine's part of the statistics. These are copies, because the engine continues to count. */
+export function statsOfEngine(
+  engine: GossipEngine,
+): Omit<ClusterStats, 'backend' | 'packets' | 'uptimeMs' | 'transport' | 'events'> {
+  const [alive, suspect, dead, left] = engine.countByStatus();
+  return {
+    members: { alive, suspect, dead, left },
+    checksum: engine.checksum,
+    health: engine.healthScore,
+    queued: engine.queued,
+    engine: structuredClone(engine.stats),
+  };
+}

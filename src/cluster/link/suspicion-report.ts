@@ -1,0 +1,32 @@
+import type { SuspicionRecord, SuspicionStep } from '../../protocol/table/suspicion-log.ts';
+
+/** The history of a suspicion: why a member was declared dead, or why not. */
+export interface SuspicionReport extends Pick<SuspicionRecord, 'name' | 'longestMs' | 'shortestMs' | 'outcome'> {
+  /** Ms since 1970. */
+  readonly startedAt: number;
+  /** Which member said what, and how much time the suspect still had to answer. */
+  readonly steps: readonly (Omit<SuspicionStep, 'atMs'> & {
+    /** Ms after `startedAt`. */
+    readonly afterMs: number;
+  })[];
+}
+
+/** `epochMs`: the time of the wall clock when the engine's clock was 0. */
+export function reportSuspicions(records: readonly SuspicionRecord[], epochMs: number): SuspicionReport[] {
+  return records.map(({ startMs, steps, ...record }) => ({
+    ...record,
+    startedAt: Math.round(epochMs + startMs),
+    steps: steps.map(({ atMs, ...step }) => ({ afterMs: atMs - startMs, ...step })),
+  }));
+}
+
+/** Smaller differences between the two clocks are jitter, ms. */
+const EPOCH_JITTER_MS = 1000;
+
+/**
+ * Keeps the epoch until the wall clock is set. Its milliseconds differ from call to call, but a suspicion is
+ * recognized by the time when it started.
+ */
+export function steadyEpoch(beforeMs: number, nowMs: number): number {
+  return Math.abs(nowMs - beforeMs) < EPOCH_JITTER_MS ? beforeMs : nowMs;
+}

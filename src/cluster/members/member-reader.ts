@@ -1,0 +1,73 @@
+import { HearsayError } from '../../util/errors.ts';
+import { BOOLEAN, readOptions } from '../../util/options.ts';
+import type { Member } from './member.ts';
+import { MemberSnapshot } from './member-snapshot.ts';
+import { type SharedArenas, SharedTableReader } from './shared-table.ts';
+
+/**
+ * What another thread needs to read the members: shared memory and a name. Pass it as `workerData` or with
+ * `postMessage`.
+ */
+export interface MemberHandle {
+  readonly name: string;
+  readonly arenas: SharedArenas;
+}
+
+/**
+ * Reads a cluster's members from any thread, without messages:
+ *
+ * ```js
+ * // main thread
+ * const worker = new Worker('./work.js', { workerData: cluster.memberHandle });
+ * cluster.on('handle', (handle) => worker.postMessage(handle)); // when the table had to grow
+ * // work.js
+ * const reader = new MemberReader(workerData);
+ * parentPort.on('message', (handle) => reader.replace(handle));
+ * reader.members();
+ * ```
+ */
+export class MemberReader {
+  readonly #reader: SharedTableReader;
+  readonly #snapshot: MemberSnapshot;
+
+  constructor(handle: MemberHandle) {
+    this.#reader = new SharedTableReader(handle.arenas);
+    this.#snapshot = new MemberSnapshot(handle.name);
+  }
+
+  /**
+   * True when the cluster uses a larger memory now. members() then returns old data until replace() is
+   * called.
+   */
+  get isStale(): boolean {
+    return this.#reader.isStale;
+  }
+
+  /** Continues with a newer handle of the same cluster. */
+  replace(handle: MemberHandle): void {
+    this.#reader.replace(handle.arenas);
+  }
+
+  /**
+   * Like Cluster.members(): alive and suspected members, or all with `{ all: true }`. Copies nothing until
+   * something changes.
+   */
+  members(options: { readonly all?: boolean } = {}): readonly Member[] {
+    return chooseMembers(this.#snapshot.of(this.#reader.read()), options);
+  }
+}
+
+/** What members() returns for its options. */
+export function chooseMembers(members: readonly Member[], options: { readonly all?: boolean }): readonly Member[] {
+  const { all } = readOptions('members()', options, { all: BOOLEAN });
+  return all ? members : members.filter(({ status }) => status === 'alive' || status === 'suspect');
+}
+
+/** The handle of a cluster. Throws ERR_ARGUMENT_INVALID when its members are not in shared memory. */
+export function handleOf(name: string, arenas: SharedArenas | undefined): MemberHandle {
+  if (arenas) return { name, arenas };
+  throw new HearsayError(
+    'ERR_ARGUMENT_INVALID',
+    "memberHandle: expected a cluster on thread 'worker', this one runs inline",
+  );
+}

@@ -1,9 +1,0 @@
-import type { Cluster } from './cluster.ts';
-
-/** What console.log() shows for a cluster. */
-export function summaryOf(cluster: Cluster): object {
-  const members: Record<string, number> = { alive: 0, suspect: 0, dead: 0, left: 0 };
-  for (const { status } of cluster.members({ all: true })) members[status] = (members[status] ?? 0) + 1;
-  const { name, self, backend, isStopped } = cluster;
-  return { name, address: self.address, backend: backend.name, members, state: isStopped ? 'stopped' : 'running' };
-}

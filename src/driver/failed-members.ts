@@ -1,0 +1,105 @@
+import type { GossipEvent, MemberInfo } from '../protocol/base/types.ts';
+import type { Prng } from '../util/prng.ts';
+import { STATUS } from '../wire/constants.ts';
+
+/** How long we try to reach a failed member again, ms (Serf's reconnect timeout). */
+const REMEMBER_MS = 24 * 3600 * 1000;
+export const REMEMBER_COUNT_MAX = 1024;
+/**
+ * Each failed member is looked for by about this many members per interval, whatever the size of the cluster.
+ */
+const SEEKERS = 3;
+/** Values of an event: the member, and when it failed. NEVER: it is back or has left. */
+const STRIDE = 2;
+const NEVER = -1;
+const FIRST_ROOM = Array.from({ length: (STRIDE * REMEMBER_COUNT_MAX) / 8 }, () => NEVER);
+
+export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
+type Known = Map<string, FailedMember & { readonly atMs: number }>;
+
+/**
+ * Remembers failed members, so that a divided cluster becomes one again. memberlist forgets a dead member
+ * after a while and never tries it again, so two halves that were separated for longer stay separated for
+ * ever. A driver passes the events of its engine to this object, and from time to time looks for the
+ * failed members (GossipEngine.reconnect).
+ */
+export class FailedMembers {
+  /** By name, oldest first. */
+  readonly #known: Known = new Map();
+  /**
+   * What has happened since somebody last asked: STRIDE values for each event. Many members may fail at once,
+   * and we try to reach one of them half a minute later.
+   */
+  #heard: (FailedMember | number)[] = [];
+  #heardEnd = 0;
+
+  get size(): number {
+    return this.#failed.size;
+  }
+
+  /** Faster than `size`. True also when the only members that had failed are back. */
+  get mayHaveSome(): boolean {
+    return this.#heardEnd > 0 || this.#known.size > 0;
+  }
+
+  /** Adds failed members, and removes those that are back. Members that left on purpose are not added. */
+  onEvent(event: GossipEvent, nowMs: number): void {
+    if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return;
+    const hasFailed = event.type === 'dead' && event.member.status === STATUS.dead;
+    if (!hasFailed && !this.mayHaveSome) return;
+    if (this.#heardEnd === this.#heard.length) this.#makeRoom();
+    this.#heard[this.#heardEnd++] = event.member;
+    this.#heard[this.#heardEnd++] = hasFailed ? nowMs : NEVER;
+  }
+
+  #makeRoom(): void {
+    const heard = this.#heard;
+    if (heard.length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
+    else this.#heard = heard.concat(heard.length === 0 ? FIRST_ROOM : heard);
+  }
+
+  get #failed(): Known {
+    if (this.#heardEnd > 0) this.#takeHeard();
+    return this.#known;
+  }
+
+  #takeHeard(): void {
+    const known = this.#known;
+    for (let i = 0; i < this.#heardEnd; i += STRIDE) {
+      const [{ name, address, startedMs }, atMs] = this.#heard.slice(i, i + STRIDE) as [FailedMember, number];
+      known.delete(name);
+      if (atMs === NEVER) continue;
+      if (known.size >= REMEMBER_COUNT_MAX) known.delete(known.keys().next().value as string);
+      known.set(name, { name, address, startedMs, atMs });
+    }
+    this.#heardEnd = 0;
+  }
+
+  /** True when this very process had failed, and not an earlier one of its name. Ask before onEvent(). */
+  has({ name, startedMs }: FailedMember): boolean {
+    return startedMs !== 0 && this.mayHaveSome && this.#failed.get(name)?.startedMs === startedMs;
+  }
+
+  /**
+   * The failed members that we look for in this interval, the latest first: our random share, as one of
+   * `alive` members. `isBack` is for drivers that get no 'join' events.
+   */
+  due(prng: Prng, nowMs: number, alive: number, isBack?: (name: string) => boolean): FailedMember[] {
+    const due: FailedMember[] = [];
+    for (const [name, member] of this.#failed) {
+      if (nowMs - member.atMs > REMEMBER_MS) this.#known.delete(name);
+      else if (prng.unit() * alive >= SEEKERS) continue;
+      else if (isBack?.(name)) this.#known.delete(name);
+      else due.push(member);
+    }
+    return due.reverse();
+  }
+}
+
+/**
+ * Pause before the next attempt, ms. It is random within half an interval, so that the two halves of a healed
+ * network do not both connect at the same moment.
+ */
+export function rejoinPauseMs(intervalMs: number, prng: Prng): number {
+  return intervalMs * (0.75 + prng.unit() / 2);
+}

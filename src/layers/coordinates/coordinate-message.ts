@@ -1,0 +1,83 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { MsgpackReader, MsgpackWriter } from '../../wire/msgpack.ts';
+import { type Coordinate, DIMENSIONS, ERROR_MAX, ROUND_TRIP_MAX } from './vivaldi.ts';
+
+/** First byte of a coordinate on an ack, in both forms. */
+const VERSION = 1;
+const NUMBERS = DIMENSIONS + 3;
+export const COORDINATE_BYTES = 1 + 4 * NUMBERS;
+
+const ADJUSTMENT = bytesOf('Adjustment');
+const ERROR = bytesOf('Error');
+const HEIGHT = bytesOf('Height');
+const VEC = bytesOf('Vec');
+
+/**
+ * The coordinate in acks of hearsay members (docs/internals/wire.md §14): version u8 | vec, error, height,
+ * adjustment as f32 LE.
+ */
+export function encodeCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
+  const out = new Uint8Array(COORDINATE_BYTES);
+  const view = new DataView(out.buffer, 1);
+  out[0] = VERSION;
+  for (let i = 0; i < DIMENSIONS; i++) view.setFloat32(4 * i, vec[i] as number, true);
+  view.setFloat32(4 * DIMENSIONS, error, true);
+  view.setFloat32(4 * DIMENSIONS + 4, height, true);
+  view.setFloat32(4 * DIMENSIONS + 8, adjustment, true);
+  return out;
+}
+
+/** Returns undefined when the coordinate is invalid or impossible. */
+export function parseCoordinate(data: Uint8Array): Coordinate | undefined {
+  if (data.length !== COORDINATE_BYTES || data[0] !== VERSION) return undefined;
+  const view = new DataView(data.buffer, data.byteOffset + 1);
+  const vec: number[] = [];
+  for (let i = 0; i < DIMENSIONS; i++) vec.push(view.getFloat32(4 * i, true));
+  return possible({
+    vec,
+    error: view.getFloat32(4 * DIMENSIONS, true),
+    height: view.getFloat32(4 * DIMENSIONS + 4, true),
+    adjustment: view.getFloat32(4 * DIMENSIONS + 8, true),
+  });
+}
+
+/** Encodes the coordinate in Serf's form. */
+export function encodeSerfCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
+  const writer = new MsgpackWriter().byte(VERSION).mapHeader(4);
+  writer.raw(ADJUSTMENT).float64(adjustment).raw(ERROR).float64(error).raw(HEIGHT).float64(height);
+  writer.raw(VEC).listHeader(vec.length);
+  for (const value of vec) writer.float64(value);
+  return writer.written().slice();
+}
+
+export function parseSerfCoordinate(data: Uint8Array): Coordinate | undefined {
+  if (data[0] !== VERSION) return undefined;
+  const reader = new MsgpackReader(data, 1);
+  const vec: number[] = [];
+  let [error, height, adjustment] = [0, 0, 0];
+  reader.openStruct();
+  for (let left = reader.entries; left > 0 && reader.readText(); left--) {
+    if (reader.textIs(ADJUSTMENT)) adjustment = reader.readFloat();
+    else if (reader.textIs(ERROR)) error = reader.readFloat();
+    else if (reader.textIs(HEIGHT)) height = reader.readFloat();
+    else if (reader.textIs(VEC) && reader.openStruct() && reader.entries === DIMENSIONS) {
+      while (vec.length < DIMENSIONS) vec.push(reader.readFloat());
+    } else return undefined;
+  }
+  return reader.ok ? possible({ vec, error, height, adjustment }) : undefined;
+}
+
+/** Returns the coordinate if it is possible: nobody is farther away than the longest accepted round trip. */
+function possible(coordinate: Coordinate): Coordinate | undefined {
+  const { vec, error, height, adjustment } = coordinate;
+  const isNear = (value: number): boolean => Math.abs(value) <= ROUND_TRIP_MAX;
+  const isPossible =
+    vec.length === DIMENSIONS &&
+    vec.every(isNear) &&
+    isNear(adjustment) &&
+    isNear(height) &&
+    height > 0 &&
+    error >= 0 &&
+    error <= ERROR_MAX;
+  return isPossible ? coordinate : undefined;
+}

@@ -1,0 +1,131 @@
+import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import {
+  COORDINATE_BYTES,
+  encodeCoordinate,
+  encodeSerfCoordinate,
+  parseCoordinate,
+  parseSerfCoordinate,
+} from './coordinate-message.ts';
+import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
+
+/** Most members whose coordinates are remembered. The ones that answered last are kept. */
+export const COORDINATES_MAX = 16_384;
+
+/** After this many round trips our own coordinate has found its place. */
+const SETTLING_TRIPS = 300;
+
+/** What we know about the place of another member. */
+interface Place {
+  readonly coordinate: Coordinate;
+  /** Its last round trips, s. */
+  readonly lately: number[];
+  /** The member runs Serf, which expects our coordinate in Serf's form. */
+  readonly isSerf: boolean;
+}
+
+/**
+ * Distances from this node to other members. They go to another thread, and two lists are copied much faster
+ * than pairs.
+ */
+export interface Distances {
+  readonly names: readonly string[];
+  /** Round trips in ms, in the order of the names. */
+  readonly rttMs: Float64Array;
+}
+
+/** Numbers of a coordinate in Places: its vector, error, height and adjustment. */
+export const PLACE_NUMBERS = DIMENSIONS + 3;
+
+/**
+ * The coordinates of all known members, including this one. These are two lists for the same reason as above.
+ */
+export interface Places {
+  readonly names: readonly string[];
+  /** PLACE_NUMBERS numbers for each name. */
+  readonly numbers: Float64Array;
+}
+
+/**
+ * Estimates the round trip between any two members (protocol §26). It costs no packets, because acks carry
+ * the coordinate of the member that answers. `rtt` returns the estimate between `{ a, b }`, and `distances`
+ * returns all known distances from here.
+ */
+export const coordinates: LayerKind<undefined> = {
+  id: 2,
+  name: 'coordinates',
+  limits: { bodyBytes: 0, perSecond: 0, answers: 0, ackBytes: COORDINATE_BYTES },
+  create: (port) => new Coordinates(port),
+};
+
+class Coordinates implements Layer {
+  readonly #port: LayerPort;
+  readonly #vivaldi: Vivaldi;
+  /** By name. The member that answered last is at the end. */
+  readonly #places = new Map<string, Place>();
+  #trips = 0;
+
+  constructor(port: LayerPort) {
+    this.#port = port;
+    this.#vivaldi = new Vivaldi(() => port.random());
+  }
+
+  ackPayload(): Uint8Array {
+    return encodeCoordinate(this.#vivaldi.own);
+  }
+
+  plainAckPayload({ name }: MemberRef): Uint8Array | undefined {
+    return this.#places.get(name)?.isSerf ? encodeSerfCoordinate(this.#vivaldi.own) : undefined;
+  }
+
+  wantsAck({ name }: MemberRef): boolean {
+    return this.#trips < SETTLING_TRIPS || (!this.#places.has(name) && this.#places.size < COORDINATES_MAX);
+  }
+
+  acked(_: number, { name }: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void {
+    if (payload.length === 0) return;
+    const coordinate = isPlain ? parseSerfCoordinate(payload) : parseCoordinate(payload);
+    const lately = this.#places.get(name)?.lately ?? [];
+    if (coordinate === undefined || !this.#vivaldi.update(coordinate, roundTripUs / 1e6, lately)) {
+      this.#port.refuse();
+      return;
+    }
+    this.#trips++;
+    this.#places.delete(name);
+    this.#places.set(name, { coordinate, lately, isSerf: isPlain });
+    if (this.#places.size > COORDINATES_MAX) this.#places.delete(this.#places.keys().next().value as string);
+  }
+
+  command(_: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+    if (name === 'rtt') {
+      const { a, b } = args as { readonly a: string; readonly b: string };
+      answer(this.#rttMs(a, b));
+    } else answer(name === 'places' ? this.#allPlaces() : this.#distances());
+  }
+
+  #allPlaces(): Places {
+    const all = [[this.#port.self.name, this.#vivaldi.own] as const];
+    for (const [name, { coordinate }] of this.#places) all.push([name, coordinate]);
+    const numbers = new Float64Array(all.length * PLACE_NUMBERS);
+    for (const [i, [, { vec, error, height, adjustment }]] of all.entries())
+      numbers.set([...vec, error, height, adjustment], i * PLACE_NUMBERS);
+    return { names: all.map(([name]) => name), numbers };
+  }
+
+  #distances(): Distances {
+    const { own } = this.#vivaldi;
+    const rttMs = new Float64Array(this.#places.size);
+    let i = 0;
+    for (const { coordinate } of this.#places.values()) rttMs[i++] = 1000 * distance(own, coordinate);
+    return { names: [...this.#places.keys()], rttMs };
+  }
+
+  #rttMs(a: string, b: string): number | undefined {
+    const [from, to] = [this.#placeOf(a), this.#placeOf(b)];
+    if (from === undefined || to === undefined) return undefined;
+    return a === b ? 0 : 1000 * distance(from, to);
+  }
+
+  #placeOf(name: string): Coordinate | undefined {
+    return name === this.#port.self.name ? this.#vivaldi.own : this.#places.get(name)?.coordinate;
+  }
+}

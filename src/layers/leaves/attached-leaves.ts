@@ -1,0 +1,351 @@
+import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { formatAddress, sameEndpoint } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+import { NAME_BYTES_MAX } from '../../wire/constants.ts';
+import { hmac } from '../../wire/crypto.ts';
+import { idOf } from '../broadcast/id.ts';
+import { Channel, LETTERS_MAX } from './channel.ts';
+import {
+  BEAT,
+  encodeGuest,
+  encodeLetter,
+  GUEST,
+  type GuestMessage,
+  LETTER,
+  type Letter,
+  PULSE_IDS_MAX,
+  parseLetter,
+  REFUSED,
+} from './message.ts';
+import { Patience } from './retransmit-timeout.ts';
+import { letterOf, NewsLog } from './update-log.ts';
+
+/** Most leaves of one core member. Others are sent on to another one. */
+export const GUESTS_MAX = 4096;
+/** A leaf beats every 2 s. After three missing beats it is gone. */
+export const LEASE_MS = 6000;
+/** Broadcasts that a leaf has asked for and that are not on their way yet. */
+export const WANTED_MAX = 1024;
+/** How often leases are checked. */
+const SWEEP_MS = 1000;
+/** Longest letter of a leaf. */
+export const GUEST_LETTER_BYTES_MAX = 70_000;
+/** A cookie is valid for one to two of these periods, ms. */
+const COOKIE_MS = 30_000;
+/** Letters that are sent in one turn. The rest follows in the next one. */
+const LETTERS_PER_TURN = 256;
+
+export interface Guest {
+  readonly name: string;
+  /** A random number of the leaf's process, and one of its attempt to attach. */
+  readonly life: number;
+  readonly attempt: number;
+  /** It has got the broadcasts up to this number of the log from other core members. */
+  readonly knownNews: number;
+  readonly session: number;
+  readonly address: MemberRef;
+  readonly channel: Channel;
+  heardMs: number;
+  /** It gets all broadcasts from us, and has got them up to this number of the log. */
+  isEager: boolean;
+  sent: number;
+  /** Numbers of broadcasts that it has asked for. */
+  readonly wanted: number[];
+  /** Called when the leaf is not attached any more. */
+  readonly farewells: (() => void)[];
+}
+
+export interface GuestHost {
+  /** A leaf has attached to this member, or has gone. */
+  changed(nowMs: number, name: string, isHere: boolean): void;
+  letter(nowMs: number, guest: Guest, letter: Letter): void;
+  /** Addresses of other core members for this leaf, encoded. */
+  places(name: string): Uint8Array;
+}
+
+/**
+ * The leaves that are attached to this member. A forged address costs nothing: a leaf has to repeat a cookie
+ * that was sent to it.
+ */
+export class Guests {
+  readonly #port: LayerPort;
+  readonly #host: GuestHost;
+  readonly #bySession = new Map<number, Guest>();
+  readonly #byName = new Map<string, Guest>();
+  readonly #byAddress = new Map<string, Guest>();
+  readonly #log = new NewsLog();
+  /** Leaves that have not got all broadcasts. */
+  readonly #behind = new Set<Guest>();
+  #secret: Uint8Array | undefined;
+  /** A random number of this process. A leaf may find us at two addresses, and recognizes us. */
+  #life: number | undefined;
+  #sweepMs = Number.POSITIVE_INFINITY;
+  /** The last check of leases was put off. */
+  #wasLate = false;
+  /** When tick() is due. */
+  dueMs = Number.POSITIVE_INFINITY;
+
+  /** Without a secret one is drawn from the port, which is good enough only for simulations. */
+  constructor(port: LayerPort, host: GuestHost, secret: Uint8Array | undefined) {
+    this.#port = port;
+    this.#host = host;
+    this.#secret = secret;
+  }
+
+  get size(): number {
+    return this.#bySession.size;
+  }
+
+  get names(): IterableIterator<string> {
+    return this.#byName.keys();
+  }
+
+  find(name: string): Guest | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Calls `done` when the session of a leaf ends, or at once when it is over. */
+  whenGone(session: number, done: () => void): void {
+    const guest = this.#bySession.get(session);
+    if (guest) guest.farewells.push(done);
+    else done();
+  }
+
+  receive(nowMs: number, from: MemberRef, message: GuestMessage): void {
+    if (message.kind === GUEST.hello) {
+      this.#hello(nowMs, from, message);
+      return;
+    }
+    const guest = this.#bySession.get(message.number);
+    if (guest === undefined || !sameEndpoint(guest.address.address, from.address)) {
+      // Its address may have changed. It attaches again, which proves the new one.
+      if (message.kind === GUEST.beat) this.#port.send(from, encodeGuest(GUEST.gone, message.number, []), BARE);
+      else this.#port.refuse();
+      return;
+    }
+    guest.heardMs = nowMs;
+    if (message.kind === GUEST.beat) this.#beat(nowMs, guest, message);
+    else if (message.kind === GUEST.got) guest.channel.onGot(nowMs, message);
+    else if (message.kind === GUEST.bye) this.#end(nowMs, guest);
+    else if (message.kind !== GUEST.part || !guest.channel.onPart(nowMs, message)) this.#port.refuse();
+    this.#plan(guest);
+  }
+
+  /** Sends a letter to a leaf. `done` learns whether it has arrived. */
+  post(nowMs: number, guest: Guest, letter: Uint8Array, done?: (isThere: boolean) => void): void {
+    if (guest.channel.size >= 2 * LETTERS_MAX) {
+      this.#port.refuse();
+      done?.(false);
+      return;
+    }
+    guest.channel.post(nowMs, letter, (isThere) => {
+      done?.(isThere);
+      if (!isThere) this.#end(nowMs, guest);
+      else if (guest.wanted.length > 0 || (guest.isEager && guest.sent < this.#log.last))
+        this.#fallBehind(nowMs, guest);
+    });
+    this.#plan(guest);
+  }
+
+  /** Passes a broadcast on to the leaves. */
+  addNews(nowMs: number, life: number, count: number, origin: string, data: Uint8Array): void {
+    this.#log.add({ atMs: nowMs, life, count, origin, data });
+    this.dueMs = Math.min(this.dueMs, this.#log.dueMs);
+    for (const guest of this.#bySession.values()) if (guest.isEager) this.#behind.add(guest);
+    this.#passOn(nowMs);
+  }
+
+  /** A leaf lacks these broadcasts. */
+  repeat(nowMs: number, guest: Guest, { fields }: Letter): void {
+    while (!fields.isAtEnd && guest.wanted.length < WANTED_MAX) {
+      const number = this.#log.numberOf(idOf(fields.word(), fields.word()));
+      if (number !== undefined) guest.wanted.push(number);
+    }
+    this.#fallBehind(nowMs, guest);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs >= this.#sweepMs) this.#sweep(nowMs);
+    this.#log.forget(nowMs);
+    this.dueMs = Math.min(this.#sweepMs, this.#log.dueMs);
+    for (const guest of this.#bySession.values()) {
+      if (guest.channel.dueMs <= nowMs) guest.channel.tick(nowMs);
+      this.#plan(guest);
+    }
+    this.#passOn(nowMs);
+  }
+
+  #hello(nowMs: number, from: MemberRef, message: GuestMessage): void {
+    const [life, attempt, awayMs] = [message.word(0), message.word(1), message.word(2)];
+    const nameBytes = message.after(3);
+    const name = textOf(nameBytes);
+    if (name === '' || nameBytes.length > NAME_BYTES_MAX) {
+      this.#port.refuse();
+      return;
+    }
+    const address = formatAddress(from.address);
+    const period = Math.floor(nowMs / COOKIE_MS);
+    const isProven =
+      message.number !== 0 && [period, period - 1].some((at) => message.number === this.#cookie(address, at));
+    if (!isProven) {
+      // Drawn only now, so that leaves change nothing in the histories of simulations without them.
+      this.#life ??= Math.floor(this.#port.random() * 2 ** 32);
+      this.#port.send(from, encodeGuest(GUEST.proof, this.#cookie(address, period), [this.#life]), BARE);
+      return;
+    }
+    const namesake = this.#byName.get(name);
+    const known = this.#byAddress.get(address);
+    if (known && known === namesake && known.life === life && known.attempt === attempt) {
+      // The answer was lost.
+      this.#welcome(known);
+      return;
+    }
+    if (namesake && namesake.life !== life) this.#refuse(from, life, REFUSED.nameTaken);
+    else if (this.size >= GUESTS_MAX && !known && !namesake) this.#refuse(from, life, REFUSED.full);
+    else {
+      if (known) this.#end(nowMs, known);
+      if (namesake && namesake !== known) this.#end(nowMs, namesake);
+      this.#add(nowMs, from, address, { name, life, attempt, knownNews: this.#log.before(nowMs - awayMs) });
+    }
+  }
+
+  #add(
+    nowMs: number,
+    from: MemberRef,
+    address: string,
+    who: Pick<Guest, 'name' | 'life' | 'attempt' | 'knownNews'>,
+  ): void {
+    const session = this.#numberOf(`session ${address} ${who.attempt} ${nowMs}`);
+    this.#port.vouch(from);
+    const channel = new Channel(
+      session,
+      {
+        send: (body) => this.#port.send(from, body, BARE),
+        take: (now, bytes) => {
+          const letter = parseLetter(bytes);
+          if (letter) this.#host.letter(now, guest, letter);
+          else this.#port.refuse();
+        },
+      },
+      new Patience(),
+      GUEST_LETTER_BYTES_MAX,
+    );
+    const guest: Guest = {
+      ...who,
+      session,
+      address: from,
+      channel,
+      heardMs: nowMs,
+      isEager: false,
+      sent: this.#log.last,
+      wanted: [],
+      farewells: [],
+    };
+    this.#bySession.set(session, guest);
+    this.#byName.set(who.name, guest);
+    this.#byAddress.set(address, guest);
+    if (!Number.isFinite(this.#sweepMs)) this.#sweepMs = nowMs + SWEEP_MS;
+    this.dueMs = Math.min(this.dueMs, this.#sweepMs);
+    this.#welcome(guest);
+    this.#host.changed(nowMs, who.name, true);
+  }
+
+  #welcome({ address, session, knownNews }: Guest): void {
+    this.#port.send(address, encodeGuest(GUEST.welcome, session, [knownNews]), BARE);
+  }
+
+  #refuse(to: MemberRef, life: number, why: number): void {
+    this.#port.refuse();
+    this.#port.send(to, encodeGuest(GUEST.refused, life, [why]), BARE);
+  }
+
+  #beat(nowMs: number, guest: Guest, message: GuestMessage): void {
+    const flags = message.word(1);
+    const isEager = (flags & BEAT.eager) !== 0;
+    // What came before it asked, it learns from the ids.
+    if (isEager && !guest.isEager) guest.sent = this.#log.last;
+    // An earlier beat may arrive after this one.
+    guest.isEager ||= isEager;
+    let position = this.#log.last;
+    const ids: number[] = [];
+    if ((flags & BEAT.ids) !== 0) {
+      position = Math.min(position, Math.max(message.word(0), this.#log.first - 1));
+      while (position < this.#log.last && ids.length < 2 * PULSE_IDS_MAX) {
+        const news = this.#log.at(++position);
+        if (news && news.origin !== guest.name) ids.push(news.life, news.count);
+      }
+    }
+    this.#port.send(guest.address, encodeGuest(GUEST.pulse, guest.session, [position, ...ids]), BARE);
+    if ((flags & BEAT.places) !== 0)
+      this.post(nowMs, guest, encodeLetter(LETTER.places, 0, this.#host.places(guest.name)));
+  }
+
+  #fallBehind(nowMs: number, guest: Guest): void {
+    this.#behind.add(guest);
+    this.dueMs = nowMs;
+  }
+
+  /** Sends broadcasts to the leaves that have not got them. */
+  #passOn(nowMs: number): void {
+    let left = LETTERS_PER_TURN;
+    for (const guest of this.#behind) {
+      while (left > 0 && guest.channel.size < LETTERS_MAX) {
+        const number = guest.wanted.shift() ?? this.#next(guest);
+        if (number === undefined) break;
+        const news = this.#log.at(number);
+        if (news === undefined || news.origin === guest.name) continue;
+        this.post(nowMs, guest, letterOf(news));
+        left--;
+      }
+      if (left === 0) break;
+      this.#behind.delete(guest);
+    }
+    if (this.#behind.size > 0) this.dueMs = nowMs + 1;
+  }
+
+  /** Number of the next broadcast for a leaf that gets all of them. */
+  #next(guest: Guest): number | undefined {
+    if (!guest.isEager || guest.sent >= this.#log.last) return undefined;
+    guest.sent = Math.max(guest.sent + 1, this.#log.first);
+    return guest.sent;
+  }
+
+  #sweep(nowMs: number): void {
+    // When the timer is late, this process was busy, and beats may wait in the socket.
+    const isLate = !this.#wasLate && nowMs - this.#sweepMs > SWEEP_MS;
+    this.#wasLate = isLate;
+    for (const guest of isLate ? [] : this.#bySession.values())
+      if (nowMs - guest.heardMs >= LEASE_MS) this.#end(nowMs, guest);
+    this.#sweepMs = this.size > 0 ? nowMs + SWEEP_MS : Number.POSITIVE_INFINITY;
+  }
+
+  #end(nowMs: number, guest: Guest): void {
+    if (!this.#bySession.delete(guest.session)) return;
+    this.#byName.delete(guest.name);
+    this.#byAddress.delete(formatAddress(guest.address.address));
+    this.#behind.delete(guest);
+    guest.channel.close();
+    this.#port.dismiss(guest.address);
+    this.#host.changed(nowMs, guest.name, false);
+    for (const farewell of guest.farewells) farewell();
+  }
+
+  #plan(guest: Guest): void {
+    this.dueMs = Math.min(this.dueMs, guest.channel.dueMs);
+  }
+
+  #cookie(address: string, period: number): number {
+    return this.#numberOf(`cookie ${address} ${period}`);
+  }
+
+  /** A number above 0 that only this member can compute. */
+  #numberOf(text: string): number {
+    this.#secret ??= Uint8Array.from({ length: 32 }, () => Math.floor(this.#port.random() * 256));
+    const sum = hmac(this.#secret, text);
+    const view = new DataView(sum.buffer, sum.byteOffset);
+    return 1 + view.getUint32(0, true) * 2 ** 16 + view.getUint16(4, true);
+  }
+}
+
+/** News of members is not for leaves. */
+const BARE = { isBare: true };

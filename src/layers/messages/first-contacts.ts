@@ -1,0 +1,39 @@
+import type { MemberRef } from '../../protocol/layer.ts';
+
+/** How long we wait for a member to ask for our clock, ms. */
+const WAIT_MS = 1000;
+
+/**
+ * Remembers which members have asked for our clock. Until a member has asked, it does not deliver our
+ * letters. If a program sent a letter and stopped its node at once, the letter would be lost. So send() over
+ * a stream waits here.
+ */
+export class FirstContacts {
+  readonly #known = new WeakSet<MemberRef>();
+  #waiting: { readonly member: MemberRef; readonly endMs: number; readonly done: () => void }[] = [];
+  dueMs: number | undefined;
+
+  /** Calls `done` when the member knows our clock, or when it does not ask for it in time. */
+  wait(nowMs: number, member: MemberRef, done: () => void): void {
+    if (this.#known.has(member)) {
+      done();
+      return;
+    }
+    this.#waiting.push({ member, endMs: nowMs + WAIT_MS, done });
+    this.dueMs ??= nowMs + WAIT_MS;
+  }
+
+  /** A member has asked for our clock. */
+  onAsked(member: MemberRef): void {
+    this.#known.add(member);
+    const over = this.#waiting.filter((one) => one.member === member);
+    if (over.length === 0) return;
+    this.#waiting = this.#waiting.filter((one) => one.member !== member);
+    for (const { done } of over) done();
+  }
+
+  tick(nowMs: number): void {
+    for (const { member, endMs } of this.#waiting) if (nowMs >= endMs) this.onAsked(member);
+    this.dueMs = this.#waiting[0]?.endMs;
+  }
+}

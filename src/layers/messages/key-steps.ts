@@ -1,0 +1,141 @@
+import type { MemberChange } from '../../protocol/layer.ts';
+import { bytesEqual, bytesOf, concatBytes, fromHex, textOf, toHex } from '../../util/bytes.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { FINGERPRINT_BYTES, fingerprintOf, type Keyring } from '../../wire/keyring.ts';
+import { outcomeOf } from './answers.ts';
+import { OUTCOME } from './questions.ts';
+
+/** What a member can be asked to do with its keys. The first three are the steps of a rotation, in order. */
+export const KEY_STEP = {
+  /** Accept this key too. The first three steps are each followed by the key. */
+  add: 0,
+  /** Encrypt with it. */
+  use: 1,
+  /** Forget all other keys. */
+  keep: 2,
+  /** Forget the key with the fingerprint that follows. */
+  remove: 3,
+  /**
+   * Answer with the fingerprints of all keys, the primary first. When a 1 follows, add a fingerprint of zeros
+   * and the names of failed members, each with its length (u16) in front.
+   */
+  list: 4,
+} as const;
+/**
+ * For this long after a step, a member refuses steps to a different key. Two changes at the same time could
+ * leave members without a common key.
+ */
+export const ROTATION_MS = 30_000;
+
+/** Failed members that are remembered, for how long (ms), and how many of them an answer names. */
+const FAILED_MAX = 1024;
+const FAILED_MS = 24 * 3600 * 1000;
+const NAMED_MAX = 16;
+
+/** The keys of a node and their settings, with the names of the engine's settings. */
+export interface KeyAccess {
+  readonly keyring?: Keyring | undefined;
+  readonly verifyIncoming?: boolean | undefined;
+  readonly verifyOutgoing?: boolean | undefined;
+}
+
+/**
+ * True when a node accepts and sends only encrypted messages. Otherwise anybody could give it a key, or read
+ * the new one.
+ */
+export function isSealed({ keyring, verifyIncoming = true, verifyOutgoing = true }: KeyAccess): boolean {
+  return (keyring?.size ?? 0) > 0 && verifyIncoming && verifyOutgoing;
+}
+
+/** Changes the keys of this node on request of a member that rotates them. */
+export class KeySteps {
+  readonly #access: KeyAccess;
+  #key: Uint8Array | undefined;
+  #untilMs = 0;
+  /** When members have failed that have neither returned nor been given up. The oldest first. */
+  readonly #failedMs = new Map<string, number>();
+  /** The program saves the keys, so it answers a change when it has done so. */
+  isSavedByProgram = false;
+
+  constructor(access: KeyAccess) {
+    this.#access = access;
+  }
+
+  /** The member table forgets a failed member long before it stops looking for it. */
+  noteMember(nowMs: number, name: string, change: MemberChange): void {
+    this.#failedMs.delete(name);
+    if (change !== 'dead') return;
+    if (this.#failedMs.size >= FAILED_MAX) this.#failedMs.delete(this.#failedMs.keys().next().value as string);
+    this.#failedMs.set(name, nowMs);
+  }
+
+  /** Does a step and returns the answer; undefined when the program gives it. */
+  handleStep(nowMs: number, data: Uint8Array): Uint8Array | undefined {
+    const { keyring } = this.#access;
+    if (keyring === undefined || !isSealed(this.#access))
+      return outcomeOf(OUTCOME.unable, bytesOf('takes or sends messages without encryption'));
+    const step = data[0] as number;
+    if (step === KEY_STEP.list) {
+      const fingerprints = keyring.keys.map((key) => fromHex(fingerprintOf(key)));
+      return outcomeOf(OUTCOME.answer, concatBytes([...fingerprints, ...(data[1] === 1 ? this.#failed(nowMs) : [])]));
+    }
+    const key = data.slice(1);
+    if (step !== KEY_STEP.remove && this.#key && !bytesEqual(this.#key, key) && nowMs < this.#untilMs)
+      return outcomeOf(
+        OUTCOME.error,
+        bytesOf('another change of keys is under way, or was broken off less than 30 s ago'),
+      );
+    try {
+      follow(keyring, step, key);
+    } catch (error) {
+      if (!(error instanceof HearsayError)) throw error;
+      return outcomeOf(OUTCOME.error, bytesOf(error.message));
+    }
+    // After the last step the member is ready for the next change.
+    this.#key = step === KEY_STEP.keep || step === KEY_STEP.remove ? undefined : key;
+    this.#untilMs = nowMs + ROTATION_MS;
+    // Members that are still missing cannot come back with their keys.
+    if (step === KEY_STEP.keep) this.#failedMs.clear();
+    return this.isSavedByProgram ? undefined : outcomeOf(OUTCOME.answer, new Uint8Array(0));
+  }
+
+  #failed(nowMs: number): Uint8Array[] {
+    const recent = [...this.#failedMs].filter(([, atMs]) => nowMs - atMs < FAILED_MS).slice(-NAMED_MAX);
+    const names = recent.map(([name]) => bytesOf(name));
+    const fields = names.flatMap((name) => [Uint8Array.of(name.length & 255, name.length >>> 8), name]);
+    return [new Uint8Array(FINGERPRINT_BYTES), ...fields];
+  }
+}
+
+/** Reads the answer to the step `list`. Older versions name no failed members. */
+export function parseKeyList(answer: Uint8Array): { readonly fingerprints: string[]; readonly failed: string[] } {
+  const list = { fingerprints: [] as string[], failed: [] as string[] };
+  let at = 0;
+  while (at + FINGERPRINT_BYTES <= answer.length) {
+    const fingerprint = answer.subarray(at, at + FINGERPRINT_BYTES);
+    at += FINGERPRINT_BYTES;
+    if (fingerprint.every((byte) => byte === 0)) break;
+    list.fingerprints.push(toHex(fingerprint));
+  }
+  while (at + 2 <= answer.length && list.failed.length < NAMED_MAX) {
+    const end = at + 2 + ((answer[at] as number) | ((answer[at + 1] as number) << 8));
+    list.failed.push(textOf(answer.subarray(at + 2, end)));
+    at = end;
+  }
+  return list;
+}
+
+function follow(keyring: Keyring, step: number, key: Uint8Array): void {
+  if (step === KEY_STEP.add) keyring.add(key);
+  else if (step === KEY_STEP.use) keyring.use(key);
+  else if (step === KEY_STEP.remove) {
+    const found = keyring.find(toHex(key));
+    if (found) keyring.remove(found);
+  } else {
+    const { primary } = keyring;
+    if (!primary || !bytesEqual(primary, key)) {
+      throw new HearsayError('ERR_KEY_IN_USE', 'key: this member encrypts with another one');
+    }
+    for (const other of keyring.keys.slice(1)) keyring.remove(other);
+  }
+}

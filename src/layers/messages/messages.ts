@@ -1,0 +1,180 @@
+import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { Answerer } from './answers.ts';
+import { encodeLetter, LETTER, type Letter, parseLetter } from './envelope.ts';
+import { FirstContacts } from './first-contacts.ts';
+import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
+import { ABOUT, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
+import { type Arrival, Senders } from './senders.ts';
+
+const NO_DATA: Uint8Array = new Uint8Array(0);
+/** How long the notice that we had declared a member dead is sent again until it is confirmed, ms. */
+const NOTICE_MS = 10_000;
+
+interface SendOptions {
+  readonly data?: Uint8Array;
+  /** The member at the address to which we answer. It can be reached even if it is no member any more. */
+  readonly by?: MemberRef;
+  readonly isReliable?: boolean;
+}
+
+/** Argument of the command `answer`. */
+export interface AnswerRequest {
+  readonly to: string;
+  readonly id: number;
+  readonly outcome: number;
+  readonly data: Uint8Array;
+}
+
+/**
+ * Messages of programs to single members: those of send(), which an observer cannot repeat, and questions,
+ * which each member answers. Its commands are `ask`, `answer`, `declaredDead` and `savesKeys`. A question of
+ * another member comes as an event with its id (f64), its subject (u8) and the data.
+ */
+export const messages: LayerKind<KeyAccess | undefined> = {
+  id: 3,
+  name: 'messages',
+  limits: { bodyBytes: 20 * 1048576, perSecond: 100_000, answers: 64, takesStrangers: true },
+  create: (port, access) => new Messages(port, access),
+};
+
+class Messages implements Layer {
+  readonly #port: LayerPort;
+  readonly #senders: Senders;
+  readonly #asker: Asker;
+  readonly #answerer: Answerer;
+  readonly #keys: KeySteps;
+  /** Only with keys, because it costs time for each change of a member. */
+  readonly memberChanged?: NonNullable<Layer['memberChanged']>;
+  readonly #contacts = new FirstContacts();
+  /** The parts that have timers. */
+  readonly #parts: readonly { readonly dueMs: number | undefined; tick(nowMs: number): void }[];
+  /** What our clock said when the engine's clock was 0. */
+  #clockMs: number | undefined;
+
+  constructor(port: LayerPort, access: KeyAccess = {}) {
+    this.#port = port;
+    const keys = new KeySteps(access);
+    this.#keys = keys;
+    if (isSealed(access)) this.memberChanged = (nowMs, { name }, change) => keys.noteMember(nowMs, name, change);
+    const randomId = (): number => this.#randomId();
+    this.#senders = new Senders({
+      randomId,
+      askClock: (nowMs, { letter, by }, id, isReliable) =>
+        void this.#send(nowMs, LETTER.clockQuestion, letter.from, id, { by, isReliable }),
+      deliver: (nowMs, arrival, isNew) => this.#open(nowMs, arrival, isNew),
+      refuse: () => port.refuse(),
+    });
+    this.#asker = new Asker({
+      randomId,
+      members: port,
+      send: (nowMs, to, id, data) => this.#send(nowMs, LETTER.question, to, id, { data }),
+    });
+    this.#answerer = new Answerer({
+      emit: (from, id, about, data) => this.#emit(from, id, about, data),
+      send: (nowMs, to, id, data) => void this.#send(nowMs, LETTER.answer, to, id, { data }),
+      keyStep: (nowMs, data) => keys.handleStep(nowMs, data),
+      refuse: () => port.refuse(),
+    });
+    this.#parts = [this.#senders, this.#asker, this.#contacts];
+  }
+
+  get dueMs(): number | undefined {
+    let dueMs: number | undefined;
+    for (const part of this.#parts)
+      if (part.dueMs !== undefined && part.dueMs < (dueMs ?? Number.POSITIVE_INFINITY)) dueMs = part.dueMs;
+    return dueMs;
+  }
+
+  wrap(nowMs: number, { name }: MemberRef, payload: Uint8Array): Uint8Array {
+    return encodeLetter(this.#letter(nowMs, LETTER.message, name, this.#randomId(), payload));
+  }
+
+  written(nowMs: number, to: MemberRef, done: () => void): void {
+    this.#contacts.wait(nowMs, to, done);
+  }
+
+  receive(nowMs: number, by: MemberRef, body: Uint8Array, isReliable: boolean): void {
+    const letter = parseLetter(body);
+    if (letter === undefined || letter.to !== this.#port.self.name) this.#port.refuse();
+    else if (letter.kind === LETTER.clockQuestion) {
+      this.#send(nowMs, LETTER.clockAnswer, letter.from, letter.id, { by, isReliable });
+      const asker = this.#port.find(letter.from);
+      if (asker) this.#contacts.onAsked(asker);
+    } else if (letter.kind === LETTER.clockAnswer) this.#senders.onClockAnswer(nowMs, letter);
+    // It has the id of a question that we have asked, so it is new.
+    else if (letter.kind === LETTER.answer) this.#asker.onAnswer(letter.id, letter.from, letter.data);
+    else this.#senders.receive(nowMs, { letter, by, isReliable });
+  }
+
+  command(nowMs: number, name: string, args: unknown, answer: (result: unknown) => void): void {
+    if (name === 'ask') this.#asker.ask(nowMs, args as AskRequest, answer);
+    else if (name === 'declaredDead') {
+      const notice = { to: args as string[], about: ABOUT.declaredDead, data: NO_DATA, timeoutMs: NOTICE_MS };
+      this.#asker.ask(nowMs, notice, answer);
+    } else if (name === 'savesKeys') {
+      this.#keys.isSavedByProgram = args === true;
+      answer(undefined);
+    } else if (name === 'answer') {
+      const { to, id, outcome, data } = args as AnswerRequest;
+      this.#answerer.answer(nowMs, to, id, outcome, data);
+      answer(undefined);
+    } else answer(new Error(`there is no command ${name}`));
+  }
+
+  membersChanged(nowMs: number): void {
+    this.#asker.onMembersChanged(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    for (const part of this.#parts) if (part.dueMs !== undefined && nowMs >= part.dueMs) part.tick(nowMs);
+  }
+
+  /** Opens a letter. It is certain that no observer has repeated it; its sender may repeat a question. */
+  #open(nowMs: number, { letter, by, isReliable }: Arrival, isNew: boolean): void {
+    if (letter.kind === LETTER.question) this.#answerer.question(nowMs, letter, isNew);
+    else {
+      const from = by.name === letter.from ? by : this.#port.find(letter.from);
+      if (from && isNew) this.#port.deliver(from, letter.data, isReliable);
+      else this.#port.refuse();
+    }
+  }
+
+  /** Returns false when the receiver does not run this layer. */
+  #send(
+    nowMs: number,
+    kind: number,
+    to: string,
+    id: number,
+    { data = NO_DATA, by, isReliable = data.length > PACKET_DATA_MAX }: SendOptions,
+  ): boolean {
+    const letter = this.#letter(nowMs, kind, to, id, data);
+    if (to === this.#port.self.name) {
+      if (kind === LETTER.question) this.#answerer.question(nowMs, letter, true);
+      else this.#asker.onAnswer(id, to, data);
+      return true;
+    }
+    const member = by?.name === to ? by : this.#port.find(to);
+    if (member === undefined) return true;
+    this.#port.send(member, encodeLetter(letter), { isReliable });
+    return this.#port.has(member);
+  }
+
+  #letter(nowMs: number, kind: number, to: string, id: number, data: Uint8Array): Letter {
+    this.#clockMs ??= Math.floor(this.#randomId() / 2);
+    return { kind, id, sentMs: this.#clockMs + nowMs, to, from: this.#port.self.name, data };
+  }
+
+  #emit(from: string, id: number, about: number, data: Uint8Array): boolean {
+    const event = new Uint8Array(9 + data.length);
+    new DataView(event.buffer).setFloat64(0, id, true);
+    event[8] = about;
+    event.set(data, 9);
+    const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
+    if (member) this.#port.emit(event, member);
+    return member !== undefined;
+  }
+
+  #randomId(): number {
+    return Math.floor(this.#port.random() * 2 ** 21) * 2 ** 32 + Math.floor(this.#port.random() * 2 ** 32);
+  }
+}

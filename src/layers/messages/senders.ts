@@ -1,0 +1,168 @@
+import type { MemberRef } from '../../protocol/layer.ts';
+import type { Letter } from './envelope.ts';
+import { LetterIds } from './envelope-ids.ts';
+
+/** Letters that were sent longer ago are refused, ms. */
+export const LETTER_AGE_MAX_MS = 60_000;
+/** If a letter seems to come from the future by more than this, we ask the sender for its clock, ms. */
+const AHEAD_MAX_MS = 1000;
+/** How long a letter waits for the clock of its sender, ms. */
+export const HELD_MS = 10_000;
+export const HELD_LETTERS_MAX = 4096;
+export const HELD_BYTES_MAX = 64 * 1024 * 1024;
+/** Interval for repeating this question, ms. */
+const ASK_INTERVAL_MS = 200;
+/** Number of packets before the question is sent over a stream. */
+const PACKETS = 3;
+/** Most senders whose clocks are remembered. A forgotten sender is asked again. */
+const SENDERS_MAX = 131_072;
+
+/** A letter as it arrived. */
+export interface Arrival {
+  readonly letter: Letter;
+  /** The member at the address from which it came. */
+  readonly by: MemberRef;
+  readonly isReliable: boolean;
+}
+
+interface Held extends Arrival {
+  readonly sinceMs: number;
+}
+
+interface Sender {
+  /** The difference between our clock and the sender's. undefined until the sender has told its clock. */
+  offsetMs: number | undefined;
+  /** Letters that wait for the sender's clock. */
+  held: Held[];
+  /** The id of our question for the clock. */
+  question: number;
+  tries: number;
+  askedMs: number;
+}
+
+export interface SendersPort {
+  /** A random integer below 2^53. */
+  randomId(): number;
+  /** Asks the sender of a letter for its clock. */
+  askClock(nowMs: number, arrival: Arrival, question: number, isReliable: boolean): void;
+  /** Delivers a letter that was sent a moment ago. `isNew`: it has arrived for the first time. */
+  deliver(nowMs: number, arrival: Arrival, isNew: boolean): void;
+  refuse(): void;
+}
+
+/**
+ * Separates new letters from those that an observer has recorded and repeats. A letter is accepted if it was
+ * sent within the last minute and its id has not arrived before.
+ *
+ * Clocks of machines are often wrong, and they may be set back. So the time in a letter is that of a special
+ * clock, which starts at a random number whenever the sender's process starts. The receiver asks the sender
+ * for this clock: at the first letter, and when a letter seems to be old or to come from the future. The
+ * letter waits for the answer. So a restart of either side loses no letters, and letters from or to an
+ * earlier life are refused. An observer cannot repeat the answer either, because it has the id of one
+ * question.
+ */
+export class Senders {
+  readonly #port: SendersPort;
+  readonly #ids = new LetterIds();
+  readonly #senders = new Map<string, Sender>();
+  /** Senders with waiting letters. */
+  readonly #waiting = new Map<string, Sender>();
+  #heldLetters = 0;
+  #heldBytes = 0;
+  dueMs: number | undefined;
+
+  constructor(port: SendersPort) {
+    this.#port = port;
+  }
+
+  receive(nowMs: number, arrival: Arrival): void {
+    const { from } = arrival.letter;
+    const sender = this.#senders.get(from);
+    if (sender && this.#isRecent(nowMs, sender, arrival.letter)) this.#deliver(nowMs, arrival);
+    else this.#hold(nowMs, sender ?? this.#add(from), { ...arrival, sinceMs: nowMs });
+  }
+
+  /** A sender has answered the question for its clock. */
+  onClockAnswer(nowMs: number, { id, from, sentMs }: Letter): void {
+    const sender = this.#waiting.get(from);
+    if (sender === undefined || sender.question !== id) return;
+    sender.offsetMs = nowMs - sentMs;
+    for (const held of this.#release(from, sender)) {
+      if (this.#isRecent(nowMs, sender, held.letter)) this.#deliver(nowMs, held);
+      else this.#port.refuse();
+    }
+  }
+
+  /** Repeats questions without an answer, and drops letters that have waited too long. */
+  tick(nowMs: number): void {
+    this.dueMs = undefined;
+    for (const [name, sender] of this.#waiting) {
+      if (nowMs - (sender.held[0] as Held).sinceMs < HELD_MS) {
+        if (nowMs - sender.askedMs >= ASK_INTERVAL_MS) this.#ask(nowMs, sender);
+        continue;
+      }
+      for (const _ of this.#release(name, sender)) this.#port.refuse();
+      if (sender.offsetMs === undefined) this.#senders.delete(name);
+    }
+    if (this.#waiting.size > 0) this.dueMs = nowMs + ASK_INTERVAL_MS;
+  }
+
+  #deliver(nowMs: number, arrival: Arrival): void {
+    this.#port.deliver(nowMs, arrival, this.#ids.add(nowMs, arrival.letter.id));
+  }
+
+  #isRecent(nowMs: number, sender: Sender, letter: Letter): boolean {
+    if (sender.offsetMs === undefined) return false;
+    const sentMs = letter.sentMs + sender.offsetMs;
+    if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - LETTER_AGE_MAX_MS, this.#ids.sinceMs)) return false;
+    // No letter arrives before it was sent. So the answer with the clock took longer than this letter, or one
+    // of the clocks is slightly fast.
+    if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
+    return true;
+  }
+
+  #add(name: string): Sender {
+    if (this.#senders.size >= SENDERS_MAX) {
+      for (const [other, { held }] of this.#senders) {
+        if (held.length > 0) continue;
+        this.#senders.delete(other);
+        break;
+      }
+    }
+    const sender = { offsetMs: undefined, held: [], question: 0, tries: 0, askedMs: 0 };
+    this.#senders.set(name, sender);
+    return sender;
+  }
+
+  #hold(nowMs: number, sender: Sender, held: Held): void {
+    const { from, data } = held.letter;
+    if (this.#heldLetters >= HELD_LETTERS_MAX || this.#heldBytes + data.length > HELD_BYTES_MAX) {
+      this.#port.refuse();
+      if (sender.offsetMs === undefined && sender.held.length === 0) this.#senders.delete(from);
+      return;
+    }
+    this.#heldLetters++;
+    this.#heldBytes += data.length;
+    sender.held.push(held);
+    if (sender.held.length > 1) return;
+    this.#waiting.set(from, sender);
+    sender.question = this.#port.randomId();
+    sender.tries = 0;
+    this.#ask(nowMs, sender);
+    this.dueMs ??= nowMs + ASK_INTERVAL_MS;
+  }
+
+  #ask(nowMs: number, sender: Sender): void {
+    sender.askedMs = nowMs;
+    this.#port.askClock(nowMs, sender.held[0] as Held, sender.question, sender.tries++ >= PACKETS);
+  }
+
+  #release(name: string, sender: Sender): readonly Held[] {
+    const { held } = sender;
+    sender.held = [];
+    this.#waiting.delete(name);
+    this.#heldLetters -= held.length;
+    for (const { letter } of held) this.#heldBytes -= letter.data.length;
+    return held;
+  }
+}

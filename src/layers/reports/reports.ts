@@ -1,0 +1,286 @@
+import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentNews } from '../../protocol/layer.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
+import { Asker, type AskResult, OUTCOME } from '../messages/questions.ts';
+import {
+  encodeReportAnswer,
+  encodeReportQuestion,
+  encodeReportRumor,
+  parseReport,
+  REPORT,
+  REPORT_ABOUT,
+  REPORT_BYTES_MAX,
+  type ReportAnswer,
+  type ReportQuestion,
+} from './report-message.ts';
+
+/** Number of test rumors that are remembered. */
+export const RUMORS_KEPT = 64;
+/**
+ * When a member changes, all others learn of it within this time. Two changes that are further apart are
+ * different news.
+ */
+const SAME_NEWS_MS = 60_000;
+/** The digest in an answer may be this old. */
+const DIGEST_AGE_MS = 1000;
+/** Stands for "never", where a message tells how long ago news arrived. */
+const NOT_HEARD = 0xffffffff;
+const MS_MAX = NOT_HEARD - 1;
+/** An answer cannot take longer, because its question was repeated earlier. */
+const TRIP_MS_MAX = 1000;
+
+export interface ReportRequest {
+  /** How many random members to ask. If undefined, all. */
+  readonly ask: number | undefined;
+  readonly timeoutMs: number;
+}
+
+/** The answer of the command `agreement`. */
+export interface Agreement {
+  /** Number of members that were asked. They are chosen at random among living members that run hearsay. */
+  readonly asked: number;
+  readonly answered: number;
+  /** Members that know the same living members as this node. */
+  readonly same: number;
+  /** Members whose list differs, although news had enough time to reach them. */
+  readonly differ: number;
+  /** Their names. When all members were asked, at most eight for each different list. */
+  readonly behind: readonly string[];
+  /** How long news usually takes to reach all members, in ms. */
+  readonly newsMs: number;
+}
+
+/** A piece of news, for the commands `news`, `rumor` and `spread`. Programs do not receive test rumors. */
+export interface AgedNews {
+  readonly kind: RecentNews['kind'] | 'rumor';
+  readonly about: string;
+  readonly id: string;
+  /** How long ago this member received it, in ms. */
+  readonly agoMs: number;
+}
+
+type SpreadRequest = ReportRequest & { readonly news: AgedNews };
+
+/**
+ * The answer of the command `spread`. It has two lists, because they are sent to another thread, and pairs
+ * would take much longer.
+ */
+export interface Arrivals {
+  /** Members that have received it, including this one. The first one comes first. */
+  readonly names: readonly string[];
+  /** How much later than the first member each one received it, in ms. */
+  readonly afterMs: Float64Array;
+  /** Members that have not received it. */
+  readonly unaware: readonly string[];
+  readonly silent: readonly string[];
+}
+
+/**
+ * Members tell each other what they know: which members live, and when they received a piece of news. The
+ * engine's thread answers, so it does not matter whether the program is busy.
+ */
+export const reports: LayerKind<undefined> = {
+  id: 4,
+  name: 'reports',
+  limits: { bodyBytes: REPORT_BYTES_MAX, perSecond: 200, answers: 1 },
+  create: (port) => new Reports(port),
+};
+
+class Reports implements Layer {
+  readonly #port: LayerPort;
+  readonly #asker: Asker;
+  /** When each test rumor arrived, by its id, the oldest first. */
+  readonly #rumors = new Map<number, number>();
+  #nowMs = 0;
+
+  constructor(port: LayerPort) {
+    this.#port = port;
+    this.#asker = new Asker({
+      members: port,
+      randomId: () => this.#randomId(),
+      send: (nowMs, to, id, data) => this.#ask(nowMs, to, id, data),
+    });
+  }
+
+  get dueMs(): number | undefined {
+    return this.#asker.dueMs;
+  }
+
+  membersChanged(nowMs: number): void {
+    this.#asker.onMembersChanged(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#asker.tick(nowMs);
+  }
+
+  receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
+    this.#nowMs = nowMs;
+    const message = parseReport(body);
+    if (message === undefined) this.#port.refuse();
+    else if (message.kind === REPORT.rumor) this.#hear(message.id);
+    else if (message.kind === REPORT.question) this.#answer(from, message);
+    else this.#asker.onAnswer(message.id, from.name, packed(nowMs, message));
+  }
+
+  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+    this.#nowMs = nowMs;
+    if (name === 'agreement') this.#agreement(args as ReportRequest, answer);
+    else if (name === 'news')
+      answer(this.#port.view.news().map(({ heardMs, ...one }) => ({ ...one, agoMs: nowMs - heardMs })));
+    else if (name === 'rumor') answer(this.#startRumor());
+    else if (name === 'spread') this.#spread(args as SpreadRequest, answer);
+    else answer(new Error(`there is no command ${name}`));
+  }
+
+  // Our questions to others
+
+  #agreement({ ask, timeoutMs }: ReportRequest, answer: (value: Agreement | Error) => void): void {
+    this.#askAll(ask, timeoutMs, REPORT_ABOUT.members, 0, '', (result) => answer(this.#compare(result)), answer);
+  }
+
+  #compare({ answers, silent }: AskResult): Agreement {
+    const { newsMs } = this.#port.view;
+    const allowedMs = newsMs + DIGEST_AGE_MS;
+    const lately = this.#port.view.digestsSince(this.#nowMs - allowedMs);
+    let same = 0;
+    const behind: string[] = [];
+    for (const { name, data } of answers) {
+      const [first, second, unchangedMs] = unpacked(data).values;
+      const isLike = ({ sums }: MemberDigest): boolean => sums[0] === first && sums[1] === second;
+      if (isLike(this.#port.view.digest())) same++;
+      else if (unchangedMs >= allowedMs && lately?.some(isLike) === false) behind.push(name);
+    }
+    return {
+      asked: answers.length + silent.length,
+      answered: answers.length,
+      same,
+      differ: behind.length,
+      behind,
+      newsMs,
+    };
+  }
+
+  #spread({ ask, timeoutMs, news }: SpreadRequest, answer: (value: Arrivals | Error) => void): void {
+    const { kind, about, id, agoMs } = news;
+    const heardMs = this.#nowMs - agoMs;
+    const finish = ({ answers, silent }: AskResult): void => {
+      const heard: { name: string; atMs: number }[] = [{ name: this.#port.self.name, atMs: heardMs }];
+      const unaware: string[] = [];
+      for (const { name, data } of answers) {
+        const { atMs, values } = unpacked(data);
+        if (values[0] === NOT_HEARD) unaware.push(name);
+        else heard.push({ name, atMs: atMs - values[0] });
+      }
+      // Round trips are estimates. The member that news is about, or that sent it, was the first to know.
+      const sentMs = heard.find(({ name }) => name === about)?.atMs ?? Number.NEGATIVE_INFINITY;
+      for (const each of heard) each.atMs = Math.max(each.atMs, sentMs);
+      heard.sort((a, b) => a.atMs - b.atMs || Number(b.name === about) - Number(a.name === about));
+      const firstMs = heard[0]?.atMs ?? 0;
+      answer({
+        names: heard.map(({ name }) => name),
+        afterMs: Float64Array.from(heard, ({ atMs }) => atMs - firstMs),
+        unaware,
+        silent,
+      });
+    };
+    this.#askAll(ask, timeoutMs, REPORT_ABOUT[kind], heardMs, id || about, finish, answer);
+  }
+
+  #askAll(
+    count: number | undefined,
+    timeoutMs: number,
+    about: number,
+    heardMs: number,
+    text: string,
+    finish: (result: AskResult) => void,
+    fail: (problem: Error) => void,
+  ): void {
+    const members = count === undefined ? this.#port.members() : this.#port.sample(count);
+    const name = bytesOf(text);
+    const data = new Uint8Array(8 + name.length);
+    new DataView(data.buffer).setFloat64(0, heardMs);
+    data.set(name, 8);
+    const to = members.map((member) => member.name);
+    this.#asker.ask(this.#nowMs, { to, about, data, timeoutMs }, (result) =>
+      result instanceof Error ? fail(result) : finish(result),
+    );
+  }
+
+  /**
+   * Sends a question. `asked` is what the Asker has stored: the subject (1 byte), the timeout (4 bytes), and
+   * then the data.
+   */
+  #ask(nowMs: number, to: string, id: number, asked: Uint8Array): boolean {
+    const member = this.#port.find(to);
+    if (member === undefined) return true;
+    const heardMs = new DataView(asked.buffer, asked.byteOffset).getFloat64(5);
+    const agoMs = Math.min(MS_MAX, Math.max(0, nowMs - heardMs));
+    const text = textOf(asked.subarray(13));
+    this.#port.send(member, encodeReportQuestion({ id, sentMs: nowMs, about: asked[0] as number, agoMs, text }));
+    return this.#port.has(member);
+  }
+
+  #startRumor(): AgedNews {
+    const id = this.#randomId();
+    this.#hear(id);
+    return { kind: 'rumor', about: this.#port.self.name, id: String(id), agoMs: 0 };
+  }
+
+  // Questions of others to us
+
+  #answer(from: MemberRef, { id, sentMs, about, agoMs, text }: ReportQuestion): void {
+    const values =
+      about === REPORT_ABOUT.members ? this.#list() : ([this.#heardAgo(about, agoMs, text), 0, 0] as const);
+    this.#port.send(from, encodeReportAnswer({ id, sentMs, values }));
+  }
+
+  #list(): ReportAnswer['values'] {
+    const [first, second] = this.#port.view.digest().sums;
+    return [first, second, Math.min(MS_MAX, this.#nowMs - this.#port.view.membersChangedMs)];
+  }
+
+  /** How long ago we received a piece of news, in ms. `askersAgoMs` is how long ago the asker received it. */
+  #heardAgo(about: number, askersAgoMs: number, text: string): number {
+    let heardMs = about === REPORT_ABOUT.rumor ? this.#rumors.get(Number(text)) : undefined;
+    let leastMs = SAME_NEWS_MS;
+    for (const one of this.#port.view.news()) {
+      if (REPORT_ABOUT[one.kind] !== about || (one.id || one.about) !== text) continue;
+      // A member may have failed twice recently, so choose the failure whose time is closest.
+      const apartMs = one.id === '' ? Math.abs(this.#nowMs - one.heardMs - askersAgoMs) : 0;
+      if (apartMs >= leastMs) continue;
+      leastMs = apartMs;
+      heardMs = one.heardMs;
+    }
+    return heardMs === undefined ? NOT_HEARD : Math.min(MS_MAX, this.#nowMs - heardMs);
+  }
+
+  /** Passes a test rumor on if it is new. */
+  #hear(id: number): void {
+    if (this.#rumors.has(id)) return;
+    if (this.#rumors.size >= RUMORS_KEPT) this.#rumors.delete(this.#rumors.keys().next().value as number);
+    this.#rumors.set(id, this.#nowMs);
+    this.#port.gossip(encodeReportRumor(id));
+  }
+
+  #randomId(): number {
+    return Math.floor(this.#port.random() * 2 ** 21) * 2 ** 32 + Math.floor(this.#port.random() * 2 ** 32);
+  }
+}
+
+/**
+ * An answer in the form that the Asker stores: the outcome, the time of the answer on our clock, and the
+ * values.
+ */
+function packed(nowMs: number, { sentMs, values }: ReportAnswer): Uint8Array {
+  const tripMs = Math.min(TRIP_MS_MAX, Math.max(0, nowMs - sentMs));
+  const out = new Uint8Array(1 + 8 * 4);
+  out[0] = OUTCOME.answer;
+  out.set(new Uint8Array(Float64Array.of(nowMs - tripMs / 2, ...values).buffer), 1);
+  return out;
+}
+
+function unpacked(data: Uint8Array): { readonly atMs: number; readonly values: ReportAnswer['values'] } {
+  const [atMs = 0, first = 0, second = 0, third = 0] = new Float64Array(data.slice().buffer);
+  return { atMs, values: [first, second, third] };
+}

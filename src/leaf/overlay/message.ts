@@ -1,0 +1,177 @@
+import { Fields, textField } from '../../layers/leaves/message.ts';
+import type { MemberRef } from '../../protocol/layer.ts';
+import { concatBytes, latin1 } from '../../util/bytes.ts';
+import type { PartialMessage } from './member.ts';
+import type { Sighting } from './passive-view.ts';
+import type { Announcement } from './plumtree.ts';
+
+/**
+ * What members with a partial view say (docs/internals/wire.md §19), all little-endian:
+ *
+ *   kind u8 | name of the sender | then by kind:
+ *
+ *   join, beat, prune             nothing
+ *   walk                          steps u8 | member
+ *   ask                           1 if urgent u8
+ *   answer                        1 if accepted u8 | the member that made room, or nothing
+ *   part                          1 if leaving u8 | entries
+ *   shuffle                       steps u8 | entries
+ *   exchange                      entries
+ *   payload                       announcement | name of the origin | data
+ *   have                          announcements
+ *   graft                         id (8 bytes), or nothing
+ *
+ *   member        name | length of the IP u8 | IP | port u16. Length 0: the sender of the message
+ *   entry         age u16, s | member
+ *   announcement  id (8 bytes) | hops u8 | age u16, ms
+ *
+ * A name has its length in front (u16).
+ */
+const KINDS: readonly PartialMessage['kind'][] = [
+  'join',
+  'walk',
+  'ask',
+  'answer',
+  'part',
+  'shuffle',
+  'exchange',
+  'beat',
+  'payload',
+  'have',
+  'graft',
+  'prune',
+];
+
+const ID_BYTES = 8;
+const U8_MAX = 0xff;
+const U16_MAX = 0xffff;
+const SECOND_MS = 1000;
+/** Entries of longer lists are left out, so that the message fits in a packet. */
+const ENTRIES_BYTES_MAX = 1100;
+
+/** `sender` is our name. We need not know our own address: the receiver sees it. */
+export function encodePartial(sender: string, message: PartialMessage): Uint8Array {
+  const head = [Uint8Array.of(KINDS.indexOf(message.kind)), textField(sender)];
+  return concatBytes([...head, ...fieldsOf(sender, message)]);
+}
+
+function fieldsOf(sender: string, message: PartialMessage): Uint8Array[] {
+  switch (message.kind) {
+    case 'walk':
+      return [Uint8Array.of(message.steps), ...memberField(sender, message.member)];
+    case 'ask':
+      return [flag(message.isUrgent)];
+    case 'answer':
+      return [flag(message.isAccepted), ...(message.replaced ? memberField(sender, message.replaced) : [])];
+    case 'part':
+      return [flag(message.isLeaving), ...entriesField(sender, message.others)];
+    case 'shuffle':
+      return [Uint8Array.of(message.steps), ...entriesField(sender, message.others)];
+    case 'exchange':
+      return entriesField(sender, message.others);
+    case 'payload':
+      return [...announcementField(message), textField(message.origin), message.data];
+    case 'have':
+      return message.messages.flatMap(announcementField);
+    case 'graft':
+      return [idField(message.id)];
+    default:
+      return [];
+  }
+}
+
+/** Returns undefined when the message is invalid. `address` is where it came from. */
+export function parsePartial(
+  address: MemberRef['address'],
+  body: Uint8Array,
+): { readonly from: MemberRef; readonly message: PartialMessage } | undefined {
+  const fields = new Fields(body);
+  const kind = KINDS[fields.byte()];
+  const from = { name: fields.text(), address };
+  const message = kind && from.name !== '' ? messageOf(kind, fields, from) : undefined;
+  return message && fields.isWhole && fields.isAtEnd ? { from, message } : undefined;
+}
+
+function messageOf(kind: PartialMessage['kind'], fields: Fields, from: MemberRef): PartialMessage {
+  switch (kind) {
+    case 'walk':
+      return { kind, steps: fields.byte(), member: memberOf(fields, from) };
+    case 'ask':
+      return { kind, isUrgent: fields.byte() === 1 };
+    case 'answer':
+      return { kind, isAccepted: fields.byte() === 1, replaced: fields.isAtEnd ? undefined : memberOf(fields, from) };
+    case 'part':
+      return { kind, isLeaving: fields.byte() === 1, others: listOf(fields, () => entryOf(fields, from)) };
+    case 'shuffle':
+      return { kind, steps: fields.byte(), others: listOf(fields, () => entryOf(fields, from)) };
+    case 'exchange':
+      return { kind, others: listOf(fields, () => entryOf(fields, from)) };
+    case 'payload':
+      return { kind, ...announcementOf(fields), origin: fields.text(), data: fields.rest().slice() };
+    case 'have':
+      return { kind, messages: listOf(fields, () => announcementOf(fields)) };
+    case 'graft':
+      return { kind, id: latin1(fields.isAtEnd ? fields.rest() : fields.bytes(ID_BYTES)) };
+    default:
+      return { kind };
+  }
+}
+
+function flag(is: boolean): Uint8Array {
+  return Uint8Array.of(is ? 1 : 0);
+}
+
+function short(value: number): Uint8Array {
+  const bounded = Math.min(U16_MAX, Math.max(0, Math.round(value)));
+  return Uint8Array.of(bounded & U8_MAX, bounded >> 8);
+}
+
+function shortOf(fields: Fields): number {
+  return fields.byte() | (fields.byte() << 8);
+}
+
+function memberField(sender: string, { name, address }: MemberRef): Uint8Array[] {
+  if (name === sender) return [textField(name), Uint8Array.of(0)];
+  return [textField(name), Uint8Array.of(address.ip.length), address.ip, short(address.port)];
+}
+
+function memberOf(fields: Fields, from: MemberRef): MemberRef {
+  const name = fields.text();
+  const length = fields.byte();
+  if (length === 0) return from;
+  const address = { ip: fields.bytes(length).slice(), port: shortOf(fields) };
+  if (name === '' || (length !== 4 && length !== 16) || address.port === 0) fields.isWhole = false;
+  return { name, address };
+}
+
+function entriesField(sender: string, others: readonly Sighting[]): Uint8Array[] {
+  let left = ENTRIES_BYTES_MAX;
+  return others.flatMap(({ member, ageMs }) => {
+    const entry = [short(ageMs / SECOND_MS), ...memberField(sender, member)];
+    left -= entry.reduce((sum, { length }) => sum + length, 0);
+    return left >= 0 ? entry : [];
+  });
+}
+
+function entryOf(fields: Fields, from: MemberRef): Sighting {
+  return { ageMs: SECOND_MS * shortOf(fields), member: memberOf(fields, from) };
+}
+
+function announcementField({ id, hops, ageMs }: Announcement): Uint8Array[] {
+  return [idField(id), Uint8Array.of(Math.min(U8_MAX, hops)), short(ageMs)];
+}
+
+function announcementOf(fields: Fields): Announcement {
+  return { id: latin1(fields.bytes(ID_BYTES)), hops: fields.byte(), ageMs: shortOf(fields) };
+}
+
+function idField(id: string): Uint8Array {
+  return Uint8Array.from(id, (letter) => letter.charCodeAt(0));
+}
+
+/** Reads items up to the end. */
+function listOf<Item>(fields: Fields, read: () => Item): Item[] {
+  const items: Item[] = [];
+  while (!fields.isAtEnd) items.push(read());
+  return items;
+}

@@ -1,0 +1,54 @@
+import type { Prng } from '../../util/prng.ts';
+
+/** Waits for the answer to a ping. */
+export interface Waiting {
+  /** An ack came. `ext` is its extension word, 0 = none. `payload` is a view of its payload. */
+  onAck(nowMs: number, ext: number, payload: Uint8Array): void;
+  /** A relay reports that it got no answer either. */
+  onNack(nowMs: number): void;
+  /** Our own ping came back to us, so the address to which we sent it is one of ours. */
+  onEcho?(nowMs: number): void;
+}
+
+/**
+ * Sequence numbers of pings, both our own and those on behalf of others (protocol §5.5). They come from one
+ * counter with a random start. So an answer to a ping from an earlier life of this process is ignored.
+ */
+export class Sequences {
+  /**
+   * The last one that was made. Usually it is the only one. The numbers are kept as signed ones, because V8
+   * stores those in the object.
+   */
+  #latest: Waiting | undefined;
+  #latestNo = 0;
+  /** All others. */
+  #others: Map<number, Waiting> | undefined;
+  #last: number;
+
+  constructor(prng: Prng) {
+    this.#last = prng.next() | 0;
+  }
+
+  /** Returns an unused number. From now on `waiting` gets its answers. */
+  allocate(waiting: Waiting): number {
+    // 0 is BEAT, a ping without an answer.
+    do this.#last = (this.#last + 1) | 0;
+    while (this.#last === 0 || this.get(this.#last) !== undefined);
+    if (this.#latest !== undefined) {
+      this.#others ??= new Map();
+      this.#others.set(this.#latestNo, this.#latest);
+    }
+    this.#latest = waiting;
+    this.#latestNo = this.#last;
+    return this.#last >>> 0;
+  }
+
+  get(seqNo: number): Waiting | undefined {
+    return (seqNo | 0) === this.#latestNo ? this.#latest : this.#others?.get(seqNo | 0);
+  }
+
+  release(seqNo: number): void {
+    if ((seqNo | 0) === this.#latestNo) this.#latest = undefined;
+    else if (this.#others?.delete(seqNo | 0) && this.#others.size === 0) this.#others = undefined;
+  }
+}

@@ -1,0 +1,268 @@
+import { REJECT } from '../../wire/constants.ts';
+import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
+
+/** Names of REJECT, by code. */
+export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);
+/** Another reason, which is not a REJECT code because the codec does not look at addresses. */
+const NOT_MEMBER = 'notMember';
+
+/** Upper limits of the groups in which round trips are counted. One more group counts all longer ones. */
+export const ROUND_TRIP_BOUNDS_MS: readonly number[] = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500];
+
+/** Bytes of packets, and of the streams that this member opened. */
+export interface ZoneBytes {
+  sent: number;
+  received: number;
+}
+
+/**
+ * What the engine did, and what it dropped for which reason. All counters start at its creation. The engine
+ * writes to this plain object: copy it to keep the present values.
+ */
+export interface EngineStats {
+  packetsReceived: number;
+  bytesReceived: number;
+  packetsSent: number;
+  bytesSent: number;
+  /**
+   * Dropped datagrams and stream bodies, and single records dropped for `collision`, by the name of the
+   * reason (REJECT).
+   */
+  readonly rejected: Record<string, number>;
+  /**
+   * Messages of unknown type inside compounds, and entries of a push/pull with a field outside its limits.
+   * Only these parts were skipped.
+   */
+  skippedParts: number;
+  /** Events about members, this node included, by the name of the event. */
+  readonly memberEvents: Record<MemberEventName, number>;
+
+  probesSent: number;
+  probesAcked: number;
+  /** Probes that were answered late, or only after other members were asked. */
+  probesAckedIndirectly: number;
+  /** Probes that were answered only over a stream: packets are probably blocked. */
+  probesAckedByStream: number;
+  probesFailed: number;
+  /**
+   * Round-trip times of directly answered probes: a counter for each group of ROUND_TRIP_BOUNDS_MS, and the
+   * sum.
+   */
+  readonly roundTrips: { readonly counts: number[]; sumMs: number };
+  /** Probes of members that left or died in the meantime. They are neither successful nor failed. */
+  probesMoot: number;
+  /** Probes without an answer that were blamed on this node itself (protocol §24.2). */
+  probesDoubted: number;
+  /** Protocol periods in which most of the never heard members did not answer: somebody invents members. */
+  waryPeriods: number;
+  /** Periodic work that was skipped because timers were late. */
+  ticksShed: number;
+  /**
+   * Verdicts that were postponed once because a timer was late: this process had stood still (protocol
+   * §12.3).
+   */
+  verdictsDeferred: number;
+  nacksReceived: number;
+  nacksSent: number;
+  relaysAsked: number;
+  /** Refused requests to probe for others: too many were running, or the target is no member. */
+  relaysRefused: number;
+  acksForwarded: number;
+  /**
+   * Questions without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO).
+   */
+  answersRefused: number;
+  /**
+   * News that was not passed on to other zones, because there was too much. They get it by an exchange of
+   * lists.
+   */
+  zoneNewsHeld: number;
+  /** What went to the other zones and came from there, by name of the zone. */
+  readonly zoneBytes: Record<string, ZoneBytes>;
+  /** Ignored accusations: the accuser is not in the zone of the accused member. */
+  accusationsRefused: number;
+  /** Acks and nacks with a sequence number for which nobody waits. */
+  acksUnknown: number;
+  /** Pings with another name: the sender has an old address. */
+  pingsForOthers: number;
+
+  suspicionsStarted: number;
+  suspicionsConfirmed: number;
+  /** Suspicions that ended with a death verdict of this node. */
+  suspicionsExpired: number;
+  refutations: number;
+  conflicts: number;
+  membersReaped: number;
+  /** Records that a filter has refused. */
+  refusedByAliveFilter: number;
+  /** Packets, streams and members from outside `allowedCidrs`. */
+  refusedByCidr: number;
+  /** News of members beyond membersMax. */
+  refusedByMembersMax: number;
+  /** Newcomers that did not answer, and of whom only a stranger had told us. */
+  newcomersRefused: number;
+
+  gossipPackets: number;
+  broadcastsQueued: number;
+  /** Broadcasts that were removed because the queue was full. */
+  broadcastsEvicted: number;
+  /** Broadcasts that were replaced by newer news of the same member. */
+  broadcastsInvalidated: number;
+  broadcastsTransmitted: number;
+  rumorsReceived: number;
+  /** Rumors that were known already. */
+  rumorsDuplicate: number;
+  /** Probes of the successor on the ring: sent, answered, failed, and blamed on this node itself. */
+  ringProbesSent: number;
+  ringProbesAcked: number;
+  ringProbesFailed: number;
+  ringProbesDoubted: number;
+  /** Beats to the predecessor on the ring, and beats from others. */
+  ringBeatsSent: number;
+  ringBeatsReceived: number;
+  /** Packets with urgent news, which did not wait for the next gossip tick. */
+  urgentPackets: number;
+  /**
+   * Messages for layers: delivered; refused because the sender is no member or exceeds the layer's limits;
+   * and for a layer that we do not have.
+   */
+  layerMessagesReceived: number;
+  layerMessagesRefused: number;
+  layerMessagesUnknown: number;
+  /** @deprecated The messages of estimate() among `layerMessagesReceived`. */
+  averagesReceived: number;
+  /** @deprecated The messages of estimate() among `layerMessagesRefused`. */
+  averagesRefused: number;
+  /** @deprecated The messages of maps among `layerMessagesReceived`. */
+  stateMessagesReceived: number;
+  /** @deprecated Always 0: a full inbox is handled at once, and no datagram is dropped for it. */
+  inboxFull: number;
+  /** Messages that layers wanted to send as answers, beyond their limits. */
+  layerAnswersRefused: number;
+  /** Layers that were stopped because they threw or took too long. */
+  layersStopped: number;
+  userMessagesReceived: number;
+
+  pushPullsStarted: number;
+  pushPullsMerged: number;
+  pushPullsFailed: number;
+  /** Push/pulls that failed the version check, or that the merge filter refused. */
+  pushPullsRefused: number;
+  /** Delta push-pulls that we opened. They are also counted as push/pulls. */
+  syncsStarted: number;
+  /** Delta push-pulls from others in which nothing differed. */
+  syncsEqual: number;
+  /** Delta push-pulls in which we sent all our rows, because most of them differed. */
+  syncsWhole: number;
+  syncRowsSent: number;
+  syncRowsReceived: number;
+  /** Bytes of messages before encryption and label. */
+  syncBytesSent: number;
+  syncBytesReceived: number;
+  streamsRejected: number;
+  /** Replies to a stream exchange that does not exist. */
+  streamRepliesUnknown: number;
+}
+
+/** Statistics in which everything is zero. */
+export function createStats(): EngineStats {
+  return {
+    packetsReceived: 0,
+    bytesReceived: 0,
+    packetsSent: 0,
+    bytesSent: 0,
+    rejected: Object.fromEntries(REJECT_NAMES.slice(1).map((name) => [name, 0])),
+    skippedParts: 0,
+    memberEvents: Object.fromEntries(MEMBER_EVENTS.map((name) => [name, 0])) as EngineStats['memberEvents'],
+    probesSent: 0,
+    probesAcked: 0,
+    probesAckedIndirectly: 0,
+    probesAckedByStream: 0,
+    probesFailed: 0,
+    roundTrips: { counts: new Array(ROUND_TRIP_BOUNDS_MS.length + 1).fill(0), sumMs: 0 },
+    probesMoot: 0,
+    probesDoubted: 0,
+    waryPeriods: 0,
+    ticksShed: 0,
+    verdictsDeferred: 0,
+    nacksReceived: 0,
+    nacksSent: 0,
+    relaysAsked: 0,
+    relaysRefused: 0,
+    acksForwarded: 0,
+    answersRefused: 0,
+    zoneNewsHeld: 0,
+    // A zone may have the name of a method.
+    zoneBytes: Object.create(null),
+    accusationsRefused: 0,
+    acksUnknown: 0,
+    pingsForOthers: 0,
+    suspicionsStarted: 0,
+    suspicionsConfirmed: 0,
+    suspicionsExpired: 0,
+    refutations: 0,
+    conflicts: 0,
+    membersReaped: 0,
+    refusedByAliveFilter: 0,
+    refusedByCidr: 0,
+    refusedByMembersMax: 0,
+    newcomersRefused: 0,
+    gossipPackets: 0,
+    broadcastsQueued: 0,
+    broadcastsEvicted: 0,
+    broadcastsInvalidated: 0,
+    broadcastsTransmitted: 0,
+    rumorsReceived: 0,
+    rumorsDuplicate: 0,
+    ringProbesSent: 0,
+    ringProbesAcked: 0,
+    ringProbesFailed: 0,
+    ringProbesDoubted: 0,
+    ringBeatsSent: 0,
+    ringBeatsReceived: 0,
+    urgentPackets: 0,
+    layerMessagesReceived: 0,
+    layerMessagesRefused: 0,
+    layerMessagesUnknown: 0,
+    averagesReceived: 0,
+    averagesRefused: 0,
+    stateMessagesReceived: 0,
+    inboxFull: 0,
+    layerAnswersRefused: 0,
+    layersStopped: 0,
+    userMessagesReceived: 0,
+    pushPullsStarted: 0,
+    pushPullsMerged: 0,
+    pushPullsFailed: 0,
+    pushPullsRefused: 0,
+    syncsStarted: 0,
+    syncsEqual: 0,
+    syncsWhole: 0,
+    syncRowsSent: 0,
+    syncRowsReceived: 0,
+    syncBytesSent: 0,
+    syncBytesReceived: 0,
+    streamsRejected: 0,
+    streamRepliesUnknown: 0,
+  };
+}
+
+/** Counts a probe that was answered directly after `ms`. */
+export function countRoundTrip({ roundTrips }: EngineStats, ms: number): void {
+  let i = 0;
+  while (ms > (ROUND_TRIP_BOUNDS_MS[i] as number)) i++;
+  roundTrips.counts[i] = (roundTrips.counts[i] as number) + 1;
+  roundTrips.sumMs += ms;
+}
+
+/** Counts the state of a map that came over a stream from an address without a member. */
+export function countStranger(stats: EngineStats): void {
+  stats.streamsRejected++;
+  stats.rejected[NOT_MEMBER] = (stats.rejected[NOT_MEMBER] ?? 0) + 1;
+}
+
+/** Counts a dropped datagram or body under the name of its reason. */
+export function countReject(stats: EngineStats, code: number): void {
+  const name = REJECT_NAMES[Math.abs(code)] ?? 'malformed';
+  stats.rejected[name] = (stats.rejected[name] ?? 0) + 1;
+}

@@ -1,0 +1,303 @@
+import { assert } from '../../util/assert.ts';
+
+/** The meaning of a timer. Append only. */
+export const TIMER = {
+  /** Start of the next protocol period. */
+  probeTick: 0,
+  gossipTick: 1,
+  pushPullTick: 2,
+  /** A direct ping was not answered in time; `subject` is its sequence number. */
+  probeTimeout: 3,
+  /** The time of a probe is over; `subject` is its sequence number. */
+  probeEnd: 4,
+  /** A ping on behalf of another member: send the nack now. `subject` is our sequence number. */
+  relayNack: 5,
+  /** A ping on behalf of another member: forget it. */
+  relayEnd: 6,
+  /** A suspicion ends; `subject` is the slot. */
+  suspicion: 7,
+  /** A ping command got no answer. */
+  pingEnd: 8,
+  /** The driver has not reported on a stream exchange in time. */
+  streamEnd: 9,
+  /** An exchange of state before the next regular one, after a join. */
+  earlyExchange: 10,
+  /** The next turn of merging a large state. */
+  mergeTurn: 11,
+  /** Start of the next interval of ring probing. */
+  ringTick: 13,
+  /** A ring probe was not answered in time; `subject` is its sequence number. */
+  ringTimeout: 14,
+  /** The time of a ring probe is over. */
+  ringEnd: 15,
+  /** The successor is gone: probe the next one. */
+  ringWalk: 16,
+  /** Send urgent news, or end the pause after it. */
+  urgentNews: 17,
+  /** Remind a suspect when nobody else knows of the suspicion; `subject` is the slot. */
+  remind: 18,
+  /**
+   * The successor on the ring should have sent a beat by now; `subject` is 1 when this check was postponed.
+   */
+  ringWatch: 19,
+  /** The next step of claiming our own name. */
+  nameClaim: 20,
+  /** Our process has not stood still for an hour. */
+  pausesForgotten: 21,
+  /** The timer of a layer; `subject` is the layer's id. */
+  layer: 22,
+  /** The next round of gossip for messages of layers. */
+  layerGossip: 23,
+  /** Send news to the other zones, or end the pause after it. */
+  zoneNews: 24,
+  /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
+  newcomer: 25,
+  /** Tell others of a crowd that has joined. */
+  crowdRound: 26,
+} as const;
+export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
+
+/** One bit for each kind of timer that other members wait for. */
+const URGENT_KINDS = [
+  TIMER.relayNack,
+  TIMER.mergeTurn,
+  TIMER.crowdRound,
+  TIMER.ringTick,
+  TIMER.ringTimeout,
+  TIMER.ringEnd,
+  TIMER.ringWalk,
+  TIMER.ringWatch,
+  TIMER.urgentNews,
+].reduce<number>((bits, kind) => bits | (1 << kind), 0);
+
+export interface Timer {
+  readonly dueMs: number;
+  readonly kind: TimerKind;
+  readonly subject: number;
+  /** Unique per engine. It also decides the order of timers that are due at the same time. */
+  readonly token: number;
+}
+
+/** A token consists of the timer's place and, above it, the number of earlier timers. */
+const PLACES_MAX = 2 ** 21;
+const MADE_MAX = 2 ** 32;
+
+/**
+ * Before any time of a clock. V8 keeps integers of this size in the object, but infinity in a place of its
+ * own.
+ */
+export const LONG_AGO_MS = -(2 ** 30);
+
+/** The numbers of a timer, at its place in #rows. */
+const DUE = 0;
+/** 0 at a free place. Then DUE is the next free place plus 1, 0 = none. */
+const TOKEN = 1;
+/** CANCELLED, or what the timer means. */
+const KIND = 2;
+const SUBJECT = 3;
+const STRIDE = 4;
+const CANCELLED = -1;
+/** Cancelled timers are removed together when there are more of them than others, and more than this. */
+const CANCELLED_MIN = 16;
+
+/**
+ * The timers of an engine, earliest first; timers with the same time fire in the order in which they were
+ * made. They are in a binary heap, except those of suspicions. Most suspicions last equally long, so a new
+ * one is usually the last, and waits in a line.
+ *
+ * The numbers of a timer are next to each other in one array, and heap and line contain places. The reason: a
+ * process with thousands of engines has tens of thousands of timers. Garbage collections would copy them if
+ * they were objects, and each array more is one more wait for memory.
+ *
+ * A cancelled timer stays until it is the first one. Nearly all timers are cancelled, and taking each out of
+ * the middle would cost more than all the rest.
+ */
+export class Timers {
+  readonly #rows: number[] = [];
+  /** Places in heap order. Only the first #heapSize entries are used. */
+  readonly #heap: number[] = [];
+  #heapSize = 0;
+  /** Places in order of time. Entries [#lineFirst, #lineEnd) are used. */
+  readonly #line: number[] = [];
+  #lineFirst = 0;
+  #lineEnd = 0;
+  #cancelled = 0;
+  /** The first free place plus 1, 0 = none. */
+  #free = 0;
+  #made = 0;
+  /** Time of the current call into the engine, for code that gets no `nowMs`. */
+  nowMs = LONG_AGO_MS;
+  /** No timer that other members wait for is due after this time. */
+  urgentUntilMs = LONG_AGO_MS;
+
+  /** Number of waiting timers. */
+  get size(): number {
+    return this.#heapSize + this.#lineEnd - this.#lineFirst - this.#cancelled;
+  }
+
+  /** Schedules a timer. Returns the token for cancel(). */
+  schedule(dueMs: number, kind: TimerKind, subject: number): number {
+    assert(Number.isFinite(dueMs), 'a timer needs a finite time');
+    if (((URGENT_KINDS >>> kind) & 1) !== 0) this.urge(dueMs);
+    const rows = this.#rows;
+    const isNew = this.#free === 0;
+    const place = isNew ? rows.length / STRIDE : this.#free - 1;
+    assert(place < PLACES_MAX, 'an engine has at most 2^21 timers');
+    this.#made = this.#made + 1 < MADE_MAX ? this.#made + 1 : 1;
+    const token = this.#made * PLACES_MAX + place;
+    const at = place * STRIDE;
+    if (isNew) rows.push(dueMs, token, kind, subject);
+    else {
+      this.#free = rows[at + DUE] as number;
+      rows[at + DUE] = dueMs;
+      rows[at + TOKEN] = token;
+      rows[at + KIND] = kind;
+      rows[at + SUBJECT] = subject;
+    }
+    if (kind === TIMER.suspicion && this.#isLast(place)) this.#line[this.#lineEnd++] = place;
+    else this.#rise(this.#heapSize++, place);
+    return token;
+  }
+
+  /** Other members wait for a timer that is due at this time. */
+  urge(dueMs: number): void {
+    if (dueMs > this.urgentUntilMs) this.urgentUntilMs = dueMs;
+  }
+
+  /** Cancels a timer. Does nothing when it has fired already, or for token 0. */
+  cancel(token: number): void {
+    const rows = this.#rows;
+    // The remainder, without a slow division of doubles.
+    const at = (token - Math.floor(token / PLACES_MAX) * PLACES_MAX) * STRIDE;
+    if (token === 0 || rows[at + TOKEN] !== token || rows[at + KIND] === CANCELLED) return;
+    rows[at + KIND] = CANCELLED;
+    this.#cancelled++;
+    if (this.#cancelled > CANCELLED_MIN && this.#cancelled > this.size) this.#removeCancelled();
+  }
+
+  /** The next deadline. */
+  nextMs(): number | undefined {
+    const place = this.#first();
+    return place < 0 ? undefined : this.#rows[place * STRIDE + DUE];
+  }
+
+  /** Removes and returns the earliest timer that is due at `nowMs`. */
+  pop(nowMs: number): Timer | undefined {
+    const place = this.#first();
+    const rows = this.#rows;
+    const at = place * STRIDE;
+    if (place < 0 || (rows[at + DUE] as number) > nowMs) return undefined;
+    const timer = {
+      dueMs: rows[at + DUE] as number,
+      kind: rows[at + KIND] as TimerKind,
+      subject: rows[at + SUBJECT] as number,
+      token: rows[at + TOKEN] as number,
+    };
+    if (this.#heapSize > 0 && place === this.#heap[0]) this.#removeTop();
+    else this.#release(this.#line[this.#lineFirst++] as number);
+    return timer;
+  }
+
+  /** Place of the earliest timer, -1 = none. Removes cancelled ones before it. */
+  #first(): number {
+    while (this.#heapSize > 0 && this.#isCancelled(this.#heap[0] as number)) {
+      this.#removeTop();
+      this.#cancelled--;
+    }
+    while (this.#lineFirst < this.#lineEnd && this.#isCancelled(this.#line[this.#lineFirst] as number)) {
+      this.#release(this.#line[this.#lineFirst++] as number);
+      this.#cancelled--;
+    }
+    if (2 * this.#lineFirst >= this.#lineEnd) this.#closeUp();
+    const top = this.#heapSize === 0 ? -1 : (this.#heap[0] as number);
+    if (this.#lineEnd === 0) return top;
+    const next = this.#line[this.#lineFirst] as number;
+    return top >= 0 && this.#isBefore(top, next) ? top : next;
+  }
+
+  /** Moves the line to the start of its array. */
+  #closeUp(): void {
+    const first = this.#lineFirst;
+    if (first === 0) return;
+    this.#lineFirst = 0;
+    this.#lineEnd -= first;
+    for (let i = 0; i < this.#lineEnd; i++) this.#line[i] = this.#line[first + i] as number;
+  }
+
+  /** True when a new timer is due after all in the line. */
+  #isLast(place: number): boolean {
+    return this.#lineFirst === this.#lineEnd || this.#isBefore(this.#line[this.#lineEnd - 1] as number, place);
+  }
+
+  #isCancelled(place: number): boolean {
+    return this.#rows[place * STRIDE + KIND] === CANCELLED;
+  }
+
+  #removeCancelled(): void {
+    const [heap, line] = [this.#heap, this.#line];
+    this.#heapSize = this.#keepWaiting(heap, 0, this.#heapSize);
+    this.#lineEnd = this.#keepWaiting(line, this.#lineFirst, this.#lineEnd);
+    this.#lineFirst = 0;
+    this.#cancelled = 0;
+    for (let i = (this.#heapSize >> 1) - 1; i >= 0; i--) this.#sink(i, heap[i] as number);
+  }
+
+  /** Moves the places in [first, end) that are not cancelled to the start. Returns their number. */
+  #keepWaiting(places: number[], first: number, end: number): number {
+    let kept = 0;
+    for (let i = first; i < end; i++) {
+      const place = places[i] as number;
+      if (this.#isCancelled(place)) this.#release(place);
+      else places[kept++] = place;
+    }
+    return kept;
+  }
+
+  #removeTop(): void {
+    this.#release(this.#heap[0] as number);
+    const last = this.#heap[--this.#heapSize] as number;
+    if (this.#heapSize > 0) this.#sink(0, last);
+  }
+
+  #release(place: number): void {
+    this.#rows[place * STRIDE + TOKEN] = 0;
+    this.#rows[place * STRIDE + DUE] = this.#free;
+    this.#free = place + 1;
+  }
+
+  #rise(from: number, place: number): void {
+    const heap = this.#heap;
+    let at = from;
+    while (at > 0) {
+      const up = (at - 1) >> 1;
+      const parent = heap[up] as number;
+      if (!this.#isBefore(place, parent)) break;
+      heap[at] = parent;
+      at = up;
+    }
+    heap[at] = place;
+  }
+
+  #sink(from: number, place: number): void {
+    const heap = this.#heap;
+    let at = from;
+    for (;;) {
+      let child = 2 * at + 1;
+      if (child >= this.#heapSize) break;
+      if (child + 1 < this.#heapSize && this.#isBefore(heap[child + 1] as number, heap[child] as number)) child++;
+      const candidate = heap[child] as number;
+      if (!this.#isBefore(candidate, place)) break;
+      heap[at] = candidate;
+      at = child;
+    }
+    heap[at] = place;
+  }
+
+  #isBefore(a: number, b: number): boolean {
+    const rows = this.#rows;
+    const first = a * STRIDE;
+    const second = b * STRIDE;
+    const difference = (rows[first + DUE] as number) - (rows[second + DUE] as number);
+    return difference < 0 || (difference === 0 && (rows[first + TOKEN] as number) < (rows[second + TOKEN] as number));
+  }
+}

@@ -1,0 +1,133 @@
+import type { Address } from '../../util/address.ts';
+import type { Status } from '../../wire/constants.ts';
+import type { PackJob } from '../../wire/stream-job.ts';
+import type { MemberEvent } from './events.ts';
+
+/** A member at one moment. A plain value: later changes do not appear in it. */
+export interface MemberInfo {
+  readonly name: string;
+  readonly address: Address;
+  /** At most 512 bytes (protocol §2). */
+  readonly meta: Uint8Array;
+  readonly incarnation: number;
+  readonly status: Status;
+  /** Its process answers, but its application thread is blocked. Only hearsay members can announce this. */
+  readonly stalled: boolean;
+  /** The member announced hearsay's extensions. */
+  readonly extended: boolean;
+  /** The member has opened a replicated map. */
+  readonly replicates: boolean;
+  /** It reads packed messages of replicated maps. */
+  readonly unpacks: boolean;
+  /** Protocol min, max, current; delegate min, max, current. */
+  readonly vsn: readonly number[];
+  /** When the status last changed, ms on the engine's clock. */
+  readonly statusSinceMs: number;
+  /** When its process started, ms since 1970 by its own clock; 0 when it does not say. */
+  readonly startedMs: number;
+}
+
+/** How the others reach this member: normally, over TCP alone, or not at all although it reaches them. */
+export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
+
+export type GossipEvent =
+  | MemberEvent
+  | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
+  | {
+      readonly type: 'message';
+      /** Name of the sender; '' when it is not (or not yet) a known member. */
+      readonly from: string;
+      readonly address: Address;
+      readonly payload: Uint8Array;
+      /** 'packet' and 'stream' messages were sent to us, a 'broadcast' was spread by gossip. */
+      readonly via: 'packet' | 'stream' | 'broadcast';
+    }
+  | { readonly type: 'reachability'; readonly state: ReachabilityState }
+  | { readonly type: 'probe'; readonly member: MemberInfo; readonly rttMs: number }
+  /** An event from the layer of this name. `from` is the member that caused it, '' when there is none. */
+  | { readonly type: 'layer'; readonly layer: string; readonly from: string; readonly payload: Uint8Array }
+  /** A layer threw while it handled a message of this member. The message was dropped. */
+  | { readonly type: 'layerFault'; readonly layer: string; readonly from: string; readonly reason: string }
+  /** A layer threw or blocked the engine's thread for too long. It is not called again. */
+  | { readonly type: 'layerStopped'; readonly layer: string; readonly reason: string }
+  /** The outcome of a command. `request` is the id that the command returned. */
+  | {
+      readonly type: 'done';
+      readonly request: number;
+      readonly ok: boolean;
+      readonly detail: string;
+      /** The answer of a layer to a command. */
+      readonly value?: unknown;
+    };
+
+/** A datagram to send. `bytes` is complete (sealed) and valid until the next call of the engine. */
+export interface Transmit {
+  readonly to: Address;
+  readonly bytes: Uint8Array;
+}
+
+/**
+ * Our state for an exchange, for a join, or for a member of a crowd, which gets it without that crowd. A
+ * driver that may defer gets it in turns from GossipEngine.draftState().
+ */
+export type WantedState = 'exchange' | 'join' | 'crowd';
+
+/**
+ * A stream exchange for the driver. Connect to `to` and write `bytes`, which are complete (label, encryption
+ * and compression applied). If `expectsReply`, read one message and pass it to handleStreamReply; else report
+ * success with handleStreamReply(id, empty). After any failure call handleStreamFailure. All this must be
+ * done before `deadlineMs`.
+ */
+export interface StreamRequest {
+  readonly id: number;
+  readonly to: Address;
+  /**
+   * The bytes to write. They are made when this (or `pack`) is first read, so read it only when the
+   * connection is open.
+   */
+  readonly bytes: Uint8Array;
+  /**
+   * For a driver that may defer, instead of `bytes` (which are then empty): run this job, pass its result to
+   * sealStream(), and write what that returns.
+   */
+  readonly pack?: PackJob | undefined;
+  /** For a driver that may defer, instead of both: write our whole state. */
+  readonly state?: WantedState | undefined;
+  /** For a driver that may defer: take these steps in separate turns. Then `bytes` need less time. */
+  readonly preparation?: Iterator<undefined> | undefined;
+  readonly expectsReply: boolean;
+  readonly deadlineMs: number;
+}
+
+/**
+ * What to write next on a stream; `bytes` may be empty. With `more`, read one more message and pass it to the
+ * same handler; it may never come. Otherwise close the stream.
+ */
+export interface StreamAnswer {
+  readonly bytes: Uint8Array;
+  /** The same as in a StreamRequest. */
+  readonly state?: WantedState | undefined;
+  /**
+   * For a driver that may defer: the answer is not ready, so call this in a later turn. It returns the
+   * answer, or another `rest`.
+   */
+  readonly rest?: (nowMs: number) => StreamAnswer;
+  readonly more: boolean;
+}
+
+/**
+ * Alive filter (memberlist's alive delegate): return false to ignore the message. Must be fast and have no
+ * side effects.
+ */
+export type AliveFilter = (member: {
+  name: string;
+  address: Address;
+  meta: Uint8Array;
+  vsn: readonly number[];
+}) => boolean;
+/**
+ * Merge filter (memberlist's merge delegate). Called once per join with everything that the other side sent.
+ */
+export type MergeFilter = (
+  members: readonly { name: string; address: Address; meta: Uint8Array; status: number }[],
+) => boolean;

@@ -1,0 +1,201 @@
+import { bytesEqual } from '../../util/bytes.ts';
+import { RoundTrips } from '../../util/round-trips.ts';
+import type { BeatKeeper } from '../base/heartbeat-keeper.ts';
+import { scaledProbeIntervalMs } from '../base/math.ts';
+import { type Outbox, SEND } from '../packets/outbox.ts';
+import { PING_BYTES_MAX } from '../probe/prober.ts';
+import type { Context } from '../table/context.ts';
+
+/** Sequence number of a ping that needs no answer. */
+export const BEAT = 0;
+/**
+ * Upper limit for the additional time that we wait for a beat, in ring timeouts, however late beats usually
+ * come.
+ */
+const LATENESS_TIMEOUTS_MAX = 3;
+const LOST_SHARE = 0.8;
+
+/** A member in the table. The slot may be used again for another one. */
+export interface Neighbour {
+  readonly slot: number;
+  readonly generation: number;
+}
+
+/** A beat that is repeated byte for byte. `ext` is the extension word of its sender. */
+interface Beat extends Neighbour {
+  readonly bytes: Uint8Array;
+  readonly ext: number;
+}
+
+/**
+ * The beats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us. A
+ * beat has the same bytes as the one before, until something about its sender changes. So it is encoded and
+ * decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
+ */
+export class Beats {
+  readonly #context: Context;
+  readonly #outbox: Outbox;
+  readonly #keeper: BeatKeeper | undefined;
+  #own: Beat | undefined;
+  #heard: Beat | undefined;
+  /** True after the keeper has listened to the present successor. */
+  #isTaken = false;
+  /** What count() has counted. */
+  #sent = 0;
+  #taken = 0;
+  /** When the last beat came, and from which member. */
+  #heardMs = 0;
+  #heardSlot = -1;
+  #heardGeneration = 0;
+  /** How late beats usually are. We wait longer when they often are. */
+  #lateness = new RoundTrips();
+
+  constructor(context: Context, outbox: Outbox) {
+    const { beats, keyring } = context.config;
+    this.#context = context;
+    this.#outbox = outbox;
+    // An encrypted packet never has the same bytes as another one.
+    const isEncrypted = keyring !== undefined && keyring.size > 0;
+    this.#keeper = context.self.isFast && !isEncrypted ? beats : undefined;
+  }
+
+  /** True when a keeper sends our beats. Then call send() only when something may have changed. */
+  get isKept(): boolean {
+    return this.#keeper !== undefined;
+  }
+
+  /** Sends a beat to our predecessor. */
+  send(nowMs: number, to: Neighbour): void {
+    const { config, roster, self, stats } = this.#context;
+    let beat = this.#own;
+    const isNew = beat?.slot !== to.slot || beat.generation !== to.generation || beat.ext !== self.ext;
+    if (beat === undefined || isNew) {
+      beat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
+      this.#own = beat;
+    }
+    if (this.#keeper === undefined) {
+      stats.ringBeatsSent++;
+      this.#outbox.commitKept(beat.bytes, roster.address(to.slot), SEND.extended);
+    } else if (isNew) {
+      this.count();
+      this.#keeper.send(this.#outbox.sealed(beat.bytes), roster.address(to.slot), nowMs, config.ringIntervalMs);
+    }
+  }
+
+  /** We have no predecessor. */
+  rest(): void {
+    this.#own = undefined;
+    this.#keeper?.rest();
+  }
+
+  /** A beat came from our successor. */
+  onBeat(nowMs: number, from: Neighbour): void {
+    this.#catchUp();
+    const { ringIntervalMs } = this.#context.config;
+    const lateMs = nowMs - this.#heardMs - ringIntervalMs;
+    // A very late beat means that one was lost in between, so do not count it.
+    if (this.hasHeard(from) && lateMs < ringIntervalMs * LOST_SHARE) this.#lateness.add(Math.max(0, lateMs));
+    this.#heardSlot = from.slot;
+    this.#heardGeneration = from.generation;
+    this.#heardMs = nowMs;
+  }
+
+  /** A beat came that has these bytes and contains nothing else. */
+  remember(nowMs: number, from: Neighbour, ext: number, packet: Uint8Array): void {
+    this.#heard = { bytes: packet.slice(), slot: from.slot, generation: from.generation, ext };
+    this.listen(nowMs);
+  }
+
+  /**
+   * True when a packet equals the last beat of our successor. Then it need not be decoded: only the time at
+   * which we heard the successor changes.
+   */
+  isRepeated(packet: Uint8Array, { slot, generation }: Neighbour): boolean {
+    const beat = this.#heard;
+    if (beat === undefined || !bytesEqual(packet, beat.bytes)) return false;
+    const { roster } = this.#context;
+    return (
+      beat.slot === slot &&
+      generation === beat.generation &&
+      roster.generation(slot) === generation &&
+      roster.ext(slot) === beat.ext
+    );
+  }
+
+  /** One of our neighbours has changed. */
+  forget(): void {
+    this.#own = undefined;
+    this.#heard = undefined;
+    if (this.#isTaken) this.#keeper?.ignore();
+    this.#isTaken = false;
+  }
+
+  /** True when the last beat came from this member. */
+  hasHeard({ slot, generation }: Neighbour): boolean {
+    return this.#heardSlot === slot && this.#heardGeneration === generation;
+  }
+
+  /** When the last beat came. */
+  get heardMs(): number {
+    this.#catchUp();
+    return this.#heardMs;
+  }
+
+  /** How late a beat may be, ms. */
+  get graceMs(): number {
+    const { ringTimeoutMs } = this.#context.config;
+    const usualMs = Math.min(this.#lateness.timeoutMs(0), ringTimeoutMs * LATENESS_TIMEOUTS_MAX);
+    return Math.max(Math.ceil(ringTimeoutMs / 2), usualMs);
+  }
+
+  /** True while the keeper waits for the beats of our successor. It only tells us of late ones. */
+  get isTaken(): boolean {
+    return this.#isTaken && this.#keeper?.isListening === true;
+  }
+
+  /** No beat has been late for long. */
+  forgetLateness(): void {
+    this.#lateness = new RoundTrips();
+  }
+
+  /** Adds to the statistics what the keeper has done since the last call. */
+  count(): void {
+    if (this.#keeper === undefined) return;
+    const { awareness, stats } = this.#context;
+    const { sent, taken } = this.#keeper;
+    const newSent = sent - this.#sent;
+    const newTaken = taken - this.#taken;
+    this.#sent = sent;
+    this.#taken = taken;
+    stats.ringBeatsSent += newSent;
+    stats.packetsSent += newSent;
+    stats.bytesSent += newSent * (this.#own?.bytes.length ?? 0);
+    stats.ringBeatsReceived += newTaken;
+    stats.packetsReceived += newTaken;
+    stats.bytesReceived += newTaken * (this.#heard?.bytes.length ?? 0);
+    awareness.apply(-newTaken);
+  }
+
+  /** From now on the keeper takes beats like the last one. */
+  listen(nowMs: number): void {
+    const beat = this.#heard;
+    if (beat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
+    const { awareness, config, roster } = this.#context;
+    const patienceMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
+    this.#keeper.listen(this.#outbox.sealed(beat.bytes), roster.address(beat.slot), nowMs, patienceMs);
+    this.#isTaken = true;
+  }
+
+  /** Learns from the keeper when the last beat came. */
+  #catchUp(): void {
+    if (this.#isTaken && this.#keeper) this.#heardMs = Math.max(this.#heardMs, this.#keeper.heardMs);
+  }
+
+  #encode(slot: number): Uint8Array {
+    const { roster, self } = this.#context;
+    const outbox = this.#outbox;
+    // This may replace the buffer.
+    outbox.reserve(PING_BYTES_MAX);
+    return outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, BEAT, roster.nameBytes(slot)));
+  }
+}

@@ -1,0 +1,569 @@
+import { PICK } from '../../kernels/contract.ts';
+import { RoundTrips } from '../../util/round-trips.ts';
+import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
+import { encodeIndirectPing } from '../../wire/messages.ts';
+import { scaledProbeIntervalMs } from '../base/math.ts';
+import type { Sequences } from '../base/sequences.ts';
+import { TIMER, type Timer } from '../base/timers.ts';
+import type { Membership } from '../membership/membership.ts';
+import { doubtMs } from '../membership/suspicions.ts';
+import type { DirectNews } from '../packets/direct-updates.ts';
+import { type Outbox, SEND } from '../packets/outbox.ts';
+import type { ProbePace } from '../probe/probe-pace.ts';
+import type { ProbeParts } from '../probe/probe-parts.ts';
+import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
+import type { Context } from '../table/context.ts';
+import { ringDistance, ringPosition } from '../table/ring.ts';
+import type { CrowdRounds } from './crowd-rounds.ts';
+import { Beats } from './heartbeats.ts';
+import { RingProbe } from './ring-probe.ts';
+
+/**
+ * After the first timeout, this many more timeouts until the verdict. An indirect ping takes two round trips.
+ */
+const INDIRECT_TIMEOUTS = 1.5;
+/** Most successors that are probed one after the other without a pause, when each turns out to be dead. */
+const WALK_MAX = 8;
+/** Time for such a successor to answer over a stream, when it has not answered a packet. */
+const STREAM_PING_MS = 500;
+/**
+ * This many other members must confirm that they hear nothing either. Then only the suspect is told of the
+ * suspicion.
+ */
+const WITNESSES = 2;
+/** Pings to such a member before we accuse it. */
+const DOUBT_PINGS = 3;
+/** While beats come there are no probes. So one slow answer would delay a verdict even days later. */
+const TRIPS_KEPT_MS = 5000;
+/** Time between two probes of a successor that does not know us yet. */
+const UNTOLD_MS = 2000;
+
+/** One of our two neighbours on the ring. Slot -1: none is known. */
+interface Neighbour {
+  slot: number;
+  generation: number;
+  distance: number;
+}
+
+/**
+ * The second failure detector of the fast profile (protocol §24). All members that announced EXT.fast form a
+ * ring. Every `ringIntervalMs` each member sends its predecessor a beat, which says that it is alive. When a
+ * member does not hear its successor in time, it probes it. So a dead member is found within one interval.
+ * SWIM's random order needs 4.6 intervals for 99 %, and twice as many packets. The Prober continues in
+ * parallel and keeps SWIM's guarantees. It alone watches members without EXT.fast.
+ *
+ * A probe sends a ping. Without an ack after a timeout, which depends on measured round trips, it asks other
+ * members and pings again. Without an ack after 1.5 more timeouts the successor is suspected. But if no other
+ * member answered either, the fault is probably our own (Lifeguard). When the successor is no longer alive,
+ * the next one is probed at once. If two members disagree about who is whose neighbour, this only costs some
+ * additional pings.
+ */
+export class RingProber {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #direct: DirectNews;
+  readonly #beats: Beats;
+  readonly #outbox: Outbox;
+  readonly #sequences: Sequences;
+  readonly #pace: ProbePace;
+  readonly #streamPing: StreamPing;
+  readonly #rounds: CrowdRounds;
+  /** Round trips of our probes, and when the last one was measured. */
+  #trips = new RoundTrips();
+  #measuredMs = 0;
+  readonly #probes = new Map<number, RingProbe>();
+  readonly #position: number;
+  /** We watch the successor; the predecessor watches us. */
+  readonly #successor: Neighbour = noNeighbour();
+  readonly #predecessor: Neighbour = noNeighbour();
+  /** True when the neighbours have to be searched for among all members. */
+  #isStale = true;
+  #isAsleep = false;
+  /** When we last knew that the successor was alive. */
+  #heardMs = 0;
+  /** The last beat that came. It is kept when the successor changes. */
+  #beatSlot = -1;
+  #beatMs = 0;
+  /** The member that has answered its last probe only over TCP. */
+  #tcpOnly: RingProbe | undefined;
+  #walked = 0;
+  #walkToken = 0;
+  #tickToken = 0;
+  #watchToken = 0;
+
+  constructor({ context, membership, outbox, pace, sequences, direct, rounds }: ProbeParts, streamPing: StreamPing) {
+    this.#rounds = rounds;
+    this.#context = context;
+    this.#membership = membership;
+    this.#direct = direct;
+    this.#beats = new Beats(context, outbox);
+    this.#outbox = outbox;
+    this.#sequences = sequences;
+    this.#pace = pace;
+    this.#streamPing = streamPing;
+    this.#position = ringPosition(context.self.name);
+  }
+
+  start(nowMs: number): void {
+    const { config, prng, self } = this.#context;
+    if (!self.isFast) return;
+    this.#tickAt(nowMs + 1 + prng.below(config.ringIntervalMs));
+    this.#watchAt(nowMs + 1 + prng.below(config.ringIntervalMs), 0);
+  }
+
+  /** Sends a beat, or has the keeper of beats send the right ones. */
+  tick(nowMs: number): void {
+    this.#tickToken = 0;
+    if (this.#sleeps(nowMs)) return;
+    if (!this.#beats.isKept) {
+      this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
+      this.#walked = 0;
+    }
+    if (this.#isStale) this.findNeighbours();
+    if (this.#predecessor.slot < 0) this.#beats.rest();
+    else this.#beats.send(nowMs, this.#predecessor);
+  }
+
+  /** A protocol period begins. Our extension word may have changed, and beats carry it. */
+  beginPeriod(nowMs: number): void {
+    this.wake(nowMs);
+    if (!this.#beats.isKept) return;
+    this.#walked = 0;
+    if (this.#tickToken === 0) this.tick(nowMs);
+  }
+
+  /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
+  #sleeps(nowMs: number): boolean {
+    if (this.#hasWork(nowMs)) return false;
+    const { timers } = this.#context;
+    this.#isAsleep = true;
+    this.forgetNeighbours();
+    this.#beats.rest();
+    timers.cancel(this.#tickToken);
+    timers.cancel(this.#watchToken);
+    return true;
+  }
+
+  #hasWork(nowMs: number): boolean {
+    return this.#context.roster.count > 1 && !this.#rounds.isAwaited(nowMs);
+  }
+
+  /** Starts the timers again if there is work for them. */
+  wake(nowMs: number): void {
+    if (!this.#isAsleep || !this.#hasWork(nowMs)) return;
+    this.#isAsleep = false;
+    this.start(nowMs);
+  }
+
+  /** The member that watches us, -1 = unknown. */
+  get predecessor(): number {
+    return this.#predecessor.slot;
+  }
+
+  /** Adds to the statistics what the keeper of beats has done. */
+  countBeats(): void {
+    this.#beats.count();
+  }
+
+  /** The keeper of beats has not heard the successor, which was due at `dueMs`. */
+  onSilence(dueMs: number): void {
+    this.#watchAt(dueMs, 0);
+  }
+
+  #tickAt(ms: number): void {
+    const { timers } = this.#context;
+    timers.cancel(this.#tickToken);
+    this.#tickToken = timers.schedule(ms, TIMER.ringTick, 0);
+  }
+
+  #watchAt(ms: number, subject: number): void {
+    const { timers } = this.#context;
+    timers.cancel(this.#watchToken);
+    this.#watchToken = timers.schedule(ms, TIMER.ringWatch, subject);
+  }
+
+  /** Checks whether we have heard the successor. */
+  checkSuccessor(nowMs: number, timer: Timer): void {
+    if (this.#sleeps(nowMs)) return;
+    const { awareness, config } = this.#context;
+    const { graceMs } = this.#beats;
+    this.#heardMs = Math.max(this.#heardMs, this.#beats.heardMs);
+    const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
+    const dueMs = this.#heardMs + intervalMs + graceMs;
+    if (nowMs < dueMs) {
+      // While a keeper takes the beats, it tells us of silence.
+      if (this.#beats.isTaken) this.#beats.forgetLateness();
+      else this.#watchAt(dueMs, 0);
+    } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
+      // We were late ourselves. Packets of the successor may be waiting in the socket.
+      this.#watchAt(nowMs + graceMs, 1);
+    } else {
+      this.#watchAt(nowMs + intervalMs, 0);
+      this.#probeSuccessor(nowMs);
+    }
+  }
+
+  /** A beat came from the member in this slot; -1 = unknown. */
+  onBeat(nowMs: number, from: number): void {
+    const { awareness, roster, stats } = this.#context;
+    stats.ringBeatsReceived++;
+    this.#context.reachability.onPinged();
+    this.#beatSlot = from;
+    this.#beatMs = nowMs;
+    const { slot, generation } = this.#successor;
+    if (slot < 0 || from !== slot || roster.generation(slot) !== generation) return;
+    if (this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(this.#successor)) this.#watchAt(nowMs, 0);
+    this.#beats.onBeat(nowMs, this.#successor);
+    this.#heardMs = nowMs;
+    awareness.apply(-1);
+  }
+
+  /** Remembers the packet of a beat that contained nothing else. */
+  rememberBeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
+    if (slot === this.#successor.slot) this.#beats.remember(nowMs, this.#successor, ext, packet);
+  }
+
+  /** See Beats.isRepeated(). */
+  isRepeatedBeat(packet: Uint8Array): boolean {
+    return this.#beats.isRepeated(packet, this.#successor);
+  }
+
+  /** Call this for a packet for which isRepeatedBeat() was true. */
+  onRepeatedBeat(nowMs: number): void {
+    this.onBeat(nowMs, this.#successor.slot);
+    this.#beats.listen(nowMs);
+  }
+
+  /** Probes the next successor without waiting for the next interval. */
+  probeNext(nowMs: number): void {
+    this.#walkToken = 0;
+    this.#walked++;
+    this.#probeSuccessor(nowMs);
+  }
+
+  /** Something about this member has changed. Updates the neighbours. */
+  onMemberChange(nowMs: number, slot: number): void {
+    this.wake(nowMs);
+    const wasSuccessor = slot === this.#successor.slot;
+    if (wasSuccessor || slot === this.#predecessor.slot) {
+      this.#forgetBeats();
+      const { generation } = wasSuccessor ? this.#successor : this.#predecessor;
+      if (this.#isEligible(slot) && this.#context.roster.generation(slot) === generation) return;
+      this.forgetNeighbours();
+      if (wasSuccessor) this.#scheduleNext(nowMs);
+      return;
+    }
+    // Nearly always another member has died, and that changes nothing here.
+    if (this.#isStale || this.#context.roster.status(slot) !== STATUS.alive) return;
+    if (this.#isNearer(slot) && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#scheduleNext(nowMs);
+  }
+
+  /** A neighbour has changed, so other beats will come, and ours have another receiver or other bytes. */
+  #forgetBeats(): void {
+    const { config, timers } = this.#context;
+    // The keeper would have told us when the successor is silent.
+    if (this.#beats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
+    this.#beats.forget();
+    if (this.#beats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
+  }
+
+  #scheduleNext(nowMs: number): void {
+    const { self, timers } = this.#context;
+    if (self.isFast && this.#walked < WALK_MAX && this.#walkToken === 0)
+      this.#walkToken = timers.schedule(nowMs, TIMER.ringWalk, 0);
+  }
+
+  handleAck(nowMs: number, probe: RingProbe, ext: number): void {
+    const { awareness, roster, stats } = this.#context;
+    stats.ringProbesAcked++;
+    probe.isAcked = true;
+    this.#context.reachability.onPacketAck();
+    if (probe.slot === this.#tcpOnly?.slot) this.#tcpOnly = undefined;
+    if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
+    if (probe.relaysAsked === 0) {
+      this.#trips.add(nowMs - probe.startMs);
+      this.#measuredMs = nowMs;
+    }
+    awareness.apply(-1);
+    if (roster.generation(probe.slot) === probe.generation) {
+      this.#membership.onHeard(probe.slot);
+      if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
+    }
+    this.#endProbe(probe);
+    this.#watchAgain(nowMs, probe.slot);
+    // It sends us no beats, because it waits for the list of a crowd. Its first beat ends this pause.
+    if (probe.slot === this.#successor.slot && this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(probe))
+      this.#watchAt(nowMs + UNTOLD_MS, 0);
+  }
+
+  /** After a doubt, a member may be our successor again. */
+  #watchAgain(nowMs: number, slot: number): void {
+    if (!this.#isStale && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#heardMs = nowMs;
+  }
+
+  /** There was no direct ack in time. */
+  onTimeout(nowMs: number, timer: Timer): void {
+    const probe = this.#probes.get(timer.subject);
+    if (probe === undefined) return;
+    this.#pace.disturb(nowMs);
+    const { config, kernels, roster, scope, self } = this.#context;
+    if (!this.#isSame(probe)) return;
+    if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
+    this.#ping(probe.slot, probe.seqNo);
+    if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
+    if (probe.nacks >= WITNESSES) return;
+    const target = roster.address(probe.slot);
+    const { table } = kernels;
+    const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
+    for (let i = 0; i < picked; i++) {
+      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      if (!roster.hasAddress(slot)) continue;
+      // Only members of the fast profile send their nacks in time.
+      const isFast = (roster.ext(slot) & EXT.fast) !== 0;
+      if (isFast) probe.relaysAsked++;
+      this.#outbox.reserve(PING_BYTES_MAX);
+      const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
+        seqNo: probe.seqNo,
+        target: target.ip,
+        port: target.port,
+        node: roster.nameBytes(probe.slot),
+        nack: isFast,
+        sourceAddr: self.address.ip,
+        sourcePort: self.address.port,
+        sourceNode: self.name,
+      });
+      this.#outbox.commit(end, roster.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
+    }
+  }
+
+  /**
+   * We ask others this much too late. They still need their time. And we will read their answers late too,
+   * because we are busy.
+   */
+  #allowFor(lateMs: number, probe: RingProbe): void {
+    const { probeTimeoutMs, ringTimeoutMs } = this.#context.config;
+    if (lateMs > ringTimeoutMs >> 2) this.endAt(probe.endMs + lateMs + Math.min(lateMs, probeTimeoutMs), probe);
+  }
+
+  /** Sets the end of the present stage of a probe. */
+  endAt(endMs: number, probe: RingProbe): void {
+    const { timers } = this.#context;
+    timers.cancel(probe.endToken);
+    probe.endMs = endMs;
+    probe.endToken = timers.schedule(endMs, TIMER.ringEnd, probe.seqNo);
+  }
+
+  /** The time of a probe is over, and nobody heard the member. */
+  onEnd(nowMs: number, timer: Timer): void {
+    const probe = this.#probes.get(timer.subject);
+    if (probe === undefined) return;
+    const { awareness, config, stats, strangers } = this.#context;
+    const isSame = this.#isSame(probe);
+    const isTcpOnly = probe.slot === this.#tcpOnly?.slot && probe.generation === this.#tcpOnly.generation;
+    const asksByStream = !config.disableTcpPings && (isTcpOnly || this.#isBeating(nowMs, probe));
+    if (isSame && (probe.nacks > 0 || this.#isOnlyPeer()) && !probe.isDoubted && !asksByStream) {
+      this.#doubt(nowMs, probe);
+      return;
+    }
+    if (isSame && probe.relaysAsked > 0 && probe.nacks === 0 && !probe.isRepeated) {
+      // The others may be busy or dead. A late answer of theirs still counts.
+      probe.isRepeated = true;
+      this.endAt(nowMs + config.ringIntervalMs, probe);
+      this.#scheduleTimeout(nowMs, probe);
+      return;
+    }
+    this.#endProbe(probe);
+    if (!isSame) {
+      this.#watchAgain(nowMs, probe.slot);
+      return;
+    }
+    const isStranger = strangers.isStranger(probe.slot);
+    const wasWary = strangers.isWary;
+    strangers.onSilence(probe.slot);
+    if (probe.relaysAsked > 0 && probe.nacks === 0) {
+      // Nobody answered at all. The fault is probably ours, or the others do not know this stranger.
+      stats.ringProbesDoubted++;
+      if (!isStranger) awareness.apply(1);
+      // Without UDP from the start, all members would look invented.
+      else if (!wasWary && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
+      return;
+    }
+    if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
+    else this.#accuse(nowMs, probe);
+  }
+
+  /** True when there is no third member that could confirm a silence. */
+  #isOnlyPeer(): boolean {
+    return this.#context.scope.aliveCount <= 2;
+  }
+
+  /** True when no beat is missing, or when one has come late. */
+  #isBeating(nowMs: number, { slot, startMs }: RingProbe): boolean {
+    const { ringIntervalMs } = this.#context.config;
+    if (slot === this.#beatSlot && this.#beatMs > startMs - ringIntervalMs) return true;
+    const { graceMs, heardMs } = this.#beats;
+    return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
+  }
+
+  /**
+   * Others do not hear the member either. One that is only busy answers a little later. An accusation would
+   * be news for everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
+   * watch the next successor meanwhile.
+   */
+  #doubt(nowMs: number, probe: RingProbe): void {
+    probe.isDoubted = true;
+    this.endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
+    this.#scheduleTimeout(nowMs, probe);
+    if (!this.#context.config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
+    if (probe.slot !== this.#successor.slot) return;
+    this.forgetNeighbours();
+    this.#scheduleNext(nowMs);
+  }
+
+  #scheduleTimeout(atMs: number, probe: RingProbe): void {
+    probe.timeoutToken = this.#context.timers.schedule(atMs, TIMER.ringTimeout, probe.seqNo);
+  }
+
+  /**
+   * The member answers no packets. If it is alive, its UDP is blocked or its socket is full, and it answers
+   * over a stream. Beats prove nothing here: somebody may repeat those of a dead member.
+   */
+  #askByStream(nowMs: number, probe: RingProbe, onSilence: () => void): void {
+    const { reachability, roster, stats, timers } = this.#context;
+    const end = this.#encodePing(probe.slot, probe.seqNo);
+    const ping = this.#outbox.bytes.slice(this.#outbox.top, end);
+    const to = roster.address(probe.slot);
+    this.#streamPing(nowMs, to, ping, probe.seqNo, nowMs + STREAM_PING_MS, (isAnswered) => {
+      if (!this.#isSame(probe) || probe.isAcked) return;
+      if (!isAnswered) return onSilence();
+      stats.probesAckedByStream++;
+      reachability.onStreamAck();
+      this.#membership.onHeard(probe.slot);
+      this.#tcpOnly = probe;
+      if (this.#probes.get(probe.seqNo) === probe) this.#endProbe(probe);
+      this.#watchAgain(timers.nowMs, probe.slot);
+    });
+  }
+
+  #accuse(nowMs: number, probe: RingProbe): void {
+    this.#context.stats.ringProbesFailed++;
+    const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
+    if (!isWitnessed) this.#direct.tellSuspect(probe.slot, probe.incarnation, this.#context.self.name);
+    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed);
+  }
+
+  #probeSuccessor(nowMs: number): void {
+    const { config, roster, stats, timers } = this.#context;
+    if (this.#isStale) this.findNeighbours();
+    const { slot, generation } = this.#successor;
+    if (slot < 0) return;
+    for (const probe of this.#probes.values()) if (probe.slot === slot) return;
+    const probe = new RingProbe(this, slot, generation, roster.incarnation(slot), nowMs);
+    probe.seqNo = this.#sequences.allocate(probe);
+    this.#probes.set(probe.seqNo, probe);
+    if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
+    const timeoutMs = this.#trips.timeoutMs(config.ringTimeoutMs);
+    probe.timeoutToken = timers.schedule(nowMs + timeoutMs, TIMER.ringTimeout, probe.seqNo);
+    this.endAt(nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)), probe);
+    stats.ringProbesSent++;
+    this.#ping(slot, probe.seqNo);
+  }
+
+  #ping(slot: number, seqNo: number): void {
+    const end = this.#encodePing(slot, seqNo);
+    this.#outbox.commit(end, this.#context.roster.address(slot), SEND.piggyback | SEND.extended);
+  }
+
+  /** Encodes a ping at the top of the outbox. Returns its end. */
+  #encodePing(slot: number, seqNo: number): number {
+    const { roster, self } = this.#context;
+    this.#outbox.reserve(PING_BYTES_MAX);
+    return self.encodePing(this.#outbox.bytes, this.#outbox.top, seqNo, roster.nameBytes(slot));
+  }
+
+  #endProbe(probe: RingProbe): void {
+    const { timers } = this.#context;
+    timers.cancel(probe.timeoutToken);
+    timers.cancel(probe.endToken);
+    this.#sequences.release(probe.seqNo);
+    this.#probes.delete(probe.seqNo);
+  }
+
+  /** True when this is still the member that was probed, and it is still alive for us. */
+  #isSame({ slot, generation, incarnation }: RingProbe): boolean {
+    const { roster } = this.#context;
+    return (
+      roster.generation(slot) === generation &&
+      roster.status(slot) === STATUS.alive &&
+      roster.incarnation(slot) === incarnation
+    );
+  }
+
+  #isEligible(slot: number): boolean {
+    const { roster, scope } = this.#context;
+    if (roster.status(slot) !== STATUS.alive || !roster.isFastPeer(slot) || !scope.isNear(slot)) return false;
+    for (const probe of this.#probes.values()) if (probe.isDoubted && probe.slot === slot) return false;
+    return true;
+  }
+
+  /** Forgets the neighbours, so that they are searched for again. */
+  forgetNeighbours(): void {
+    Object.assign(this.#successor, noNeighbour());
+    Object.assign(this.#predecessor, noNeighbour());
+    this.#isStale = true;
+    this.#forgetBeats();
+  }
+
+  /**
+   * Searches all members for our neighbours. Needed at the start and when a neighbour is gone; each death
+   * concerns only two members.
+   */
+  findNeighbours(): void {
+    const { roster } = this.#context;
+    this.forgetNeighbours();
+    this.#isStale = false;
+    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1)) {
+      // Few members are nearer than all before them, and only those need the other checks.
+      if (this.#isNearer(slot) && this.#isEligible(slot)) this.#updateNeighbours(slot);
+    }
+  }
+
+  /** True when a member stands between us and one of our neighbours. */
+  #isNearer(slot: number): boolean {
+    const { roster } = this.#context;
+    if (!roster.isUsed(slot)) return false;
+    const position = roster.ringPosition(slot);
+    return (
+      ringDistance(position, this.#position) < this.#predecessor.distance ||
+      ringDistance(this.#position, position) < this.#successor.distance
+    );
+  }
+
+  /**
+   * Makes a member our neighbour if it is nearer than the present one. Returns true when it is now the
+   * successor.
+   */
+  #updateNeighbours(slot: number): boolean {
+    const { roster } = this.#context;
+    const position = roster.ringPosition(slot);
+    const behind = ringDistance(position, this.#position);
+    const ahead = ringDistance(this.#position, position);
+    const isPredecessor = behind < this.#predecessor.distance;
+    const isSuccessor = ahead < this.#successor.distance;
+    if (isPredecessor || isSuccessor) this.#forgetBeats();
+    if (isPredecessor) setNeighbour(this.#predecessor, slot, roster.generation(slot), behind);
+    if (!isSuccessor) return false;
+    setNeighbour(this.#successor, slot, roster.generation(slot), ahead);
+    return true;
+  }
+}
+
+function noNeighbour(): Neighbour {
+  return { slot: -1, generation: 0, distance: Number.POSITIVE_INFINITY };
+}
+
+function setNeighbour(neighbour: Neighbour, slot: number, generation: number, distance: number): void {
+  neighbour.slot = slot;
+  neighbour.generation = generation;
+  neighbour.distance = distance;
+}

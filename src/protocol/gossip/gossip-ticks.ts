@@ -1,0 +1,134 @@
+import { PICK } from '../../kernels/contract.ts';
+import { TIMER } from '../base/timers.ts';
+import type { Slices } from '../fast/slices.ts';
+import type { Outbox } from '../packets/outbox.ts';
+import { Shedding } from '../packets/shedding.ts';
+import type { NewsQueue } from '../packets/update-queue.ts';
+import type { Context } from '../table/context.ts';
+
+/** News older than this many gossip ticks no longer depends on gossip. */
+const UNTOLD_TICKS = 16;
+/** Gossip is this many times faster while the leaders, who spread urgent news, may be dead. */
+const HURRY = 4;
+/** While timers are late, at most this many ticks in a row are skipped. */
+const SHED_TICKS_MAX = 20;
+/**
+ * How long a refutation is gossiped, in suspicions of the fast profile. It must arrive before the longest
+ * suspicion ends.
+ */
+const DEFENDED_SUSPICIONS = 4;
+
+/**
+ * Sends queued news to a few random members in each gossip interval (protocol §14.1). Without news there are
+ * no ticks: most members have none most of the time.
+ */
+export class GossipTicks {
+  readonly #context: Context;
+  readonly #queue: NewsQueue;
+  readonly #outbox: Outbox;
+  readonly #slices: Slices;
+  readonly #onHeadless: (nowMs: number) => void;
+  readonly #shedding: Shedding;
+  /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
+  #tickMs = Number.NaN;
+  #isScheduled = false;
+  /** True when the ticks have stopped because we know nobody. News may still wait. */
+  #isAlone = false;
+  #wasHurried = false;
+  /** Until this time there may be news that depends on gossip. */
+  #untoldUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until this time there may be refutations that others wait for. */
+  #defendedUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** `onHeadless` is called when so many members die that leaders may be among them. */
+  constructor(context: Context, queue: NewsQueue, outbox: Outbox, slices: Slices, onHeadless: (nowMs: number) => void) {
+    this.#context = context;
+    this.#queue = queue;
+    this.#outbox = outbox;
+    this.#slices = slices;
+    this.#onHeadless = onHeadless;
+    this.#shedding = new Shedding(context, SHED_TICKS_MAX);
+  }
+
+  start(nowMs: number): void {
+    const { config, prng } = this.#context;
+    if (config.gossipIntervalMs === 0 || config.gossipNodes === 0) return;
+    this.#schedule(nowMs + 1 + prng.below(config.gossipIntervalMs));
+  }
+
+  /** `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number): void {
+    const { config, kernels, roster, scope, strangers } = this.#context;
+    if (this.#canWait(nowMs) && this.#shedding.sheds(lateMs)) {
+      this.#schedule(nowMs + config.gossipIntervalMs);
+      return;
+    }
+    const isHurried = this.#slices.isHeadless(nowMs);
+    if (isHurried && !this.#wasHurried) this.#onHeadless(nowMs);
+    this.#wasHurried = isHurried;
+    this.#tickMs = nowMs + (isHurried ? Math.ceil(config.gossipIntervalMs / HURRY) : config.gossipIntervalMs);
+    this.#isAlone = roster.count === 1;
+    this.#isScheduled = !this.#isAlone && !this.#queue.isEmpty;
+    if (!this.#isScheduled) return;
+    this.#schedule(this.#tickMs);
+    // Half of the members may be dead, so do not waste packets on dead ones.
+    const mask = PICK.alive | PICK.suspect | (isHurried ? 0 : PICK.dead) | strangers.pick;
+    // Leaders have already sent this news to everybody, so a little gossip is enough.
+    const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
+    const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
+    for (let i = 0; i < picked; i++) {
+      const slot = kernels.table.u32[(kernels.table.picksOffset >>> 2) + i] as number;
+      if (roster.hasAddress(slot)) this.#outbox.gossip(slot);
+    }
+  }
+
+  /**
+   * True when only deaths wait that leaders have already spread, or are spreading in great numbers. A member
+   * that missed one can learn of it later. A refutation cannot wait: a member that misses it declares
+   * somebody dead.
+   */
+  #canWait(nowMs: number): boolean {
+    return (this.#isRepair(nowMs) || this.#slices.isHeadless(nowMs)) && nowMs >= this.#defendedUntilMs;
+  }
+
+  /** Call this when news was queued. `isTold`: leaders send it to everybody, and gossip only fills gaps. */
+  onNewsQueued(isTold: boolean): void {
+    const { config, timers } = this.#context;
+    if (!isTold) this.#untoldUntilMs = timers.nowMs + UNTOLD_TICKS * config.gossipIntervalMs;
+    this.#resume();
+  }
+
+  /** Call this when there may be new members. */
+  wake(): void {
+    if (this.#isAlone) this.#resume();
+  }
+
+  #resume(): void {
+    const { config, timers } = this.#context;
+    this.#isAlone = false;
+    if (this.#isScheduled || Number.isNaN(this.#tickMs)) return;
+    // Continue in the old rhythm, as if the ticks had never stopped.
+    const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);
+    this.#schedule(this.#tickMs + Math.max(0, missed) * config.gossipIntervalMs);
+  }
+
+  /** Call this when an alive message was queued, because it may be a refutation. */
+  onAliveQueued(): void {
+    const { config, timers } = this.#context;
+    this.#defendedUntilMs = timers.nowMs + DEFENDED_SUSPICIONS * config.fastSuspicionMs;
+  }
+
+  /**
+   * True when leaders have sent all waiting news to everybody. Gossip is then only for members that missed
+   * it.
+   */
+  #isRepair(nowMs: number): boolean {
+    return nowMs >= this.#untoldUntilMs;
+  }
+
+  #schedule(tickMs: number): void {
+    this.#tickMs = tickMs;
+    this.#isScheduled = true;
+    this.#context.timers.schedule(tickMs, TIMER.gossipTick, 0);
+  }
+}

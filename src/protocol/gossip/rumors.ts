@@ -1,0 +1,154 @@
+import { LANE } from '../../kernels/contract.ts';
+import { BLOCK_BYTES_MAX } from '../../kernels/layout.ts';
+import { bytesOf, latin1, textOf, toHex } from '../../util/bytes.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { MESSAGE, REJECT } from '../../wire/constants.ts';
+import { encodeRumor, parseRumor, RUMOR_ID_BYTES, RUMOR_ORIGIN_BYTES_MAX, rumorPrefixBytes } from '../../wire/rumor.ts';
+import { countReject } from '../base/stats.ts';
+import { largestNews } from '../packets/outbox.ts';
+import type { NewsQueue } from '../packets/update-queue.ts';
+import type { Context } from '../table/context.ts';
+import type { RecordView } from '../table/record-view.ts';
+import type { GossipTicks } from './gossip-ticks.ts';
+import { SeenSet } from './seen-set.ts';
+
+const EMPTY = new Uint8Array(0);
+
+/** Broadcasts of programs (protocol §17). Each is delivered once and passed on once. */
+export class Rumors {
+  readonly #context: Context;
+  readonly #queue: NewsQueue;
+  readonly #ticks: GossipTicks;
+  readonly #overheadBytes: () => number;
+  readonly #seen: SeenSet;
+  readonly #id = new Uint8Array(RUMOR_ID_BYTES);
+
+  /** `overheadBytes` returns how many bytes label and encryption add to a gossip packet. */
+  constructor(context: Context, queue: NewsQueue, ticks: GossipTicks, overheadBytes: () => number) {
+    this.#context = context;
+    this.#queue = queue;
+    this.#ticks = ticks;
+    this.#overheadBytes = overheadBytes;
+    this.#seen = new SeenSet(context.config.seenRumorsMax);
+  }
+
+  start(): void {
+    // The id consists of four random bytes and a counter of four bytes. The counter makes it unique within
+    // one life of the process, the random start across several lives.
+    this.#context.prng.fill(this.#id);
+  }
+
+  #check(payload: Uint8Array): void {
+    const { config } = this.#context;
+    const prefix = config.extensions ? rumorPrefixBytes(this.#origin.length) : 1;
+    const limit = Math.min(BLOCK_BYTES_MAX, largestNews(config.udpBufferBytes, this.#overheadBytes())) - prefix;
+    if (payload.length <= limit) return;
+    throw new HearsayError(
+      'ERR_BROADCAST_TOO_LARGE',
+      `payload: expected at most ${limit} bytes so that it fits one packet of ${config.udpBufferBytes}, got ${payload.length}`,
+    );
+  }
+
+  /** Our name, if it is short enough to be sent with rumors. */
+  get #origin(): Uint8Array {
+    const { name } = this.#context.self;
+    return name.length <= RUMOR_ORIGIN_BYTES_MAX ? name : EMPTY;
+  }
+
+  /** Spreads a payload to all members. Throws ERR_BROADCAST_TOO_LARGE when it fits no packet. */
+  broadcast(payload: Uint8Array): void {
+    this.#check(payload);
+    const { config, kernels, self } = this.#context;
+    const origin = this.#origin;
+    if (!config.extensions) {
+      this.broadcastPlain(payload, 0);
+      return;
+    }
+    this.#nextId();
+    this.#seen.add(keyOf(this.#id, origin));
+    this.#remember(this.#id, textOf(self.name));
+    const at = this.#queue.open();
+    this.#stage(
+      encodeRumor(kernels.queue.u8, at, { id: this.#id, origin, payload }),
+      0,
+      rumorPrefixBytes(origin.length),
+    );
+  }
+
+  /**
+   * Queues a user message of memberlist; the caller has checked that it fits. `token` is reported when it was
+   * sent often enough.
+   */
+  broadcastPlain(payload: Uint8Array, token: number): void {
+    const at = this.#queue.open();
+    const { u8 } = this.#context.kernels.queue;
+    u8[at] = MESSAGE.user;
+    u8.set(payload, at + 1);
+    this.#stage(at + 1 + payload.length, token, 0);
+  }
+
+  /**
+   * Receives a rumor and passes it on. Returns its id, origin and payload, or undefined when it is known
+   * already or invalid.
+   */
+  receive(record: RecordView, bytes: Uint8Array): { id: string; from: string; payload: Uint8Array } | undefined {
+    const { kernels, stats } = this.#context;
+    const { dataOffset, dataLength } = record;
+    // The byte before the data is the type byte, also inside a compound.
+    const rumor = dataOffset === 0 ? -1 : parseRumor(bytes, dataOffset - 1, dataOffset + dataLength);
+    if (typeof rumor === 'number') {
+      countReject(stats, REJECT.truncated);
+      return undefined;
+    }
+    stats.rumorsReceived++;
+    if (!this.#seen.add(keyOf(rumor.id, rumor.origin))) {
+      stats.rumorsDuplicate++;
+      return undefined;
+    }
+    if (dataLength + 1 <= BLOCK_BYTES_MAX) {
+      const start = this.#queue.open();
+      this.#stage(encodeRumor(kernels.queue.u8, start, rumor), 0, rumorPrefixBytes(rumor.origin.length));
+    }
+    const from = textOf(rumor.origin);
+    this.#remember(rumor.id, from);
+    return { id: latin1(rumor.id), from, payload: rumor.payload.slice() };
+  }
+
+  /**
+   * Remembers a broadcast that arrived on another way. Returns false when it was already known. `id` has one
+   * character for each byte.
+   */
+  accept(id: string, origin: string): boolean {
+    const { stats } = this.#context;
+    stats.rumorsReceived++;
+    const name = bytesOf(origin);
+    const bytes = new Uint8Array(id.length);
+    for (let i = 0; i < id.length; i++) bytes[i] = id.charCodeAt(i);
+    const isNew = this.#seen.add(keyOf(bytes, name.length <= RUMOR_ORIGIN_BYTES_MAX ? name : EMPTY));
+    if (isNew) this.#remember(bytes, origin);
+    else stats.rumorsDuplicate++;
+    return isNew;
+  }
+
+  #remember(id: Uint8Array, from: string): void {
+    this.#context.newsMemory.noteBroadcast(this.#context.timers.nowMs, toHex(id), from);
+  }
+
+  #stage(end: number, token: number, prefix: number): void {
+    this.#queue.stage(end, 0, LANE.user, token, prefix, 0);
+    this.#ticks.onNewsQueued(false);
+  }
+
+  #nextId(): void {
+    const id = this.#id;
+    for (let i = id.length - 1; i >= 4; i--) {
+      id[i] = ((id[i] as number) + 1) & 255;
+      if (id[i] !== 0) return;
+    }
+  }
+}
+
+/** Includes the origin, so that members with equal seeds do not suppress each other's messages. */
+function keyOf(id: Uint8Array, origin: Uint8Array): string {
+  return latin1(id) + latin1(origin);
+}

@@ -1,0 +1,66 @@
+import { transmitLimit } from '../base/math.ts';
+import { TIMER } from '../base/timers.ts';
+import type { Context } from '../table/context.ts';
+
+/** Most messages of layers that are gossiped at the same time. A new one removes the oldest. */
+const MESSAGES_MAX = 1024;
+
+interface Item {
+  readonly layer: number;
+  readonly message: Uint8Array;
+  readonly done: () => void;
+  sent: number;
+}
+
+/**
+ * Gossips messages of layers. In each gossip interval each message is sent to a few random members, until it
+ * was sent as often as news of members.
+ */
+export class GossipRounds {
+  readonly #context: Context;
+  readonly #spread: (layer: number, message: Uint8Array, count: number) => number;
+  #items: Item[] = [];
+  #isScheduled = false;
+
+  /**
+   * `spread` sends a message of a layer to this many random members that have the layer, and returns how many
+   * it found.
+   */
+  constructor(context: Context, spread: (layer: number, message: Uint8Array, count: number) => number) {
+    this.#context = context;
+    this.#spread = spread;
+  }
+
+  add(layer: number, message: Uint8Array, done: () => void): void {
+    if (this.#items.length >= MESSAGES_MAX) this.#items.shift()?.done();
+    this.#items.push({ layer, message, done, sent: 0 });
+    if (!this.#isScheduled) this.#schedule(this.#context.timers.nowMs);
+  }
+
+  /** Removes the messages of a layer that was stopped. */
+  forget(layer: number): void {
+    this.#items = this.#items.filter((item) => item.layer !== layer);
+  }
+
+  tick(nowMs: number): void {
+    this.#isScheduled = false;
+    const { config, strangers } = this.#context;
+    const limit = transmitLimit(config.retransmitMult, strangers.memberCount);
+    const finished: Item[] = [];
+    const unfinished: Item[] = [];
+    for (const item of this.#items) {
+      const sent = this.#spread(item.layer, item.message, Math.min(config.gossipNodes, limit - item.sent));
+      item.sent += sent;
+      // When no member has the layer, the message is finished.
+      (sent === 0 || item.sent >= limit ? finished : unfinished).push(item);
+    }
+    this.#items = unfinished;
+    if (this.#items.length > 0) this.#schedule(nowMs);
+    for (const { done } of finished) done();
+  }
+
+  #schedule(nowMs: number): void {
+    this.#isScheduled = true;
+    this.#context.timers.schedule(nowMs + this.#context.config.gossipIntervalMs, TIMER.layerGossip, 0);
+  }
+}

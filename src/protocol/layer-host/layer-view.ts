@@ -1,0 +1,89 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { RoundTrips } from '../../util/round-trips.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { newsTicks } from '../base/math.ts';
+import type { LayerView, MemberDigest, MemberRef, Places } from '../layer.ts';
+import type { Context } from '../table/context.ts';
+import { digestOf, digestsSince } from '../table/member-digest.ts';
+import { ringPosition } from '../table/ring.ts';
+import { Summary } from '../table/summary.ts';
+import { positionAt, type RingOrder, ringOrder } from './ring-order.ts';
+
+/** What the layers of an engine can read of all members. */
+export class LayerViews {
+  readonly #context: Context;
+  readonly #digest: Summary<MemberDigest>;
+  readonly #order: Summary<RingOrder>;
+  readonly #trips = new RoundTrips();
+  #hasTrips = false;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#digest = new Summary(context.roster, () => digestOf(context.roster));
+    this.#order = new Summary(context.roster, () => ringOrder(context.roster));
+  }
+
+  /** A member answered a probe. */
+  noteRoundTrip(us: number): void {
+    this.#trips.add(us / 1000);
+    this.#hasTrips = true;
+  }
+
+  /** `member` returns the member in a slot, `has` whether it has the layer. */
+  viewOf(member: (slot: number) => MemberRef, has: (slot: number) => boolean): LayerView {
+    const { newsMemory, roster, timers } = this.#context;
+    const newsMs = (): number => this.#newsMs();
+    return {
+      places: this.#places(member, has),
+      digest: () => this.#digest.read(timers.nowMs),
+      digestsSince: (ms) => digestsSince(roster, newsMemory, ms),
+      news: () => newsMemory.list(),
+      get membersChangedMs(): number {
+        return newsMemory.changedMs;
+      },
+      answerMs: () => (this.#hasTrips ? this.#trips.timeoutMs(1) : undefined),
+      get newsMs(): number {
+        return newsMs();
+      },
+    };
+  }
+
+  #newsMs(): number {
+    const { config, strangers } = this.#context;
+    return config.gossipIntervalMs * newsTicks(config.retransmitMult, strangers.memberCount, config.gossipNodes);
+  }
+
+  #places(member: (slot: number) => MemberRef, has: (slot: number) => boolean): Places {
+    const { roster, timers } = this.#context;
+    const order = (): RingOrder => this.#order.read(timers.nowMs);
+    const slotAt = (index: number): number => order().slots[index] as number;
+    return {
+      get size(): number {
+        return order().slots.length;
+      },
+      firstAt: (position) => {
+        const { positions } = order();
+        let low = 0;
+        let high = positions.length;
+        while (low < high) {
+          const middle = (low + high) >>> 1;
+          if ((positions[middle] as number) < position) low = middle + 1;
+          else high = middle;
+        }
+        return low;
+      },
+      position: (index) => order().positions[index] as number,
+      positionOf: (name) => {
+        const bytes = bytesOf(name);
+        const slot = roster.find(bytes);
+        return slot < 0 ? ringPosition(bytes) : positionAt(roster, slot);
+      },
+      member: (index) => member(slotAt(index)),
+      isSettled: (index) => {
+        const slot = slotAt(index);
+        return roster.status(slot) === STATUS.alive && timers.nowMs - roster.statusSinceMs(slot) >= this.#newsMs();
+      },
+      has: (index) => has(slotAt(index)),
+    };
+  }
+}

@@ -1,0 +1,55 @@
+import type { Address } from '../../util/address.ts';
+import type { MemberRef } from '../layer.ts';
+import type { Roster } from '../table/table-view.ts';
+
+class Ref implements MemberRef {
+  readonly name: string;
+  readonly slot: number;
+  readonly #generation: number;
+  readonly #roster: Roster;
+  #address: Address;
+
+  constructor(roster: Roster, slot: number) {
+    this.#roster = roster;
+    this.slot = slot;
+    this.#generation = roster.generation(slot);
+    this.name = roster.name(slot);
+    this.#address = roster.address(slot);
+  }
+
+  /** False once the slot has another member, or another life of this one. */
+  get isCurrent(): boolean {
+    return this.#roster.generation(this.slot) === this.#generation;
+  }
+
+  get address(): Address {
+    if (this.isCurrent) this.#address = this.#roster.address(this.slot);
+    return this.#address;
+  }
+}
+
+/**
+ * Keeps one object per life of a member for the layers, so that they can compare members and use them as
+ * keys.
+ */
+export class MemberRefs {
+  readonly #roster: Roster;
+  readonly #bySlot = new Map<number, Ref>();
+
+  constructor(roster: Roster) {
+    this.#roster = roster;
+  }
+
+  at(slot: number): MemberRef {
+    const known = this.#bySlot.get(slot);
+    if (known?.isCurrent) return known;
+    const ref = new Ref(this.#roster, slot);
+    this.#bySlot.set(slot, ref);
+    return ref;
+  }
+
+  /** The member's slot in the table; -1 after it was removed, or its process was replaced. */
+  slotOf(member: MemberRef): number {
+    return member instanceof Ref && member.isCurrent ? member.slot : -1;
+  }
+}

@@ -1,0 +1,45 @@
+import { HASH_START, hash32, mixBits } from '../../util/hash.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { zoneOf } from '../../wire/zone.ts';
+import type { Roster } from '../table/table-view.ts';
+
+/** More than any table has slots. */
+const SLOTS = 2 ** 20;
+/** So many bits of a position say in which zone the member is. */
+const ZONE_BITS = 9;
+
+/** Slots of all living members, sorted by their positions, and these positions. */
+export interface RingOrder {
+  readonly slots: Uint32Array;
+  readonly positions: Uint32Array;
+}
+
+export function ringOrder(roster: Roster): RingOrder {
+  // Position and slot in one number: typed arrays sort numbers without calls to JavaScript.
+  const keys = new Float64Array(roster.slotsEnd);
+  let count = 0;
+  for (let slot = 0; slot < keys.length; slot++)
+    if (roster.isUsed(slot) && roster.status(slot) <= STATUS.suspect)
+      keys[count++] = positionAt(roster, slot) * SLOTS + slot;
+  const sorted = keys.subarray(0, count).sort();
+  const slots = new Uint32Array(count);
+  const positions = new Uint32Array(count);
+  for (let i = 0; i < count; i++) {
+    const key = sorted[i] as number;
+    slots[i] = key % SLOTS;
+    positions[i] = Math.floor(key / SLOTS);
+  }
+  return { slots, positions };
+}
+
+/**
+ * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval
+ * to interval crosses the line to each zone once.
+ */
+export function positionAt(roster: Roster, slot: number): number {
+  const position = roster.ringPosition(slot);
+  const zone = zoneOf(roster.meta(slot))?.name;
+  if (zone === undefined) return position;
+  const first = mixBits(hash32(HASH_START, zone)) >>> (32 - ZONE_BITS);
+  return first * 2 ** (32 - ZONE_BITS) + (position >>> ZONE_BITS);
+}

@@ -1,0 +1,78 @@
+import { type Address, sameEndpoint } from '../../util/address.ts';
+import { LEAP_MAX, MESSAGE, STATUS } from '../../wire/constants.ts';
+import type { Dissemination } from '../gossip/dissemination.ts';
+import type { Context } from '../table/context.ts';
+import type { RecordView } from '../table/record-view.ts';
+
+export const INCARNATION_MAX = 0xffffffff;
+
+export interface NamesakeWatcher {
+  /** A member knows our name at another address, with this incarnation and STATUS. */
+  onOwnName(nowMs: number, other: Address, incarnation: number, status: number): void;
+  /** A living member is reported at another address, with a higher incarnation. */
+  onMoved(nowMs: number, slot: number, other: Address): void;
+}
+
+/** Handles records that have a known name and another address. */
+export class Namesakes {
+  watcher: NamesakeWatcher | undefined;
+  readonly #context: Context;
+  readonly #news: Dissemination;
+  /**
+   * Reports for the watcher. They wait until all changes are applied, because they can cause other changes.
+   */
+  readonly #reports: ((nowMs: number) => void)[] = [];
+
+  constructor(context: Context, news: Dissemination) {
+    this.#context = context;
+    this.#news = news;
+  }
+
+  /** The table has refused an alive record, because its member lives at another address. */
+  onConflict(record: RecordView, slot: number, urgency: number): void {
+    const { config, emit, roster } = this.#context;
+    if (roster.isSelf(slot)) {
+      this.onContested(record, slot, urgency);
+      return;
+    }
+    const other = record.address(config.address.port);
+    emit({ type: 'conflict', member: roster.info(slot), other });
+    if (record.number > roster.incarnation(slot)) this.#reports.push((now) => this.watcher?.onMoved(now, slot, other));
+  }
+
+  /** True when a member sent its state, and in it our name has this status at another address. */
+  isOfNamesake(record: RecordView | undefined, status: number): record is RecordView {
+    if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
+    const { config, self } = this.#context;
+    // A row of a delta exchange that is not alive has no address.
+    return record.addrLength > 0 && !sameEndpoint(record.address(config.address.port), self.address);
+  }
+
+  /** Another member knows our name as alive at another address. */
+  onContested(record: RecordView, slot: number, urgency: number): void {
+    // Until it is clear who has our name, pass on what the others believe, not our own claim. Our claim would
+    // be a conflict for each of them.
+    this.#news.relayAlive(record, slot, this.#incarnationIn(record), urgency);
+    this.report(record, STATUS.alive);
+  }
+
+  report(record: RecordView, status: number): void {
+    const other = record.address(this.#context.config.address.port);
+    const incarnation = this.#incarnationIn(record);
+    this.#reports.push((nowMs) => this.watcher?.onOwnName(nowMs, other, incarnation, status));
+  }
+
+  /** Call this when all changes are applied. */
+  flush(nowMs: number): void {
+    if (this.#reports.length > 0) for (const report of this.#reports.splice(0)) report(nowMs);
+  }
+
+  /**
+   * The incarnation that others know for our name. As in the member table, it is at most LEAP_MAX above ours,
+   * so that a lie cannot raise us to the largest incarnation.
+   */
+  #incarnationIn(record: RecordView): number {
+    const { roster } = this.#context;
+    return Math.min(record.number, roster.incarnation(roster.selfSlot) + LEAP_MAX, INCARNATION_MAX);
+  }
+}

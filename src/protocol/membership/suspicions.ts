@@ -1,0 +1,129 @@
+import { suspicionTimeoutMs } from '../base/math.ts';
+import { pauseLevelOf } from '../base/self.ts';
+import { TIMER, type Timer } from '../base/timers.ts';
+import type { DirectNews } from '../packets/direct-updates.ts';
+import { areBothFast, type Context } from '../table/context.ts';
+import { Suspicion } from '../table/suspicion.ts';
+import { pauseAllowanceMs } from './pauses.ts';
+
+/**
+ * How often we remind a suspect while a suspicion lasts. So it usually learns of the suspicion even when four
+ * of five packets are lost.
+ */
+const REMINDERS = 5;
+
+/** This part of `fastSuspicionMs` is doubt when others do not hear the member either. */
+const DOUBT_SHARE = 0.6;
+
+/** How long to go on asking before we suspect such a member. The suspicion is shorter by the same time. */
+export function doubtMs(fastSuspicionMs: number): number {
+  return Math.floor(DOUBT_SHARE * fastSuspicionMs);
+}
+
+/**
+ * In the fast profile, a suspicion from another member lasts this many times as long as our own. The accuser
+ * sends its verdict to everybody within some ms, and we may have missed the refutation. So our longer timer
+ * matters only when the accuser itself is gone.
+ */
+const TOLD_SUSPICION_FACTOR = 2;
+
+/** The running suspicions of an engine, with their timers. */
+export class Suspicions {
+  readonly #context: Context;
+  readonly #direct: DirectNews;
+  /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
+  readonly #running: (Suspicion | undefined)[] = [];
+
+  constructor(context: Context, direct: DirectNews) {
+    this.#context = context;
+    this.#direct = direct;
+  }
+
+  get #witnessedMs(): number {
+    const { fastSuspicionMs } = this.#context.config;
+    return fastSuspicionMs - doubtMs(fastSuspicionMs);
+  }
+
+  get(slot: number): Suspicion | undefined {
+    return this.#running[slot];
+  }
+
+  /** With `isWitnessed` only the suspect is told, again and again. */
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
+    const { config, roster, scope, stats, strangers, suspicionLog } = this.#context;
+    const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
+    const allowanceMs = pauseAllowanceMs(pauseLevelOf(roster.ext(slot)));
+    const n = scope.memberCount;
+    let fixedMs =
+      areBothFast(this.#context, slot) && scope.isNear(slot)
+        ? (accuser === config.name ? ownMs : TOLD_SUSPICION_FACTOR * ownMs) + allowanceMs
+        : undefined;
+    // Nobody else will confirm that an invented member does not answer: there are too many of them.
+    if (strangers.isDoubtful(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);
+    const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
+    suspicion.isOwn = isOwn;
+    this.#running[slot] = suspicion;
+    this.#schedule(slot, suspicion);
+    suspicionLog.began(slot, suspicion);
+    stats.suspicionsStarted++;
+    if (isWitnessed) this.#remind(nowMs, slot, suspicion);
+  }
+
+  /**
+   * Another member suspects the suspect too. Returns true when this counts, so that it should be passed on.
+   */
+  confirm(nowMs: number, slot: number, accuser: string): boolean {
+    const { stats, suspicionLog, timers } = this.#context;
+    const suspicion = this.#running[slot];
+    if (!suspicion?.confirm(nowMs, accuser)) return false;
+    suspicionLog.confirmed(nowMs, accuser, suspicion);
+    stats.suspicionsConfirmed++;
+    timers.cancel(suspicion.token);
+    this.#schedule(slot, suspicion);
+    return true;
+  }
+
+  end(slot: number): Suspicion | undefined {
+    const suspicion = this.#running[slot];
+    if (suspicion === undefined) return undefined;
+    this.#context.timers.cancel(suspicion.token);
+    this.#context.timers.cancel(suspicion.remindToken);
+    this.#running[slot] = undefined;
+    return suspicion;
+  }
+
+  /** Tells a suspect again that we suspect it, when nobody else knows of the suspicion. */
+  remind(nowMs: number, timer: Timer): void {
+    const suspicion = this.#running[timer.subject];
+    if (suspicion?.remindToken === timer.token) this.#remind(nowMs, timer.subject, suspicion);
+  }
+
+  /** The timer of a suspicion fired (protocol §9.6). Returns true when the member is to be declared dead. */
+  isOver(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): boolean {
+    const { stats } = this.#context;
+    const suspicion = this.#running[slot];
+    if (suspicion === undefined || suspicion.token !== token) return false;
+    // After a pause of this process, timers are due while refutations are still unread. So wait a little and
+    // read first (protocol §12.3).
+    if (lateMs > graceMs && !suspicion.isPostponed) {
+      suspicion.postpone(nowMs + graceMs);
+      this.#schedule(slot, suspicion);
+      stats.verdictsDeferred++;
+      return false;
+    }
+    stats.suspicionsExpired++;
+    return true;
+  }
+
+  #schedule(slot: number, suspicion: Suspicion): void {
+    const { timers } = this.#context;
+    if (suspicion.isOwn) timers.urge(suspicion.deadlineMs);
+    suspicion.token = timers.schedule(suspicion.deadlineMs, TIMER.suspicion, slot);
+  }
+
+  #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
+    const { roster, self, timers } = this.#context;
+    this.#direct.tellSuspect(slot, roster.incarnation(slot), self.name);
+    suspicion.remindToken = timers.schedule(nowMs + Math.ceil(this.#witnessedMs / REMINDERS), TIMER.remind, slot);
+  }
+}

@@ -1,0 +1,191 @@
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import { isAllowed, type Network, parseCidr } from '../base/cidr.ts';
+import type { Context } from '../table/context.ts';
+import { RecordView } from '../table/record-view.ts';
+import type { DirectNews } from './direct-updates.ts';
+
+const VSN_BYTES = 6;
+/**
+ * Most packets in answer to one datagram. An honest datagram asks one question and gets an ack, or from a
+ * relay a nack and a late ack.
+ */
+export const ANSWERS_MAX = 3;
+/**
+ * An address without a member gets at most this many bytes per received byte. So nobody can use a node to
+ * flood a third party.
+ */
+export const ANSWER_RATIO = 3;
+
+/** The sender of a question in a datagram. */
+export interface Asker {
+  /** Address for the answer. */
+  readonly address: Address;
+  /** True when the address belongs to a member. Others get only the bare answer, without news and payload. */
+  readonly isMember: boolean;
+}
+
+/**
+ * Decides which messages are accepted, and what a datagram may cause. It refuses messages before the member
+ * table sees them: those from forbidden networks, and those that the alive filter rejects (protocol §9.2
+ * steps 3 to 5, §5.4 step 7). It also decides where answers go, and how many a datagram gets (protocol §5.5).
+ */
+export class Gate {
+  readonly #context: Context;
+  readonly #direct: DirectNews;
+  readonly #record = new RecordView();
+  readonly #networks: readonly Network[];
+  /** True when there are networks. */
+  readonly #isPrivate: boolean;
+  /** Protocol version 1 has one port for all members, so received ports are ignored. */
+  readonly #masksPorts: boolean;
+  /** True when no message can be refused. Then filter() need not be called. */
+  readonly isOpen: boolean;
+  /** Questions and answers that remain for the current datagram. */
+  #questionsLeft = 0;
+  #packetsLeft = 0;
+  #bytesLeft = 0;
+
+  constructor(context: Context, direct: DirectNews) {
+    this.#context = context;
+    this.#direct = direct;
+    const { config } = context;
+    this.#networks = (config.allowedCidrs ?? []).map(parseCidr).filter((network) => network !== undefined);
+    this.#isPrivate = this.#networks.length > 0;
+    this.#masksPorts = config.protocolVersion === 1;
+    const acceptsAlive = !this.#isPrivate && config.aliveFilter === undefined && !this.#masksPorts;
+    this.isOpen = acceptsAlive && !context.scope.isPart;
+  }
+
+  /** True when packets and streams from this address are accepted (`allowedCidrs`). Refusals are counted. */
+  accepts({ ip }: Address): boolean {
+    if (!this.#isPrivate || isAllowed(this.#networks, ip, 0, ip.length)) return true;
+    this.#context.stats.refusedByCidr++;
+    return false;
+  }
+
+  /** Starts the next datagram, which has this many bytes. */
+  begin(bytes: number): void {
+    this.#questionsLeft = ANSWERS_MAX;
+    this.#packetsLeft = ANSWERS_MAX;
+    this.#bytesLeft = ANSWER_RATIO * bytes;
+  }
+
+  /**
+   * True when the current datagram may ask one more question. Refusals are counted. Call this before asker()
+   * and isMember(), which search all members for an address.
+   */
+  mayAsk(): boolean {
+    if (this.#questionsLeft === 0) {
+      this.#context.stats.answersRefused++;
+      return false;
+    }
+    this.#questionsLeft--;
+    return true;
+  }
+
+  /** True when the current datagram may cause these packets. Refusals are counted. */
+  allows(asker: Asker, packets: number, bytes: number): boolean {
+    if (packets > this.#packetsLeft || (!asker.isMember && bytes > this.#bytesLeft)) {
+      this.#context.stats.answersRefused++;
+      return false;
+    }
+    this.#packetsLeft -= packets;
+    this.#bytesLeft -= bytes;
+    return true;
+  }
+
+  /**
+   * Returns who asked the question in this record, which came from `from`. `slot` is the claimed member, -1
+   * when we do not know it. The record may contain another
+   * address for the answer, because networks change the addresses of packets. We believe it when it has the
+   * same IP as the sender, or when it is the address of the claimed member.
+   */
+  asker(record: RecordView, from: Address, slot: number): Asker {
+    const { roster } = this.#context;
+    const member = slot < 0 ? undefined : roster.address(slot);
+    if (member !== undefined && record.hasSource(member)) return { address: member, isMember: true };
+    const source = record.source() ?? from;
+    if (member !== undefined && sameEndpoint(source, member)) return { address: member, isMember: true };
+    const address = sameHost(source.ip, from.ip) ? source : from;
+    // Whoever gives a name that we do not know is not worth a search. While thousands join, most askers do.
+    const isUnknown = slot < 0 && record.from.length > 0;
+    return { address, isMember: (isUnknown ? roster.recentSlotAt(address) : roster.slotAt(address)) >= 0 };
+  }
+
+  /** True when the member of this name, or else any other member, has this address. */
+  isMember(name: Uint8Array, address: Address): boolean {
+    const { roster } = this.#context;
+    const slot = roster.find(name);
+    return (slot >= 0 && sameEndpoint(roster.address(slot), address)) || roster.slotAt(address) >= 0;
+  }
+
+  /** Marks the refused records among [first, first + count), which came together. */
+  filter(codec: PacketCodec, first: number, count: number): void {
+    if (this.isOpen) return;
+    for (let i = first; i < first + count; i++) this.#filterOne(this.#record.of(codec, i));
+  }
+
+  /** False for an accusation by a member whose word does not count (Scope). */
+  #isCounted(record: RecordView): boolean {
+    const { roster, scope } = this.#context;
+    const { kind } = record;
+    const isState = kind === MESSAGE.pushPull;
+    const isAccusation = isState
+      ? record.status === STATUS.suspect || record.status === STATUS.dead
+      : kind === MESSAGE.suspect || kind === MESSAGE.dead;
+    if (!scope.isPart || !isAccusation) return true;
+    const subject = roster.find(record.name);
+    // A list of members does not say who accuses. The members in our scope can defend themselves in time.
+    return subject < 0 || (isState ? scope.has(subject) : scope.believes(kind, subject, roster.find(record.from)));
+  }
+
+  /**
+   * We refuse an accusation and do not pass it on. But the accuser believes it, so the accused must hear of
+   * it and refute it. When the accused has done so before, the accuser has missed that, and we tell it.
+   */
+  #correct(record: RecordView): void {
+    const { roster } = this.#context;
+    const subject = roster.find(record.name);
+    const accuser = roster.find(record.from);
+    if (roster.status(subject) !== STATUS.alive || !this.#direct.mayWarn()) return;
+    if (record.number >= roster.incarnation(subject))
+      this.#direct.tellSuspect(subject, record.number, record.from.slice());
+    else if (accuser >= 0) this.#direct.tellOf(accuser, subject);
+  }
+
+  #filterOne(record: RecordView): void {
+    const { config, self, stats } = this.#context;
+    const { kind } = record;
+    if (!this.#isCounted(record)) {
+      record.refuse();
+      stats.accusationsRefused++;
+      if (kind !== MESSAGE.pushPull) this.#correct(record);
+      return;
+    }
+    if (kind !== MESSAGE.alive && kind !== MESSAGE.pushPull) return;
+    if (this.#masksPorts) record.forgetPort();
+    if (kind === MESSAGE.pushPull && record.status !== STATUS.alive) return;
+    if (record.isNamed(self.name)) return;
+    const { ip } = record;
+    if (this.#isPrivate && !isAllowed(this.#networks, ip, 0, ip.length)) {
+      record.refuse();
+      stats.refusedByCidr++;
+      return;
+    }
+    if (config.aliveFilter === undefined) return;
+    const isAccepted =
+      record.vsn.length === VSN_BYTES &&
+      config.aliveFilter({
+        name: textOf(record.name),
+        address: record.address(config.address.port),
+        meta: record.data.slice(),
+        vsn: Array.from(record.vsn),
+      });
+    if (isAccepted) return;
+    record.refuse();
+    stats.refusedByAliveFilter++;
+  }
+}

@@ -1,0 +1,115 @@
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { MESSAGE, START_BIT } from '../../wire/constants.ts';
+import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
+import { encodeRumor, type Rumor, rumorPrefixBytes } from '../../wire/rumor.ts';
+import { SENDER_TAG_BYTES, TAGGED } from '../../wire/sender-tag.ts';
+import { STREAM_LIMITS } from '../../wire/stream-body.ts';
+import { UDP_BUFFER_BYTES_MAX } from '../base/tuning.ts';
+import type { SendOptions } from '../layer.ts';
+import type { Context } from '../table/context.ts';
+import { type Outbox, SEND } from './outbox.ts';
+import type { Streams } from './streams.ts';
+
+const CRC_HEADER_BYTES = 5;
+
+interface MailOptions extends SendOptions {
+  /** Bytes of the payload that do not come from the program. */
+  readonly wrapping?: number;
+}
+
+/** Sends messages of programs and layers to one receiver each. */
+export class Mail {
+  readonly #context: Context;
+  readonly #outbox: Outbox;
+  readonly #streams: Streams;
+  readonly #overheadBytes: () => number;
+
+  /** `overheadBytes` returns how many bytes label and encryption add to a packet. */
+  constructor(context: Context, outbox: Outbox, streams: Streams, overheadBytes: () => number) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#streams = streams;
+    this.#overheadBytes = overheadBytes;
+  }
+
+  /** The longest payload that fits into a packet or a stream message. */
+  limit(isReliable: boolean): number {
+    if (isReliable) return STREAM_LIMITS.userBytes;
+    return UDP_BUFFER_BYTES_MAX - this.#overheadBytes() - CRC_HEADER_BYTES - 1;
+  }
+
+  /** `slot` is that of the receiver, -1 when it is no member. Throws ERR_MESSAGE_TOO_LARGE. */
+  send(nowMs: number, type: number, to: Address, slot: number, payload: Uint8Array, options: MailOptions): void {
+    const { isReliable = false, done = () => {}, wrapping = 0 } = options;
+    const limit = this.limit(isReliable);
+    if (payload.length > limit) {
+      const how = isReliable ? 'over a stream' : 'in a packet';
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `payload: expected at most ${limit - wrapping} bytes ${how}, got ${payload.length - wrapping}`,
+      );
+    }
+    if (isReliable) this.#stream(nowMs, type, to, payload, options.isDense === true, done);
+    else {
+      this.#packet(type, to, slot, payload, options.isBare);
+      done(undefined);
+    }
+  }
+
+  /** Sends a broadcast to one member in a packet: as a rumor if it runs hearsay, else as a user message. */
+  sendRumor(slot: number, rumor: Rumor): void {
+    const { roster } = this.#context;
+    const outbox = this.#outbox;
+    const flags = outbox.flagsOf(slot);
+    if ((flags & SEND.extended) === 0) {
+      this.#packet(MESSAGE.user, roster.address(slot), slot, rumor.payload);
+      return;
+    }
+    outbox.reserve(rumorPrefixBytes(rumor.origin.length) + rumor.payload.length);
+    outbox.commit(encodeRumor(outbox.bytes, outbox.top, rumor), roster.address(slot), flags);
+  }
+
+  #packet(type: number, to: Address, slot: number, payload: Uint8Array, isBare = false): void {
+    const outbox = this.#outbox;
+    const { roster, self } = this.#context;
+    outbox.reserve(1 + payload.length + SENDER_TAG_BYTES);
+    let end = encodeUser(outbox.bytes, outbox.top, payload, type);
+    const readsTags = type === MESSAGE.layer && slot >= 0 && (roster.layers(slot) & START_BIT) !== 0;
+    if (readsTags && payload.length + SENDER_TAG_BYTES <= this.limit(false)) {
+      outbox.bytes[outbox.top + 1] = (payload[0] as number) | TAGGED;
+      outbox.bytes.set(self.tag, end);
+      end += SENDER_TAG_BYTES;
+    }
+    const flags = slot < 0 ? 0 : this.#outbox.flagsOf(slot);
+    // As with a ping, news of members may be added to a layer's message.
+    const news = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);
+    const wanted = type === MESSAGE.user ? flags & SEND.crc : news;
+    outbox.commit(end, to, wanted);
+  }
+
+  #stream(
+    nowMs: number,
+    type: number,
+    to: Address,
+    payload: Uint8Array,
+    isDense: boolean,
+    done: (problem: string | undefined) => void,
+  ): void {
+    const { config, self } = this.#context;
+    const from = config.extensions ? self.name : undefined;
+    const header = new Uint8Array(32 + (from?.length ?? 0));
+    const headerEnd = encodeUserHeader(header, 0, payload.length, from, type);
+    const message = new Uint8Array(headerEnd + payload.length);
+    message.set(header.subarray(0, headerEnd));
+    message.set(payload, headerEnd);
+    this.#streams.start({
+      to,
+      expectsReply: false,
+      isDense,
+      deadlineMs: nowMs + config.tcpTimeoutMs,
+      message: () => message,
+      finish: (_, reply, error) => done(reply === undefined ? error : undefined),
+    });
+  }
+}

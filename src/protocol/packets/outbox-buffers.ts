@@ -1,0 +1,36 @@
+import type { Address } from '../../util/address.ts';
+
+/** Most sheets that wait for an outbox, and the longest memory for messages that is kept. */
+const IDLE_MAX = 16;
+const KEPT_BYTES_MAX = 65536;
+
+/**
+ * The messages of an outbox, as columns. The arrays never get shorter: that is slow in V8, and they fill
+ * again.
+ */
+export class Sheet {
+  bytes = new Uint8Array(8192);
+  readonly addresses: Address[] = [];
+  /** Messages that are not in `bytes`. */
+  readonly kept: Uint8Array[] = [];
+  readonly starts: number[] = [];
+  readonly lengths: number[] = [];
+  readonly flags: number[] = [];
+  /** The last message that was sealed without news. */
+  sealed: Uint8Array = new Uint8Array(0);
+}
+
+const idle: Sheet[] = [];
+
+/**
+ * All engines of a thread share the sheets, because usually one of them sends at a time. So with thousands of
+ * engines it is always the same memory, which stays in the processor's cache.
+ */
+export function takeSheet(): Sheet {
+  return idle.pop() ?? new Sheet();
+}
+
+/** Nobody may use the sheet and its bytes any more. */
+export function returnSheet(sheet: Sheet): void {
+  if (idle.length < IDLE_MAX && sheet.bytes.length <= KEPT_BYTES_MAX) idle.push(sheet);
+}

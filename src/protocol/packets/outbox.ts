@@ -1,0 +1,265 @@
+import { grownBroadcastQueueArena } from '../../kernels/arenas/broadcast-queue.ts';
+import { QUEUE_PACKET, QUEUE_REQUEST, REQUEST_FLAG } from '../../kernels/layout.ts';
+import type { Address } from '../../util/address.ts';
+import { EXT } from '../../wire/constants.ts';
+import type { PacketSeal } from '../../wire/packet.ts';
+import { transmitLimit } from '../base/math.ts';
+import type { Transmit } from '../base/types.ts';
+import type { Context } from '../table/context.ts';
+import { returnSheet, type Sheet, takeSheet } from './outbox-buffers.ts';
+import type { NewsQueue } from './update-queue.ts';
+
+/** How to send a datagram. */
+export const SEND = {
+  /** Add news after the message (protocol §5.2). Without this flag the message is sent alone (§5.3). */
+  piggyback: 1,
+  /** Add a CRC. The receiver checks it (its protocol max is at least 5). */
+  crc: 2,
+  /** The receiver understands hearsay's rumors. */
+  extended: 4,
+  /** The same bytes as the previous message, to another receiver. */
+  again: 8,
+} as const;
+
+/** Bytes that a compound needs: for its head, and for each message in it (protocol §2). */
+export const COMPOUND_HEADER_BYTES = 2;
+export const PART_BYTES = 2;
+/**
+ * Bytes that a packet needs in the queue's section `out` beyond udpBufferBytes: for alignment, and for the
+ * lead message.
+ */
+const PACKET_SLACK_BYTES = 16;
+const EMPTY = new Uint8Array(0);
+/** Peers with this protocol version or a higher one check a CRC (protocol §16). */
+const CRC_VERSION = 5;
+/** Marks a message that is not in `bytes` but in Sheet.kept. */
+const KEPT = -1;
+
+/**
+ * Datagrams to send. The protocol encodes its messages into one buffer. News is added later, when the driver
+ * polls: all packets of a turn are filled with as few fill() calls as the sections of the queue allow.
+ */
+export class Outbox {
+  readonly #context: Context;
+  readonly #seal: PacketSeal;
+  readonly #news: NewsQueue;
+  readonly #userShare: number;
+  readonly #batchMax: number;
+
+  /** Encoders write here in `bytes`, from this position on. See reserve() and commit(). */
+  top = 0;
+  /** The waiting messages. An outbox without messages has no sheet. */
+  #sheet: Sheet | undefined;
+  /** Number of messages on the sheet. */
+  #size = 0;
+  /** Number of messages that were returned or filled so far. */
+  #next = 0;
+  /**
+   * The last filled batch: messages [#batchFirst, #batchFirst + #batchCount). #batchNext is the next one to
+   * return.
+   */
+  #batchFirst = 0;
+  #batchCount = 0;
+  #batchNext = 0;
+
+  constructor(context: Context, seal: PacketSeal, news: NewsQueue) {
+    this.#context = context;
+    this.#seal = seal;
+    this.#news = news;
+    // Round up, so that a small share does not become 0. That would block broadcasts of programs.
+    this.#userShare = Math.ceil(context.config.userShareRatio * 256);
+    const { queue } = context.kernels;
+    const packetBytes = context.config.udpBufferBytes + PACKET_SLACK_BYTES;
+    if (queue.outBytes < packetBytes || queue.inBytes < packetBytes) {
+      queue.rehome(grownBroadcastQueueArena(queue.arena, { outBytes: packetBytes, inBytes: packetBytes }));
+    }
+    this.#batchMax = Math.min(queue.requestCapacity, Math.floor(Math.min(queue.outBytes, queue.inBytes) / packetBytes));
+  }
+
+  /** Memory for messages. reserve() may replace it. */
+  get bytes(): Uint8Array {
+    return this.#messages.bytes;
+  }
+
+  /** Makes room for a message of at most `length` bytes. */
+  reserve(length: number): void {
+    const sheet = this.#messages;
+    if (this.top + length <= sheet.bytes.length) return;
+    const larger = new Uint8Array(Math.max(2 * sheet.bytes.length, this.top + length));
+    larger.set(sheet.bytes.subarray(0, this.top));
+    sheet.bytes = larger;
+  }
+
+  /** Sends the message that was encoded at [top, end) to `to`. `flags` consists of SEND bits. */
+  commit(end: number, to: Address, flags: number): void {
+    this.#push(to, this.top, end - this.top, flags);
+    this.top = end;
+  }
+
+  /**
+   * Sends a message that its owner keeps and sends again and again. Its bytes must never change. `flags`
+   * consists of SEND bits.
+   */
+  commitKept(message: Uint8Array, to: Address, flags: number): void {
+    this.#messages.kept[this.#size] = message;
+    this.#push(to, KEPT, message.length, flags);
+  }
+
+  /** The packet in which a message travels alone. */
+  sealed(message: Uint8Array): Uint8Array {
+    return this.#seal.seal(message, false);
+  }
+
+  /** Bytes for messages in a gossip packet, without the head of the compound. */
+  get newsRoom(): number {
+    return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;
+  }
+
+  /**
+   * Sends the message that was encoded at [top, end) to all these members, and seals it only once. `flags`
+   * consists of SEND bits.
+   */
+  commitToAll(end: number, slots: readonly number[], flags: number): void {
+    const { roster } = this.#context;
+    const length = end - this.top;
+    let more = 0;
+    for (const slot of slots) {
+      this.#push(roster.address(slot), this.top, length, flags | more);
+      more = SEND.again;
+    }
+    this.top = end;
+  }
+
+  /** Sends a packet that contains only news, if there is any (protocol §14.1). */
+  gossip(slot: number): void {
+    this.#push(this.#context.roster.address(slot), this.top, 0, this.flagsOf(slot) | SEND.piggyback);
+  }
+
+  /** SEND bits for what a member understands. */
+  flagsOf(slot: number): number {
+    const { roster } = this.#context;
+    return (
+      (roster.protocolMax(slot) >= CRC_VERSION ? SEND.crc : 0) |
+      ((roster.ext(slot) & EXT.present) !== 0 ? SEND.extended : 0)
+    );
+  }
+
+  /** The next sealed datagram. */
+  poll(): Transmit | undefined {
+    const sheet = this.#sheet;
+    if (sheet === undefined) return undefined;
+    for (;;) {
+      const filled = this.#nextFilled(sheet);
+      if (filled !== undefined) return this.#count(filled);
+      if (this.#next >= this.#size) {
+        this.#reset(sheet);
+        return undefined;
+      }
+      const flags = sheet.flags[this.#next] as number;
+      if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(sheet, this.#next++, flags));
+      this.#news.flush();
+      // Usually there is no news, and then the queue need not be asked.
+      if (!this.#news.isEmpty) this.#fillBatch(sheet);
+      else if (sheet.lengths[this.#next] === 0) this.#next++;
+      else return this.#count(this.#sendAlone(sheet, this.#next++, flags));
+    }
+  }
+
+  get #messages(): Sheet {
+    this.#sheet ??= takeSheet();
+    return this.#sheet;
+  }
+
+  #push(to: Address, start: number, length: number, flags: number): void {
+    // This message fills a packet alone and leaves no room for news (an ack with a very large payload).
+    const isTooLong = length > this.#context.config.udpBufferBytes;
+    const sheet = this.#messages;
+    const at = this.#size++;
+    sheet.addresses[at] = to;
+    sheet.starts[at] = start;
+    sheet.lengths[at] = length;
+    sheet.flags[at] = isTooLong ? flags & ~SEND.piggyback : flags;
+  }
+
+  #sendAlone(sheet: Sheet, index: number, flags: number): Transmit {
+    if ((flags & SEND.again) === 0) sheet.sealed = this.#seal.seal(messageOn(sheet, index), (flags & SEND.crc) !== 0);
+    return { to: sheet.addresses[index] as Address, bytes: sheet.sealed };
+  }
+
+  /** Lets the queue fill all messages up to the next one that is sent without news. */
+  #fillBatch(sheet: Sheet): void {
+    const { config, kernels, scope } = this.#context;
+    const { queue } = kernels;
+    const { u8, u32 } = queue;
+    const room = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
+    const leadRoom = room - this.#seal.overheadBytes;
+    const gossipRoom = this.newsRoom;
+    let inTop = 0;
+    let count = 0;
+    this.#batchFirst = this.#next;
+    while (count < this.#batchMax && this.#next < this.#size) {
+      const flags = sheet.flags[this.#next] as number;
+      if ((flags & SEND.piggyback) === 0) break;
+      const length = sheet.lengths[this.#next] as number;
+      if (length > 0) u8.set(messageOn(sheet, this.#next), queue.inOffset + inTop);
+      const request = (queue.requestsOffset + count * QUEUE_REQUEST.stride) >>> 2;
+      u32[request + (QUEUE_REQUEST.leadOffset >>> 2)] = inTop;
+      u32[request + (QUEUE_REQUEST.leadLength >>> 2)] = length;
+      u32[request + (QUEUE_REQUEST.limit >>> 2)] = length > 0 ? Math.max(0, leadRoom - length) : gossipRoom;
+      u32[request + (QUEUE_REQUEST.flags >>> 2)] = (flags & SEND.extended) !== 0 ? REQUEST_FLAG.extended : 0;
+      inTop += length;
+      count++;
+      this.#next++;
+    }
+    this.#batchCount = count;
+    this.#batchNext = 0;
+    queue.fill(count, transmitLimit(config.retransmitMult, scope.memberCount), this.#userShare);
+    this.#news.collectFinished();
+  }
+
+  #nextFilled(sheet: Sheet): Transmit | undefined {
+    while (this.#batchNext < this.#batchCount) {
+      const { queue } = this.#context.kernels;
+      const index = this.#batchNext++;
+      const packet = (queue.packetsOffset + index * QUEUE_PACKET.stride) >>> 2;
+      const length = queue.u32[packet + (QUEUE_PACKET.length >>> 2)] as number;
+      if (length === 0) continue;
+      const offset = queue.u32[packet + (QUEUE_PACKET.offset >>> 2)] as number;
+      const message = this.#batchFirst + index;
+      if (sheet.lengths[message] === 0) this.#context.stats.gossipPackets++;
+      const hasCrc = ((sheet.flags[message] as number) & SEND.crc) !== 0;
+      const bytes = this.#seal.seal(queue.u8.subarray(offset, offset + length), hasCrc);
+      return { to: sheet.addresses[message] as Address, bytes };
+    }
+    this.#batchCount = 0;
+    this.#batchNext = 0;
+    return undefined;
+  }
+
+  #count(transmit: Transmit): Transmit {
+    this.#context.stats.packetsSent++;
+    this.#context.stats.bytesSent += transmit.bytes.length;
+    this.#context.zoneTraffic?.count(transmit.to, transmit.bytes.length, 0);
+    return transmit;
+  }
+
+  #reset(sheet: Sheet): void {
+    returnSheet(sheet);
+    this.#sheet = undefined;
+    this.top = 0;
+    this.#next = 0;
+    this.#size = 0;
+  }
+}
+
+function messageOn(sheet: Sheet, index: number): Uint8Array {
+  const start = sheet.starts[index] as number;
+  if (start === KEPT) return sheet.kept[index] as Uint8Array;
+  const length = sheet.lengths[index] as number;
+  return length === 0 ? EMPTY : sheet.bytes.subarray(start, start + length);
+}
+
+/** Longest message that fits into a packet of news. */
+export function largestNews(udpBufferBytes: number, overheadBytes: number): number {
+  return udpBufferBytes - overheadBytes - COMPOUND_HEADER_BYTES - PART_BYTES;
+}

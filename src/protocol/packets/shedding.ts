@@ -1,0 +1,38 @@
+import type { Context } from '../table/context.ts';
+
+/**
+ * A timer that is this late means that the processor is overloaded, ms. Otherwise timers are only a few ms
+ * late.
+ */
+const LATE_MS = 50;
+
+/**
+ * Load shedding (protocol §24.6): while timers are late, periodic work that can wait is skipped, so that
+ * urgent work gets the processor. Lifeguard lets a slow member probe less (its local health multiplier). Late
+ * timers show the same earlier, before an ack is missing. Each kind of work has its own object.
+ */
+export class Shedding {
+  readonly #context: Context;
+  readonly #ticksMax: number;
+  #shed = 0;
+
+  /** At most `ticksMax` ticks in a row are skipped. */
+  constructor(context: Context, ticksMax: number) {
+    this.#context = context;
+    this.#ticksMax = ticksMax;
+  }
+
+  /**
+   * True when this tick should be skipped. `lateMs` is how late it is. Always false in the other profiles,
+   * which behave like memberlist.
+   */
+  sheds(lateMs: number): boolean {
+    if (lateMs <= LATE_MS || this.#shed >= this.#ticksMax || !this.#context.self.isFast) {
+      this.#shed = 0;
+      return false;
+    }
+    this.#shed++;
+    this.#context.stats.ticksShed++;
+    return true;
+  }
+}

@@ -1,0 +1,154 @@
+import type { Address } from '../../util/address.ts';
+import type { Turns } from '../../util/turns.ts';
+import { MESSAGE } from '../../wire/constants.ts';
+import { decodeMessage } from '../../wire/decode.ts';
+import type { StreamSeal } from '../../wire/stream.ts';
+import type { PackJob } from '../../wire/stream-job.ts';
+import { TIMER } from '../base/timers.ts';
+import type { StreamAnswer, StreamRequest, WantedState } from '../base/types.ts';
+import type { Context } from '../table/context.ts';
+
+/** The result of handling a message of an exchange. */
+export interface ReplyStep {
+  readonly answer: Uint8Array | undefined;
+  readonly expectsReply: boolean;
+  /** Why the exchange has failed, or undefined. */
+  readonly problem: string | undefined;
+}
+
+type Made = Pick<StreamRequest, 'bytes' | 'pack'>;
+
+/** Describes one exchange. */
+export interface Exchange {
+  readonly to: Address;
+  readonly expectsReply: boolean;
+  readonly deadlineMs: number;
+  /** Makes the plain message. Called when the driver is about to send it. */
+  readonly message: () => Uint8Array;
+  /** A part of the work of message(), which the driver may have done in earlier turns. */
+  readonly preparation?: Turns<void>;
+  /** Compression would not make it shorter. */
+  readonly isDense?: boolean;
+  /** Set when the message is our whole state. */
+  readonly state?: WantedState;
+  /**
+   * Set when the other side's answer may need an answer from us. Returns what to write, and whether one more
+   * message is expected. finish() is called when there is none.
+   */
+  readonly reply?: (reply: Uint8Array) => Turns<ReplyStep>;
+  /** Gets the last answer (empty when none was expected), or undefined and the error. */
+  readonly finish: (nowMs: number, reply: Uint8Array | undefined, error: string) => void;
+}
+
+const NO_BYTES = new Uint8Array(0);
+/** If the driver reports nothing, an exchange is given up this long after its deadline, ms. */
+const GRACE_MS = 1000;
+
+/**
+ * Makes the bytes to write only when they are needed. So a refused connection does not cost a state of
+ * thousands of members.
+ */
+class Request implements StreamRequest {
+  readonly id: number;
+  readonly to: Address;
+  readonly expectsReply: boolean;
+  readonly deadlineMs: number;
+  readonly state: WantedState | undefined;
+  readonly preparation: Turns<void> | undefined;
+  readonly #make: () => Made;
+  #made: Made | undefined;
+
+  constructor(
+    id: number,
+    { to, expectsReply, deadlineMs, state, preparation }: Exchange,
+    mayDefer: boolean,
+    make: () => Made,
+  ) {
+    this.id = id;
+    this.state = mayDefer ? state : undefined;
+    this.preparation = preparation;
+    this.to = to;
+    this.expectsReply = expectsReply;
+    this.deadlineMs = deadlineMs;
+    this.#make = make;
+  }
+
+  get bytes(): Uint8Array {
+    this.#made ??= this.#make();
+    return this.#made.bytes;
+  }
+
+  get pack(): PackJob | undefined {
+    this.#made ??= this.#make();
+    return this.#made.pack;
+  }
+}
+
+/**
+ * The stream exchanges that we open. They are passed to the driver and matched with its reports. An exchange
+ * never lasts longer than its deadline.
+ */
+export class Streams {
+  readonly #context: Context;
+  readonly #seal: StreamSeal;
+  readonly #open = new Map<number, { exchange: Exchange; token: number }>();
+  readonly #waiting: number[] = [];
+  #lastId = 0;
+
+  constructor(context: Context, seal: StreamSeal) {
+    this.#context = context;
+    this.#seal = seal;
+  }
+
+  start(exchange: Exchange): void {
+    const id = ++this.#lastId;
+    const token = this.#context.timers.schedule(exchange.deadlineMs + GRACE_MS, TIMER.streamEnd, id);
+    this.#open.set(id, { exchange, token });
+    this.#waiting.push(id);
+  }
+
+  poll(mayDefer: boolean): StreamRequest | undefined {
+    if (this.#waiting.length === 0) return undefined;
+    for (let id = this.#waiting.shift(); id !== undefined; id = this.#waiting.shift()) {
+      const entry = this.#open.get(id);
+      if (entry === undefined) continue;
+      return new Request(id, entry.exchange, mayDefer, () => {
+        const plain = entry.exchange.message();
+        if (entry.exchange.isDense) return { bytes: this.#seal.wrapPacked(plain, true), pack: undefined };
+        const pack = mayDefer ? this.#seal.packJob(plain) : undefined;
+        return { bytes: pack ? NO_BYTES : this.#seal.wrap(plain, true), pack };
+      });
+    }
+    return undefined;
+  }
+
+  /** Handles the other side's message. Returns what to write now, and whether to continue reading. */
+  *reply(id: number, reply: Uint8Array): Turns<StreamAnswer> {
+    const work = this.#open.get(id)?.exchange.reply?.(reply);
+    const step = work && (yield* work);
+    if (step === undefined || !step.expectsReply || step.problem !== undefined) {
+      this.finish(this.#context.timers.nowMs, id, step?.problem === undefined ? reply : undefined, step?.problem ?? '');
+    }
+    const bytes =
+      step?.answer === undefined ? NO_BYTES : yield* this.#seal.wrapInTurns(this.#seal.pack(step.answer), true);
+    return { bytes, more: step?.expectsReply === true && step.problem === undefined };
+  }
+
+  finish(nowMs: number, id: number, reply: Uint8Array | undefined, error: string): void {
+    const entry = this.#open.get(id);
+    if (entry === undefined) {
+      this.#context.stats.streamRepliesUnknown++;
+      return;
+    }
+    this.#open.delete(id);
+    this.#context.timers.cancel(entry.token);
+    entry.exchange.finish(nowMs, reply, error);
+  }
+}
+
+/** The sequence number of an ack from a stream; undefined when the message is no ack. */
+export function ackSeqNo(message: Uint8Array): number | undefined {
+  if (message[0] !== MESSAGE.ack) return undefined;
+  const decoded = decodeMessage(message);
+  return typeof decoded === 'object' && decoded.type === 'ack' ? decoded.seqNo : undefined;
+}

@@ -1,0 +1,50 @@
+import { encodeCompound } from '../../wire/compound.ts';
+import { COMPOUND_PARTS_MAX } from '../../wire/constants.ts';
+import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.ts';
+
+/** Most bytes of waiting news. */
+const WAITING_BYTES_MAX = 65536;
+
+/** Messages that wait for the same receivers. */
+export class NewsBatch {
+  readonly #parts: Uint8Array[] = [];
+  #bytes = 0;
+
+  get isEmpty(): boolean {
+    return this.#parts.length === 0;
+  }
+
+  /** Adds the message bytes[start, end). Returns false when there is no more room. */
+  add(bytes: Uint8Array, start: number, end: number): boolean {
+    if (this.#bytes + end - start > WAITING_BYTES_MAX) return false;
+    this.#bytes += end - start;
+    this.#parts.push(bytes.slice(start, end));
+    return true;
+  }
+
+  /**
+   * Sends the messages in as few packets as possible, with the same bytes to all, and forgets them. Returns
+   * the number of packets.
+   */
+  send(outbox: Outbox, slots: readonly number[]): number {
+    const room = outbox.newsRoom;
+    const parts = this.#parts;
+    let packets = 0;
+    for (let first = 0, next = 0; first < parts.length && slots.length > 0; first = next) {
+      let bytes = 0;
+      do bytes += PART_BYTES + (parts[next++] as Uint8Array).length;
+      while (
+        next < parts.length &&
+        next - first < COMPOUND_PARTS_MAX &&
+        bytes + PART_BYTES + (parts[next] as Uint8Array).length <= room
+      );
+      outbox.reserve(COMPOUND_HEADER_BYTES + bytes);
+      const end = encodeCompound(outbox.bytes, outbox.top, parts.slice(first, next));
+      outbox.commitToAll(end, slots, SEND.crc);
+      packets += slots.length;
+    }
+    this.#bytes = 0;
+    this.#parts.length = 0;
+    return packets;
+  }
+}

@@ -1,0 +1,172 @@
+import { grownBroadcastQueueArena } from '../../kernels/arenas/broadcast-queue.ts';
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { BLOCK_BYTES_MAX, HEADER, QUEUE, QUEUE_ITEM } from '../../kernels/layout.ts';
+import type { ChangeView } from '../table/change-view.ts';
+import type { Context } from '../table/context.ts';
+
+/** Most broadcasts that can wait, and the average room for each. */
+export const ENTRIES_MAX = 8192;
+const ENTRY_BYTES = 256;
+const GROWTH = 3;
+/** Usual length of a piece of news. */
+const NEWS_BYTES = 100;
+
+/** Puts news into the broadcast queue. The news of one turn is encoded here and queued together. */
+export class NewsQueue {
+  readonly #context: Context;
+  readonly #onFinished: (token: number) => void;
+  #staged = 0;
+  #inTop = 0;
+  /** Records of the present changes. */
+  #records: PacketCodec | undefined;
+  /** Changes whose news is not queued yet are in [#markedFrom, #markedEnd) of the table's list. */
+  #markedFrom = 0;
+  #markedEnd = 0;
+  /**
+   * False when the queue is surely empty. Most members have no news, and then need not look into its memory.
+   */
+  #mayHoldNews = false;
+
+  /**
+   * `onFinished` is called for each broadcast with a token that was sent often enough, replaced or evicted.
+   */
+  constructor(context: Context, onFinished: (token: number) => void) {
+    this.#context = context;
+    this.#onFinished = onFinished;
+  }
+
+  get isEmpty(): boolean {
+    if (this.#staged > 0) return false;
+    if (this.#mayHoldNews) this.#mayHoldNews = this.size !== 0;
+    return !this.#mayHoldNews;
+  }
+
+  /** Number of entries, without the news of the present turn. */
+  get size(): number {
+    return this.#context.kernels.queue.u32[HEADER.live >>> 2] as number;
+  }
+
+  /**
+   * Returns the offset in the queue's bytes at which to encode the next piece of news. Call stage()
+   * afterwards.
+   */
+  open(): number {
+    this.relay();
+    const { queue } = this.#context.kernels;
+    const itemCapacity = queue.u32[QUEUE.inItemCapacity >>> 2] as number;
+    if (this.#staged >= itemCapacity || this.#inTop + BLOCK_BYTES_MAX > queue.inBytes) this.flush();
+    return queue.inOffset + this.#inTop;
+  }
+
+  /**
+   * Stages the news that was encoded from open() to `end`. `key` is the name id of the member that it is
+   * about, 0 = none. `transmits` count as already made. `prefix` is the number of bytes that members without
+   * extensions do not get.
+   */
+  stage(end: number, key: number, lane: number, token: number, prefix: number, transmits: number): void {
+    const { queue } = this.#context.kernels;
+    const length = end - queue.inOffset - this.#inTop;
+    const item = (queue.itemsOffset + this.#staged * QUEUE_ITEM.stride) >>> 2;
+    queue.u32[item + (QUEUE_ITEM.key >>> 2)] = key;
+    queue.u32[item + (QUEUE_ITEM.offset >>> 2)] = this.#inTop;
+    queue.u32[item + (QUEUE_ITEM.length >>> 2)] = length;
+    queue.u32[item + (QUEUE_ITEM.token >>> 2)] = token;
+    queue.u32[item + (QUEUE_ITEM.prefix >>> 2)] = prefix;
+    queue.u32[item + (QUEUE_ITEM.lane >>> 2)] = lane | (transmits << 16);
+    this.#inTop += length;
+    this.#staged++;
+  }
+
+  /** Makes room for the news of many new members at once, so that the queue does not grow step by step. */
+  expect(members: number): void {
+    this.#makeRoom(members, members * NEWS_BYTES, members + this.#context.roster.count);
+  }
+
+  /** The table has listed new changes. `codec` has the records that caused them. */
+  beginChanges(codec: PacketCodec | undefined): void {
+    this.#records = codec;
+    this.#markedFrom = 0;
+    this.#markedEnd = 0;
+  }
+
+  /** Leaves the news of a change to relay(). `transmits` count as already made. */
+  mark(change: ChangeView, transmits: number): void {
+    change.markNews(transmits);
+    this.#markedEnd = change.index + 1;
+  }
+
+  /**
+   * Queues the news of the marked changes, in one call of the kernel. Must be done before the table lists
+   * other changes.
+   */
+  relay(): void {
+    const codec = this.#records;
+    if (codec === undefined || this.#markedFrom >= this.#markedEnd) return;
+    this.flush();
+    const end = this.#markedEnd;
+    let next = this.#relayFrom(codec, this.#markedFrom, false);
+    this.#markedFrom = end;
+    while (next < end && this.#makeRoom(end - next, (end - next) * NEWS_BYTES + BLOCK_BYTES_MAX))
+      next = this.#relayFrom(codec, next, false);
+    if (next < end) this.#relayFrom(codec, next, true);
+  }
+
+  #relayFrom(codec: PacketCodec, first: number, mayEvict: boolean): number {
+    const { queue, table } = this.#context.kernels;
+    this.#mayHoldNews = true;
+    const next = queue.relay(table, codec, first, mayEvict);
+    this.collectFinished();
+    return next;
+  }
+
+  /**
+   * Queues the staged news. This needs one call of the kernel per turn, and more only when the section was
+   * full.
+   */
+  flush(): void {
+    if (this.#staged === 0) return;
+    this.#mayHoldNews = true;
+    this.#makeRoom(this.#staged, this.#inTop);
+    this.#context.kernels.queue.enqueue(this.#staged);
+    this.#staged = 0;
+    this.#inTop = 0;
+    this.collectFinished();
+  }
+
+  /** Removes the news about the member with this name id. */
+  drop(key: number): void {
+    this.flush();
+    this.#context.kernels.queue.invalidate(key);
+    this.collectFinished();
+  }
+
+  /** Reports the tokens that the last call of the queue has finished. */
+  collectFinished(): void {
+    const { queue } = this.#context.kernels;
+    const count = queue.u32[QUEUE.finishedCount >>> 2] as number;
+    for (let i = 0; i < count; i++) this.#onFinished(queue.u32[(queue.finishedOffset >>> 2) + i] as number);
+  }
+
+  /**
+   * Lets the queue grow with the cluster, up to a limit. Otherwise the news of a large join would evict
+   * itself. Returns false when it did not grow.
+   */
+  #makeRoom(newEntries: number, newBytes: number, members = this.#context.roster.count): boolean {
+    const { queue } = this.#context.kernels;
+    const word = (offset: number): number => queue.u32[offset >>> 2] as number;
+    const entries = word(HEADER.live) + newEntries;
+    const bytes = word(QUEUE.laneBytes0) + word(QUEUE.laneBytes1) + newBytes;
+    const heapBytes = word(QUEUE.heapBytes);
+    const capacityMax = Math.min(ENTRIES_MAX, Math.max(queue.capacity, 2 * members));
+    const heapMax = Math.max(heapBytes, capacityMax * ENTRY_BYTES);
+    // The queue uses only three quarters of its heap (see its layout).
+    const isHeapFull = bytes > heapBytes - (heapBytes >>> 2);
+    const mayGrow = (entries > queue.capacity && queue.capacity < capacityMax) || (isHeapFull && heapBytes < heapMax);
+    if (!mayGrow) return false;
+    // Both grow together, because each step copies the whole queue.
+    const capacity = Math.max(queue.capacity, Math.min(capacityMax, GROWTH * entries));
+    const heap = Math.max(heapBytes, Math.min(heapMax, GROWTH * bytes));
+    queue.rehome(grownBroadcastQueueArena(queue.arena, { capacity, heapBytes: (heap + 7) & ~7 }));
+    return true;
+  }
+}

@@ -1,0 +1,183 @@
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { type Address, formatAddress, sameEndpoint } from '../../util/address.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import { encodeAliveAgain } from '../../wire/messages.ts';
+import type { Sequences, Waiting } from '../base/sequences.ts';
+import { TIMER } from '../base/timers.ts';
+import type { CrowdRounds } from '../fast/crowd-rounds.ts';
+import type { Membership } from '../membership/membership.ts';
+import { ANSWERS_MAX } from '../packets/gate.ts';
+import type { Outbox } from '../packets/outbox.ts';
+import type { Context } from '../table/context.ts';
+import { RecordView } from '../table/record-view.ts';
+import { PING_BYTES_MAX } from './prober.ts';
+
+/** Most newcomers that we ask at the same time. News of more is ignored. */
+export const NEWCOMERS_MAX = 1024;
+
+/** Pings to a newcomer that does not answer. */
+export const NEWCOMER_PINGS = 2;
+
+/** On average, a search for a sender looks at so many rows of the member table for each datagram. */
+const ROWS_PER_DATAGRAM = 64;
+
+/**
+ * The sender of a datagram, with the last engine that found a member there, and the change count of its table
+ * at that time. The transport uses one object for all datagrams of a sender, so this answers nearly all
+ * questions. A look into a map costs ten times as much.
+ */
+interface Sender extends Address {
+  memberOf?: number;
+  changeCount?: number;
+}
+
+/** Engines of this thread so far. */
+let engines = 0;
+
+/** A newcomer that we have asked. */
+interface Newcomer {
+  readonly to: Address;
+  readonly ping: Uint8Array;
+  /** Pings that we may still send. */
+  pingsLeft: number;
+  /** The alive message about it. */
+  readonly news: Uint8Array;
+  isThere: boolean;
+}
+
+/**
+ * Members of whom only a stranger has told us. Without keys, anybody can claim that there is a member at some
+ * address. If we believed it, all members would send probes and gossip there. So such a newcomer gets a ping,
+ * and a second one when it does not answer. We believe in it, and tell others, when it answers.
+ *
+ * An honest newcomer is seldom asked: the member through which it joins tells of it, and is no stranger.
+ */
+export class Newcomers {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #outbox: Outbox;
+  readonly #sequences: Sequences;
+  readonly #rounds: CrowdRounds;
+  readonly #record = new RecordView();
+  readonly #engine = ++engines;
+  /** Newcomers by the number of our ping, and their addresses. */
+  readonly #asked = new Map<number, Newcomer>();
+  readonly #addresses = new Set<string>();
+  /** Datagrams by unknown senders since the last search for one. */
+  #unsearched = 0;
+
+  constructor(context: Context, membership: Membership, outbox: Outbox, sequences: Sequences, rounds: CrowdRounds) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#outbox = outbox;
+    this.#sequences = sequences;
+    this.#rounds = rounds;
+  }
+
+  /**
+   * Refuses news of newcomers in records [first, first + count), a datagram from `from`, unless a member sent
+   * it.
+   */
+  screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
+    const { config, roster } = this.#context;
+    // A stranger has no key.
+    if (config.verifyIncoming && config.keyring !== undefined && config.keyring.size > 0) return;
+    if (from.changeCount === roster.changeCount && from.memberOf === this.#engine) return;
+    if (roster.recentSlotAt(from) >= 0 || this.#findsSender(from)) {
+      from.memberOf = this.#engine;
+      from.changeCount = roster.changeCount;
+      return;
+    }
+    const isCrowded = this.#rounds.isCrowded(nowMs);
+    let left = ANSWERS_MAX;
+    for (let i = first, isStranger = false; i < first + count; i++) {
+      const record = this.#record.of(codec, i);
+      if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isNewcomer(record)) continue;
+      // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
+      // member that is back at another address.
+      const isListed = isCrowded && roster.find(record.name) < 0;
+      isStranger ||= isListed && sameEndpoint(record.address(config.address.port), from);
+      // Only now search all members for the sender. A member that has just come back is in the table as dead.
+      if (!isStranger && roster.slotAt(from) >= 0) return;
+      isStranger = true;
+      record.refuse();
+      if (left > 0 && !isListed && this.#ask(nowMs, record)) left--;
+      else this.#context.stats.newcomersRefused++;
+    }
+  }
+
+  /**
+   * True when a search has found the sender among the members. From then on its datagrams cost next to
+   * nothing. There are so few searches that all datagrams share a small price, however many members there
+   * are.
+   */
+  #findsSender(from: Address): boolean {
+    const { roster } = this.#context;
+    if (++this.#unsearched * ROWS_PER_DATAGRAM < roster.slotsEnd) return false;
+    this.#unsearched = 0;
+    return roster.slotAt(from) >= 0;
+  }
+
+  /** The time for an answer is over, or the newcomer has just answered. */
+  onTimer(nowMs: number, seqNo: number): void {
+    const newcomer = this.#asked.get(seqNo);
+    if (newcomer === undefined) return;
+    if (!newcomer.isThere && newcomer.pingsLeft > 0) {
+      this.#ping(nowMs, seqNo, newcomer);
+      return;
+    }
+    this.#asked.delete(seqNo);
+    this.#addresses.delete(formatAddress(newcomer.to));
+    this.#sequences.release(seqNo);
+    if (newcomer.isThere) this.#membership.learn(nowMs, newcomer.news);
+    else this.#context.stats.newcomersRefused++;
+  }
+
+  /** True when this alive message would make us send packets to an address where no member was until now. */
+  #isNewcomer(record: RecordView): boolean {
+    const { config, roster } = this.#context;
+    const slot = roster.find(record.name);
+    if (slot < 0) return true;
+    return (
+      roster.status(slot) > STATUS.suspect && !sameEndpoint(roster.address(slot), record.address(config.address.port))
+    );
+  }
+
+  /** Sends a ping. Returns false when there is no room, or the address was asked already. */
+  #ask(nowMs: number, record: RecordView): boolean {
+    const { config, self, timers } = this.#context;
+    const to = record.address(config.address.port);
+    const address = formatAddress(to);
+    if (this.#asked.size >= NEWCOMERS_MAX || this.#addresses.has(address)) return false;
+    const outbox = this.#outbox;
+    outbox.reserve(PING_BYTES_MAX);
+    const { ext, layers, number } = record;
+    const newsEnd = encodeAliveAgain(outbox.bytes, outbox.top, record, number, to.port, ext, layers);
+    const news = outbox.bytes.slice(outbox.top, newsEnd);
+    const waiting: Waiting = {
+      // The codec still holds the datagram with the ack, so we learn of the newcomer in the next turn.
+      onAck: (ackMs) => {
+        if (!newcomer.isThere) timers.schedule(ackMs, TIMER.newcomer, seqNo);
+        newcomer.isThere = true;
+      },
+      onNack: () => {},
+    };
+    const seqNo = this.#sequences.allocate(waiting);
+    const ping = outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, seqNo, record.name));
+    const newcomer: Newcomer = { to, ping, news, isThere: false, pingsLeft: NEWCOMER_PINGS };
+    this.#asked.set(seqNo, newcomer);
+    this.#addresses.add(address);
+    this.#ping(nowMs, seqNo, newcomer);
+    return true;
+  }
+
+  #ping(nowMs: number, seqNo: number, newcomer: Newcomer): void {
+    const { to, ping } = newcomer;
+    newcomer.pingsLeft--;
+    const outbox = this.#outbox;
+    outbox.reserve(ping.length);
+    outbox.bytes.set(ping, outbox.top);
+    outbox.commit(outbox.top + ping.length, to, 0);
+    this.#context.timers.schedule(nowMs + 2 * this.#context.config.probeTimeoutMs, TIMER.newcomer, seqNo);
+  }
+}

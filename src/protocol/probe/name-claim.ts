@@ -1,0 +1,266 @@
+import { PICK } from '../../kernels/contract.ts';
+import { type Address, sameEndpoint } from '../../util/address.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
+import { encodeIndirectPing } from '../../wire/messages.ts';
+import { pushGossipRounds } from '../base/math.ts';
+import type { Sequences, Waiting } from '../base/sequences.ts';
+import { TIMER } from '../base/timers.ts';
+import type { Membership } from '../membership/membership.ts';
+import { type Outbox, SEND } from '../packets/outbox.ts';
+import { areBothFast, type Context } from '../table/context.ts';
+import type { ProbeParts } from './probe-parts.ts';
+import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
+
+/** We ask the other address this often before we conclude that nobody is there. */
+const QUESTIONS = 3;
+/** Time for an answer, ms, when all members run the fast profile. Otherwise twice the probe timeout. */
+const FAST_ANSWER_MS = 450;
+/** Time in which urgent news reaches all members of a fast cluster, ms. */
+const FAST_SPREAD_MS = 150;
+/**
+ * Some members may know a later incarnation of our earlier life than the member that reported it. They would
+ * ignore news with a lower one, so we add this number.
+ */
+const LATER_INCARNATIONS = 8;
+/** After this time we ask a living namesake again when we hear of it, ms. */
+const ASK_AGAIN_MS = 30_000;
+
+/** The state of a claim. */
+const STAGE = {
+  /** Nobody else uses our name. */
+  settled: 0,
+  /** We wait for an answer from the other address. */
+  asking: 1,
+  /** Members know our earlier life as dead. We tell them that it is alive, so that it can leave. */
+  reviving: 2,
+  /** We have announced that the earlier life has left, and wait until the news has spread. */
+  ending: 3,
+  /** Another living process has our name. */
+  taken: 4,
+} as const;
+
+/**
+ * Takes our name back after a restart at another address (protocol §9.7). The other members still know our
+ * earlier life as alive. To them we are a stranger that uses the name of a member, so they ignore us.
+ *
+ * We ask at the old address whether somebody is there, directly and through other members. If somebody
+ * answers, that process keeps the name. If nobody does, we tell all members that the earlier life has left,
+ * wait until they know it, and announce ourselves. All these messages are memberlist's own, so its processes
+ * understand them too.
+ */
+export class NameClaim implements Waiting {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #outbox: Outbox;
+  readonly #sequences: Sequences;
+  readonly #streamPing: StreamPing;
+  readonly #onWon: (nowMs: number) => void;
+  /** Callbacks for the end of the claim. */
+  readonly #waiting: ((nowMs: number) => void)[] = [];
+  #stage: number = STAGE.settled;
+  /** The other address at which our name is known. */
+  #other: Address | undefined;
+  /** The highest incarnation that others know for it. */
+  #incarnation = 0;
+  #seqNo = 0;
+  #token = 0;
+  /** True when the others know our earlier life as dead, not as alive. */
+  #isDead = false;
+  #questions = 0;
+  #answeredMs = Number.NEGATIVE_INFINITY;
+  /**
+   * An address at which nobody answered. When a member still believes in it, we repeat the news without
+   * asking again.
+   */
+  #empty: Address | undefined;
+
+  /** `onWon` is called when the name is ours again. Until then, all gossip for us went to the old address. */
+  constructor(
+    { context, membership, outbox, sequences }: ProbeParts,
+    streamPing: StreamPing,
+    onWon: (nowMs: number) => void,
+  ) {
+    this.#onWon = onWon;
+    this.#context = context;
+    this.#membership = membership;
+    this.#outbox = outbox;
+    this.#sequences = sequences;
+    this.#streamPing = streamPing;
+  }
+
+  /** False while the other members connect our name with another process, living or gone. */
+  get isOurs(): boolean {
+    return this.#stage === STAGE.settled;
+  }
+
+  /** A member knows our name at another address, as alive or as dead. */
+  onContested(nowMs: number, other: Address, incarnation: number, status: number): void {
+    // hearsay accepts a dead member at any new address. memberlist reserves the name for the old address for
+    // half a minute or longer.
+    const isDead = status === STATUS.dead;
+    if (isDead && this.#stage === STAGE.taken) this.#stage = STAGE.settled;
+    if (isDead && !this.#hasMembers((slot) => (this.#context.roster.ext(slot) & EXT.present) === 0)) return;
+    this.#incarnation = Math.max(this.#incarnation, incarnation);
+    if (this.#isUndecided) return;
+    this.#isDead = isDead;
+    if (this.#empty !== undefined && sameEndpoint(this.#empty, other)) this.#end(nowMs);
+    else if (this.#stage === STAGE.settled || nowMs - this.#answeredMs >= ASK_AGAIN_MS) this.#ask(nowMs, other);
+  }
+
+  /**
+   * Calls back when nobody else uses our name, or when another process has it for good. Calls at once when
+   * this is already so.
+   */
+  whenDecided(nowMs: number, callback: (nowMs: number) => void): void {
+    if (this.#isUndecided) this.#waiting.push(callback);
+    else callback(nowMs);
+  }
+
+  get #isUndecided(): boolean {
+    return this.#stage !== STAGE.settled && this.#stage !== STAGE.taken;
+  }
+
+  /** Somebody answered at the other address. */
+  onAck(nowMs: number): void {
+    if (this.#stage !== STAGE.asking) return;
+    this.#answeredMs = nowMs;
+    this.#stopAsking();
+    const { roster } = this.#context;
+    const other = this.#other as Address;
+    this.#context.emit({ type: 'conflict', member: roster.info(roster.selfSlot), other });
+    this.#decide(nowMs, STAGE.taken);
+  }
+
+  onNack(): void {
+    // A member that we asked got no answer either. That alone proves nothing.
+  }
+
+  /** Our own question came back to us, so the other address is also ours. */
+  onEcho(nowMs: number): void {
+    if (this.#stage === STAGE.asking) this.#end(nowMs);
+  }
+
+  /** The time for an answer, or for the news to spread, is over. */
+  onTimer(nowMs: number, token: number): void {
+    if (token !== this.#token) return;
+    if (this.#stage === STAGE.ending) {
+      this.#membership.reappear(nowMs);
+      this.#onWon(nowMs);
+      this.#decide(nowMs, STAGE.settled);
+    } else if (this.#stage === STAGE.reviving) this.#announceEnd(nowMs);
+    else if (this.#questions < QUESTIONS) this.#askAgain(nowMs);
+    else this.#end(nowMs);
+  }
+
+  #ask(nowMs: number, other: Address): void {
+    this.#stage = STAGE.asking;
+    this.#other = { ip: other.ip.slice(), port: other.port };
+    this.#questions = 0;
+    this.#seqNo = this.#sequences.allocate(this);
+    this.#askAgain(nowMs);
+    if (this.#context.config.disableTcpPings) return;
+    const ping = new Uint8Array(PING_BYTES_MAX);
+    const end = this.#encodePing(ping, 0);
+    const seqNo = this.#seqNo;
+    const deadlineMs = nowMs + this.#answerMs();
+    this.#streamPing(nowMs, this.#other, ping.subarray(0, end), seqNo, deadlineMs, (isAnswered) => {
+      if (isAnswered && seqNo === this.#seqNo) this.onAck(this.#context.timers.nowMs);
+    });
+  }
+
+  /** Asks the other address once more. From the second time on, some members ask too. */
+  #askAgain(nowMs: number): void {
+    const other = this.#other as Address;
+    this.#outbox.reserve(PING_BYTES_MAX);
+    this.#outbox.commit(this.#encodePing(this.#outbox.bytes, this.#outbox.top), other, 0);
+    if (this.#questions > 0) this.#askThroughOthers(nowMs, other);
+    this.#questions++;
+    this.#schedule(nowMs, Math.ceil(this.#answerMs() / QUESTIONS));
+  }
+
+  #askThroughOthers(nowMs: number, other: Address): void {
+    const { config, kernels, roster, self } = this.#context;
+    const { table } = kernels;
+    const picked = table.sample(nowMs, config.indirectChecks, PICK.alive, 0, -1);
+    for (let i = 0; i < picked; i++) {
+      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      this.#outbox.reserve(PING_BYTES_MAX);
+      const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
+        seqNo: this.#seqNo,
+        target: other.ip,
+        port: other.port,
+        node: self.name,
+        nack: false,
+        sourceAddr: self.address.ip,
+        sourcePort: self.address.port,
+        sourceNode: self.name,
+      });
+      this.#outbox.commit(end, roster.address(slot), this.#outbox.flagsOf(slot) & SEND.crc);
+    }
+  }
+
+  #encodePing(out: Uint8Array, at: number): number {
+    const { self } = this.#context;
+    return self.encodePing(out, at, this.#seqNo, self.name);
+  }
+
+  /** Nobody is at the other address. */
+  #end(nowMs: number): void {
+    this.#stopAsking();
+    this.#empty = this.#other;
+    this.#incarnation += LATER_INCARNATIONS;
+    if (!this.#isDead) {
+      this.#announceEnd(nowMs);
+      return;
+    }
+    this.#stage = STAGE.reviving;
+    this.#membership.reviveEarlierLife(nowMs, this.#other as Address, this.#incarnation);
+    this.#schedule(nowMs, this.#spreadMs());
+  }
+
+  /** Tells all members that our earlier life has left. Then its name is free, for memberlist too. */
+  #announceEnd(nowMs: number): void {
+    this.#stage = STAGE.ending;
+    this.#membership.endEarlierLife(nowMs, this.#incarnation);
+    this.#schedule(nowMs, this.#spreadMs());
+  }
+
+  #decide(nowMs: number, stage: number): void {
+    this.#stage = stage;
+    for (const callback of this.#waiting.splice(0)) callback(nowMs);
+  }
+
+  #stopAsking(): void {
+    this.#sequences.release(this.#seqNo);
+    this.#context.timers.cancel(this.#token);
+  }
+
+  #schedule(nowMs: number, delayMs: number): void {
+    this.#token = this.#context.timers.schedule(nowMs + delayMs, TIMER.nameClaim, 0);
+  }
+
+  #answerMs(): number {
+    const { config, self } = this.#context;
+    return self.isFast ? FAST_ANSWER_MS : 2 * config.probeTimeoutMs;
+  }
+
+  /**
+   * Time until news has reached all members. If we announced ourselves earlier, some would still believe in
+   * our earlier life.
+   */
+  #spreadMs(): number {
+    const { config, roster } = this.#context;
+    const gossipMs = Math.ceil(pushGossipRounds(roster.count, config.gossipNodes)) * config.gossipIntervalMs;
+    const isUrgent = config.urgentNews && !this.#hasMembers((slot) => !areBothFast(this.#context, slot));
+    return isUrgent ? FAST_SPREAD_MS : gossipMs;
+  }
+
+  /** True when there is an alive or suspected member for which `isMeant` is true. */
+  #hasMembers(isMeant: (slot: number) => boolean): boolean {
+    const { roster } = this.#context;
+    for (let slot = 0; slot < roster.slotsEnd; slot++) {
+      if (roster.isUsed(slot) && roster.status(slot) <= STATUS.suspect && isMeant(slot)) return true;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,70 @@
+import { scaledProbeIntervalMs } from '../base/math.ts';
+import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
+import type { CrowdRounds } from '../fast/crowd-rounds.ts';
+import type { Context } from '../table/context.ts';
+
+/** A member rests after this many periods without news of a member and without a late answer. */
+const CALM_PERIODS = 5;
+/** A member at rest works in one of this many periods. */
+export const REST_PERIODS = 4;
+
+/**
+ * Plans the protocol periods (protocol §11.2). Members of the fast profile rest while nothing happens,
+ * because the ring watches all of them. They skip most periods (§24.8).
+ */
+export class ProbePace {
+  readonly #context: Context;
+  readonly #rounds: CrowdRounds;
+  #token = 0;
+  /** When the last period began, and when something last happened. */
+  #beganMs = 0;
+  #disturbedMs = LONG_AGO_MS;
+  #isResting = false;
+
+  constructor(context: Context, rounds: CrowdRounds) {
+    this.#rounds = rounds;
+    this.#context = context;
+  }
+
+  start(nowMs: number): void {
+    const { config, prng } = this.#context;
+    this.#disturbedMs = nowMs;
+    // A random delay, so that members that start together do not probe at the same moments for ever.
+    this.#schedule(nowMs + 1 + prng.below(config.probeIntervalMs));
+  }
+
+  /** Plans the next period. Returns true when we rest until then. */
+  next(nowMs: number): boolean {
+    const { awareness, config, prng, roster, self, strangers } = this.#context;
+    const periodMs = scaledProbeIntervalMs(config.probeIntervalMs, awareness.score);
+    this.#beganMs = nowMs;
+    const wasResting = this.#isResting;
+    this.#isResting =
+      self.isFast &&
+      awareness.score === 0 &&
+      !strangers.isWary &&
+      roster.hasTargets &&
+      (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs || this.#rounds.isAwaited(nowMs));
+    let periods = 1;
+    // All members have heard the last news together. A first rest of random length spreads their work again.
+    if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);
+    this.#schedule(nowMs + periods * periodMs);
+    return this.#isResting;
+  }
+
+  /** There is news of a member, or an answer is late. */
+  disturb(nowMs: number): void {
+    this.#disturbedMs = nowMs;
+    if (!this.#isResting) return;
+    this.#isResting = false;
+    const { config, timers } = this.#context;
+    timers.cancel(this.#token);
+    // Continue in the old rhythm, as if we had not rested.
+    const periods = Math.max(1, Math.ceil((nowMs - this.#beganMs) / config.probeIntervalMs));
+    this.#schedule(this.#beganMs + periods * config.probeIntervalMs);
+  }
+
+  #schedule(atMs: number): void {
+    this.#token = this.#context.timers.schedule(atMs, TIMER.probeTick, 0);
+  }
+}

@@ -1,0 +1,282 @@
+import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
+import { encodeAck, encodeNack } from '../../wire/messages.ts';
+import { nackDelayMs } from '../base/math.ts';
+import type { Sequences, Waiting } from '../base/sequences.ts';
+import { TIMER } from '../base/timers.ts';
+import { BEAT } from '../fast/heartbeats.ts';
+import { ACK_BYTES_MAX, type Layers } from '../layer-host/layers.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { DirectNews } from '../packets/direct-updates.ts';
+import type { Asker, Gate } from '../packets/gate.ts';
+import { type Outbox, SEND } from '../packets/outbox.ts';
+import { areBothFast, type Context } from '../table/context.ts';
+import type { RecordView } from '../table/record-view.ts';
+import { PING_BYTES_MAX } from './prober.ts';
+
+/** Most pings on behalf of others at the same time. More are refused, so that nobody can fill our memory. */
+export const RELAYS_MAX = 1024;
+/** A relay sends up to two packets: a nack, and an ack that comes later. */
+const RELAY_ANSWERS = 2;
+const RELAY_ANSWERS_BYTES = 36;
+
+/** A ping that we send on behalf of another member (protocol §5.5). */
+class Relay implements Waiting {
+  readonly responder: Responder;
+  readonly requester: Address;
+  /** SEND bits for packets to the member that asked. */
+  readonly requesterFlags: number;
+  readonly requesterSeqNo: number;
+  readonly target: Address;
+  readonly wantsNack: boolean;
+  seqNo = 0;
+  nackToken = 0;
+  endToken = 0;
+
+  constructor(
+    responder: Responder,
+    requester: Address,
+    requesterFlags: number,
+    requesterSeqNo: number,
+    target: Address,
+    wantsNack: boolean,
+  ) {
+    this.responder = responder;
+    this.requester = requester;
+    this.requesterFlags = requesterFlags;
+    this.requesterSeqNo = requesterSeqNo;
+    this.target = target;
+    this.wantsNack = wantsNack;
+  }
+
+  onAck(): void {
+    this.responder.forwardAck(this);
+  }
+
+  onNack(): void {
+    // Nobody relays for us under this number.
+  }
+}
+
+type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => void;
+
+/** Answers pings, and pings members on behalf of others (protocol §5.5). */
+export class Responder {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #direct: DirectNews;
+  readonly #gate: Gate;
+  readonly #outbox: Outbox;
+  readonly #sequences: Sequences;
+  readonly #layers: Layers;
+  readonly #beat: (nowMs: number, slot: number) => void;
+  readonly #relays = new Map<number, Relay>();
+  #onUnknownPeer: UnknownPeerReport | undefined;
+
+  constructor(
+    context: Context,
+    membership: Membership,
+    direct: DirectNews,
+    gate: Gate,
+    outbox: Outbox,
+    sequences: Sequences,
+    layers: Layers,
+    beat: (nowMs: number, slot: number) => void,
+  ) {
+    this.#beat = beat;
+    this.#layers = layers;
+    this.#context = context;
+    this.#membership = membership;
+    this.#direct = direct;
+    this.#gate = gate;
+    this.#outbox = outbox;
+    this.#sequences = sequences;
+  }
+
+  /** `report` is called when a hearsay member that we do not know probes us. */
+  onUnknownPeer(report: UnknownPeerReport): void {
+    this.#onUnknownPeer = report;
+  }
+
+  /** Returns the slot of the member when this was its beat, else -1. */
+  ping(nowMs: number, record: RecordView, from: Address): number {
+    const { roster, self, stats } = this.#context;
+    if (!record.isNamed(self.name) && record.name.length > 0) {
+      stats.pingsForOthers++;
+      return -1;
+    }
+    const seqNo = record.number;
+    if (record.isFrom(self.name)) {
+      const waiting = this.#sequences.get(seqNo);
+      if (waiting?.onEcho) {
+        waiting.onEcho(nowMs);
+        return -1;
+      }
+    }
+    const ext = record.ext;
+    const slot = roster.find(record.from);
+    this.#context.reachability.onPinged();
+    if (slot >= 0 && roster.status(slot) === STATUS.dead) this.#tellDead(slot, record, from);
+    if (ext !== 0) {
+      // Members behind a changed address announce these facts in their alive messages and acks too.
+      if (slot >= 0 && sameHost(roster.address(slot).ip, from.ip)) {
+        this.#membership.onHeard(slot);
+        this.#membership.noteExt(nowMs, slot, ext);
+      }
+      if (seqNo === BEAT) {
+        this.#beat(nowMs, slot);
+        return slot;
+      }
+    }
+    if (!this.#gate.mayAsk()) return -1;
+    const asker = this.#gate.asker(record, from, slot);
+    if (slot < 0 && ext !== 0) this.#onUnknownPeer?.(nowMs, record.from, asker.address);
+    const payload = asker.isMember ? this.#payload(nowMs, ext !== 0 && self.ext !== 0, slot) : undefined;
+    const length = Math.min(payload?.length ?? 0, ACK_BYTES_MAX);
+    const outbox = this.#outbox;
+    outbox.reserve(PING_BYTES_MAX);
+    const end = encodeAck(outbox.bytes, outbox.top, {
+      seqNo,
+      payload: payload === undefined || length === 0 ? null : payload.subarray(0, length),
+      ext: self.ext,
+    });
+    if (!this.#gate.allows(asker, 1, end - outbox.top)) return -1;
+    outbox.commit(end, asker.address, asker.isMember ? SEND.piggyback | (ext === 0 ? 0 : SEND.extended) : 0);
+    return -1;
+  }
+
+  /**
+   * A member that we hold for dead pings us. It may not know that, or we have missed its answer. Without this
+   * we would learn that it is alive only with an exchange of state, up to a minute later.
+   */
+  #tellDead(slot: number, ping: RecordView, from: Address): void {
+    const address = this.#context.roster.address(slot);
+    if ((ping.hasSource(address) || sameHost(address.ip, from.ip)) && this.#direct.mayWarn()) this.#direct.warn(slot);
+  }
+
+  /**
+   * The payload of our ack. Members with layers get the layers' payload, others what their programs expect.
+   */
+  #payload(nowMs: number, areBothExtended: boolean, slot: number): Uint8Array | undefined {
+    if (areBothExtended) return this.#layers.ackPayload(nowMs);
+    return this.#context.config.pingPayload?.() ?? this.#layers.plainAckPayload(nowMs, slot);
+  }
+
+  indirectPing(nowMs: number, record: RecordView, from: Address): void {
+    const { config, roster, self, stats, timers } = this.#context;
+    stats.relaysAsked++;
+    if (!this.#gate.mayAsk()) {
+      stats.relaysRefused++;
+      return;
+    }
+    const target = record.address(self.address.port);
+    const asker = this.#gate.asker(record, from, roster.find(record.from));
+    if (this.#isElsewhere(record.name, target)) {
+      this.#denyAddress(record, asker);
+      return;
+    }
+    if (
+      this.#relays.size >= RELAYS_MAX ||
+      !this.#gate.isMember(record.name, target) ||
+      !this.#gate.allows(asker, RELAY_ANSWERS, RELAY_ANSWERS_BYTES)
+    ) {
+      stats.relaysRefused++;
+      return;
+    }
+    const requesterSeqNo = record.number;
+    const wantsNack = record.wantsNack;
+    const requesterFlags = asker.isMember ? this.#piggyback(record.from) : 0;
+    const relay = new Relay(this, asker.address, requesterFlags, requesterSeqNo, target, wantsNack);
+    relay.seqNo = this.#sequences.allocate(relay);
+    this.#relays.set(relay.seqNo, relay);
+    if (wantsNack) {
+      const timeoutMs = this.#isFast(record.name) ? config.ringTimeoutMs : config.probeTimeoutMs;
+      relay.nackToken = timers.schedule(nowMs + nackDelayMs(timeoutMs), TIMER.relayNack, relay.seqNo);
+    }
+    // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
+    const lifeMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
+    relay.endToken = timers.schedule(nowMs + lifeMs, TIMER.relayEnd, relay.seqNo);
+    const outbox = this.#outbox;
+    outbox.reserve(PING_BYTES_MAX);
+    const end = self.encodePing(outbox.bytes, outbox.top, relay.seqNo, record.name);
+    outbox.commit(end, target, this.#piggyback(record.name));
+  }
+
+  /** True when we know this member, but at another address, and no member is at this one. */
+  #isElsewhere(name: Uint8Array, address: Address): boolean {
+    return this.#context.roster.find(name) >= 0 && !this.#gate.isMember(name, address);
+  }
+
+  /**
+   * The asker has a wrong address of a member. Say at once that we do not hear the member there. Otherwise
+   * the asker would blame itself for the silence, and keep the address for ever.
+   */
+  #denyAddress(record: RecordView, asker: Asker): void {
+    const { stats } = this.#context;
+    const outbox = this.#outbox;
+    outbox.reserve(PING_BYTES_MAX);
+    const end = encodeNack(outbox.bytes, outbox.top, record.number);
+    stats.relaysRefused++;
+    if (!record.wantsNack || !this.#gate.allows(asker, 1, end - outbox.top)) return;
+    stats.nacksSent++;
+    outbox.commit(end, asker.address, 0);
+  }
+
+  /** The target has answered. Forward the ack without its payload (protocol §5.5). */
+  forwardAck(relay: Relay): void {
+    this.#context.stats.acksForwarded++;
+    this.#outbox.reserve(PING_BYTES_MAX);
+    const end = encodeAck(this.#outbox.bytes, this.#outbox.top, { seqNo: relay.requesterSeqNo, payload: null });
+    this.#outbox.commit(end, relay.requester, relay.requesterFlags);
+    this.endRelay(relay.seqNo);
+  }
+
+  /**
+   * Most of the probe timeout is over without an ack. Send the nack now, while the other member still counts
+   * it.
+   */
+  sendNack(seqNo: number): void {
+    const relay = this.#relays.get(seqNo);
+    if (relay === undefined) return;
+    this.#context.timers.cancel(relay.nackToken);
+    relay.nackToken = 0;
+    this.#context.stats.nacksSent++;
+    this.#outbox.reserve(PING_BYTES_MAX);
+    const end = encodeNack(this.#outbox.bytes, this.#outbox.top, relay.requesterSeqNo);
+    this.#outbox.commit(end, relay.requester, relay.requesterFlags);
+  }
+
+  /**
+   * SEND bits for adding news. Only a member that understands rumors gets user broadcasts as rumors; another
+   * one would see each as a new message.
+   */
+  #piggyback(name: Uint8Array): number {
+    const { roster } = this.#context;
+    const slot = roster.find(name);
+    const isExtended = slot >= 0 && (roster.ext(slot) & EXT.present) !== 0;
+    return isExtended ? SEND.piggyback | SEND.extended : SEND.piggyback;
+  }
+
+  /** True when the member of this name and we both run the fast profile (protocol §24). */
+  #isFast(name: Uint8Array): boolean {
+    const slot = this.#context.roster.find(name);
+    return slot >= 0 && areBothFast(this.#context, slot);
+  }
+
+  /** Removes a finished relay. */
+  endRelay(seqNo: number): void {
+    const relay = this.#relays.get(seqNo);
+    if (relay === undefined) return;
+    this.#context.timers.cancel(relay.nackToken);
+    this.#context.timers.cancel(relay.endToken);
+    this.#sequences.release(seqNo);
+    this.#relays.delete(seqNo);
+  }
+
+  /** Packets to this address do not arrive. Send the nack at once. */
+  onUnreachable(address: Address): void {
+    for (const relay of this.#relays.values()) {
+      if (relay.nackToken !== 0 && sameEndpoint(relay.target, address)) this.sendNack(relay.seqNo);
+    }
+  }
+}

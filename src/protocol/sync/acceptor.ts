@@ -1,0 +1,122 @@
+import type { Address } from '../../util/address.ts';
+import { bytesEqual, bytesOf, keepable } from '../../util/bytes.ts';
+import type { Turns } from '../../util/turns.ts';
+import { MESSAGE, REJECT } from '../../wire/constants.ts';
+import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
+import { encodeAck } from '../../wire/messages.ts';
+import { MsgpackReader } from '../../wire/msgpack.ts';
+import { countReject, countStranger } from '../base/stats.ts';
+import type { WantedState } from '../base/types.ts';
+import type { Layers } from '../layer-host/layers.ts';
+import type { Context } from '../table/context.ts';
+import type { DeltaSync } from './delta-sync.ts';
+import type { PushPull } from './push-pull.ts';
+
+const ACK_BYTES_MAX = 64;
+
+/**
+ * Answers the messages on streams that others opened to us: one per stream (protocol §7.5), or two with delta
+ * push-pull.
+ */
+export class Acceptor {
+  readonly #context: Context;
+  readonly #pushPull: PushPull;
+  readonly #sync: DeltaSync;
+  readonly #layers: Layers;
+
+  constructor(context: Context, pushPull: PushPull, sync: DeltaSync, layers: Layers) {
+    this.#context = context;
+    this.#pushPull = pushPull;
+    this.#sync = sync;
+    this.#layers = layers;
+  }
+
+  /** Returns the answer, or the request to send our whole state; undefined means: close without an answer. */
+  *handle(
+    nowMs: number,
+    from: Address,
+    message: Uint8Array,
+    mayDefer: boolean,
+  ): Turns<Uint8Array | WantedState | undefined> {
+    switch (message[0]) {
+      case MESSAGE.pushPull:
+        return this.#pushPull.answer(nowMs, message, mayDefer);
+      case MESSAGE.user:
+        this.#user(from, message);
+        return undefined;
+      case MESSAGE.layer:
+        this.#layer(nowMs, from, message);
+        return undefined;
+      case MESSAGE.ping:
+        return this.#ping(message);
+      case MESSAGE.sync:
+        if (!this.#context.config.deltaSync) return this.#refuse(REJECT.unknownType);
+        return (yield* this.#sync.accept(message)).answer;
+      default:
+        return this.#refuse(message.length === 0 ? REJECT.empty : REJECT.unknownType);
+    }
+  }
+
+  #user(from: Address, message: Uint8Array): void {
+    const mail = this.#open(message);
+    if (mail === undefined || mail.payload.length === 0) return;
+    this.#context.stats.userMessagesReceived++;
+    this.#context.emit({
+      type: 'message',
+      from: this.#sender(mail.claimed, from),
+      address: { ip: from.ip.slice(), port: from.port },
+      payload: keepable(mail.payload),
+      via: 'stream',
+    });
+  }
+
+  #layer(nowMs: number, from: Address, message: Uint8Array): void {
+    const mail = this.#open(message);
+    if (mail === undefined) return;
+    const slot = this.#context.roster.find(bytesOf(this.#sender(mail.claimed, from)));
+    if (slot < 0 && !this.#layers.takesStrangers(mail.payload)) countStranger(this.#context.stats);
+    else this.#layers.receive(nowMs, slot, mail.payload, true);
+  }
+
+  /** The payload of a message, and the name that its sender claims. */
+  #open(message: Uint8Array): { readonly claimed: Uint8Array; readonly payload: Uint8Array } | undefined {
+    const reader = new MsgpackReader(message, 1);
+    const { length, from: claimed } = readUserHeader(reader);
+    if (reader.ok && length >= 0 && reader.pos + length <= message.length)
+      return { claimed, payload: message.subarray(reader.pos, reader.pos + length) };
+    return this.#refuse(reader.ok ? REJECT.truncated : reader.status);
+  }
+
+  /**
+   * The member that a stream names as its sender, whatever its source address: NAT and routing change that,
+   * and whoever may open streams may also join. A stream without a name, as memberlist sends it, belongs to
+   * the only member with its IP. '' when there is no such member.
+   */
+  #sender(claimed: Uint8Array, from: Address): string {
+    const { roster, timers } = this.#context;
+    if (claimed.length === 0) return roster.nameAtIp(timers.nowMs, from.ip);
+    const slot = roster.find(claimed);
+    return slot < 0 ? '' : roster.name(slot);
+  }
+
+  /** Answers a ping that came over a stream because packets failed. This ack never has a payload. */
+  #ping(message: Uint8Array): Uint8Array | undefined {
+    const { self, stats } = this.#context;
+    const ping = decodeMessage(message);
+    if (typeof ping === 'number' || ping.type !== 'ping')
+      return this.#refuse(typeof ping === 'number' ? ping : REJECT.malformed);
+    if (ping.node.length > 0 && !bytesEqual(ping.node, self.name)) {
+      stats.pingsForOthers++;
+      return undefined;
+    }
+    this.#context.reachability.onPinged();
+    const out = new Uint8Array(ACK_BYTES_MAX);
+    return out.subarray(0, encodeAck(out, 0, { seqNo: ping.seqNo, payload: null, ext: self.ext }));
+  }
+
+  #refuse(code: number): undefined {
+    this.#context.stats.streamsRejected++;
+    countReject(this.#context.stats, code);
+    return undefined;
+  }
+}

@@ -1,0 +1,464 @@
+import { grownDigestArena } from '../../kernels/arenas/digest.ts';
+import type { Digest } from '../../kernels/contract.ts';
+import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../../kernels/layout.ts';
+import { type Address, formatAddress } from '../../util/address.ts';
+import { atOnce, type Turns } from '../../util/turns.ts';
+import { EXT, START_BIT } from '../../wire/constants.ts';
+import {
+  decodeSync,
+  encodeSyncInTurns,
+  rowsIn,
+  SYNC_PART,
+  SYNC_VERSION,
+  type SyncMessage,
+} from '../../wire/sync-message.ts';
+import { countReject } from '../base/stats.ts';
+import type { CrowdRounds } from '../fast/crowd-rounds.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { Gate } from '../packets/gate.ts';
+import type { ReplyStep, Streams } from '../packets/streams.ts';
+import type { Context } from '../table/context.ts';
+import { type MergedRows, SyncRows } from './sync-rows.ts';
+
+/** With fewer members it is cheaper to send everything than to find the differences. */
+const SKETCH_MEMBERS_MIN = 17;
+/** A member that differs counts as one item on each side. Reserving less than ten members saves nothing. */
+const ITEMS_MIN = 20;
+/**
+ * Reserve of cells per item. With four cells per item and this reserve, one sketch in a thousand cannot be
+ * read.
+ */
+const CELLS_PER_ITEM = 1.5;
+const CELLS_EXTRA = 50;
+const RANGE_BITS = 8;
+/** Rows in a block of a crowd. The records of a larger block would not stay in the processor's cache. */
+const CROWD_ROWS = 1024;
+/** A table of up to this many members is hashed in one turn: 5 ms without C++. */
+const HASHED_ROWS = 16_384;
+/** Members of a larger table that get new hashes in one turn. */
+const STEP_ROWS = { first: 2048, most: 8192 } as const;
+/** Rows with long names or metadata take ten times as long. Then each step is as short as this. */
+const LONG_STEP_ROWS = 1024;
+/** After this many turns of others, a conversation that did not go on has lost its stream. */
+const PATIENCE_TURNS = 256;
+const NO_BYTES = new Uint8Array(0);
+const NO_WORDS = new Uint32Array(0);
+/** Most addresses that are remembered for a full exchange next time. */
+const DISTRUSTED_MAX = 1024;
+
+/** A message that is being made. All of them have the same shape, which V8 handles much faster. */
+type Draft = { -readonly [Field in keyof SyncMessage]: SyncMessage[Field] };
+
+/** A crowd that several members are told of. */
+export interface Announcement {
+  readonly key: Uint32Array;
+  readonly salt: number;
+  readonly crowd: Uint32Array;
+  /**
+   * The first message of each exchange: a description of our table, and the rows of the crowd. By
+   * SYNC_VERSION; each is written when the first exchange in that version begins.
+   */
+  readonly openings: Map<number, Uint8Array>;
+}
+
+interface Conversation {
+  /** Slot of the member that we have asked; -1 when the other side asks us. */
+  readonly with: number;
+  readonly version: number;
+  readonly key: Uint32Array;
+  readonly salt: number;
+}
+
+/** The conversation that has used a digest last. Others wait for it for so many of their turns. */
+interface DigestUse {
+  readonly conversation: Conversation;
+  patience: number;
+}
+
+/** The engines of a thread share their digest. */
+const uses = new WeakMap<Digest, DigestUse>();
+
+/**
+ * Delta push-pull (protocol §21): the periodic exchange between members that announced EXT.deltaSync.
+ *
+ *   1. initiator: count, sum and a sketch of its table
+ *   2. acceptor: nothing when both tables are equal. Else its rows of the differing members, and the names of
+ *      members that it does not have
+ *   3. initiator: the rows that the acceptor asked for, and those that it knows better; or nothing
+ *
+ * When the sketch is too small, the acceptor answers with a larger one, whose size it calculates from the
+ * range sums. Then the roles change, and there are four messages. When even this sketch cannot be read, or
+ * when most rows differ, both send all their rows.
+ *
+ * The acceptor keeps no state between messages: each message contains all that its answer needs. Received
+ * rows go through the member table, as in a full exchange, so the same rules apply to changes in the
+ * meantime.
+ */
+export class DeltaSync {
+  readonly #context: Context;
+  readonly #streams: Streams;
+  readonly #rows: SyncRows;
+  readonly #rounds: CrowdRounds;
+  /**
+   * The smallest key that we have heard of. So all members end up with the same key and can keep their
+   * hashes. It never leaves the cluster.
+   */
+  #key: Uint32Array;
+  /** Number of items that differed in recent exchanges. */
+  #estimate = 0;
+  readonly #distrusted = new Set<string>();
+
+  constructor(context: Context, membership: Membership, streams: Streams, gate: Gate, rounds: CrowdRounds) {
+    const { config, prng } = context;
+    this.#context = context;
+    this.#streams = streams;
+    this.#rounds = rounds;
+    this.#rows = new SyncRows(context, membership, gate, rounds);
+    this.#key = config.syncKey?.slice() ?? new Uint32Array(0);
+    // Draw random numbers only when they are needed. Then engines without delta push-pull behave as before.
+    if (config.deltaSync && this.#key.length !== 4) this.#key = Uint32Array.from({ length: 4 }, () => prng.next());
+  }
+
+  /** True when the periodic exchange with this member can be a delta exchange. */
+  accepts(slot: number): boolean {
+    const { config, roster, self } = this.#context;
+    if (!config.deltaSync || (self.ext & EXT.deltaSync) === 0 || (roster.ext(slot) & EXT.deltaSync) === 0) return false;
+    return !this.#distrusted.delete(formatAddress(roster.address(slot)));
+  }
+
+  /** Opens an exchange with a member. `report` is called with its outcome. */
+  exchange(
+    nowMs: number,
+    slot: number,
+    report: (nowMs: number, error: string | undefined) => void,
+    announcement = this.announcement(NO_WORDS),
+  ): void {
+    const { config, roster, stats } = this.#context;
+    const to = roster.address(slot);
+    stats.pushPullsStarted++;
+    stats.syncsStarted++;
+    const version = (roster.layers(slot) & START_BIT) === 0 ? SYNC_VERSION.plain : SYNC_VERSION.withStarts;
+    const conversation = { with: slot, version, key: announcement.key, salt: announcement.salt };
+    const preparation = this.#prepare(conversation, announcement);
+    this.#streams.start({
+      to,
+      expectsReply: true,
+      deadlineMs: nowMs + config.tcpTimeoutMs,
+      preparation,
+      message: () => {
+        atOnce(preparation);
+        return this.#counted(announcement.openings.get(version) as Uint8Array);
+      },
+      reply: (reply) => this.#receive(reply, conversation),
+      finish: (atMs, reply, error) => {
+        const problem = reply === undefined ? error : undefined;
+        if (problem === undefined) stats.pushPullsMerged++;
+        else this.#distrust(to);
+        report(atMs, problem);
+      },
+    });
+  }
+
+  /**
+   * Handles a message on a stream that the other side opened. When `answer` is undefined, close the stream.
+   */
+  *accept(message: Uint8Array): Turns<ReplyStep> {
+    const step = yield* this.#receive(message, undefined);
+    if (step.problem !== undefined) this.#context.stats.pushPullsFailed++;
+    return step;
+  }
+
+  #distrust(to: Address): void {
+    this.#context.stats.pushPullsFailed++;
+    if (this.#distrusted.size >= DISTRUSTED_MAX) this.#distrusted.clear();
+    this.#distrusted.add(formatAddress(to));
+  }
+
+  /**
+   * Prepares to tell several members of the crowd in these slots. It is written only once for all of them.
+   */
+  announcement(crowd: Uint32Array): Announcement {
+    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, openings: new Map() };
+  }
+
+  *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
+    const { version } = conversation;
+    if (announcement.openings.has(version)) return;
+    const blocks = yield* this.#rows.encode(announcement.crowd, version, CROWD_ROWS);
+    yield* this.#hashInTurns(conversation);
+    if (!announcement.openings.has(version))
+      announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
+  }
+
+  /** The table must have been hashed for this conversation. */
+  #open(conversation: Conversation, blocks: readonly Uint8Array[]): SyncMessage {
+    const message = this.#message(1, conversation);
+    if (blocks.length > 0) message.parts |= SYNC_PART.rows;
+    message.blocks = blocks;
+    this.#addUserState(message);
+    if (message.items >= SKETCH_MEMBERS_MIN) this.#addSketch(message, this.#estimate);
+    return message;
+  }
+
+  /** Handles a message of either side. `own` is the conversation when we opened it, else undefined. */
+  *#receive(bytes: Uint8Array, own: Conversation | undefined): Turns<ReplyStep> {
+    const { config, kernels, stats, timers } = this.#context;
+    const message = decodeSync(bytes, config.membersMax, kernels.sync.digest.nameCapacity);
+    if (typeof message === 'number') {
+      countReject(stats, message);
+      return failed('sync message cannot be read');
+    }
+    stats.syncBytesReceived += bytes.length;
+    const isOurs = own !== undefined;
+    if ((message.step & 1) === (isOurs ? 1 : 0)) return failed(`sync step ${message.step} is not theirs`);
+    const { step } = message;
+    // Every message may require reading the whole table, so each gets its own turn.
+    yield;
+    // Steps 1 and 3 contain the key of the conversation, step 2 the key of the acceptor.
+    this.#adoptKey(message.key);
+    const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
+    if (step === 1 && message.blocks.length > 0) this.#rounds.onList(timers.nowMs, rowsIn(message.blocks));
+    const merged = yield* this.#rows.merge(message.blocks, conversation.with);
+    if (merged.problem !== undefined) return failed(merged.problem);
+    const answer = yield* step === 1
+      ? this.#answerOpening(message, conversation, merged)
+      : this.#answer(message, conversation, merged);
+    if (step === 1) {
+      stats.pushPullsMerged++;
+      if (merged.heard.length > 0) this.#rounds.onTold(timers.nowMs, merged.heard);
+    }
+    if (message.userState.length > 0) config.mergeRemoteState?.(message.userState, false);
+    if (answer === undefined || (own !== undefined && answer.parts === 0))
+      return { answer: undefined, expectsReply: false, problem: undefined };
+    const expectsReply = (answer.parts & SYNC_PART.last) === 0 && answer.step < 4 && answer.parts !== 0;
+    return { answer: this.#counted(yield* encodeSyncInTurns(answer)), expectsReply, problem: undefined };
+  }
+
+  /** Makes the message of step 2. */
+  *#answerOpening(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): Turns<SyncMessage> {
+    const { stats } = this.#context;
+    yield* this.#hashInTurns(conversation);
+    const message = this.#message(2, conversation);
+    message.key = this.#key;
+    this.#addUserState(message);
+    if (message.items === theirs.items && message.sumLow === theirs.sumLow && message.sumHigh === theirs.sumHigh) {
+      stats.syncsEqual++;
+      this.#updateEstimate(0);
+      return message;
+    }
+    const found = this.#readSketch(theirs);
+    if (found !== undefined) return yield* this.#differing(message, found, theirs.wants, merged);
+    const estimate = this.#estimateOf(theirs);
+    // Half of all items differ: a sketch that is large enough costs about as much as the rows that it saves.
+    const isTooMany = estimate > Math.max(message.items, theirs.items);
+    const { digest } = this.#context.kernels.sync;
+    if (theirs.cells === 0 || isTooMany || cellsFor(estimate) > digest.cellCapacity)
+      return yield* this.#allRows(message);
+    this.#addSketch(message, estimate);
+    return message;
+  }
+
+  /** Makes the message of step 3 or 4; undefined when there is nothing to send. */
+  *#answer(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): Turns<SyncMessage | undefined> {
+    const { parts, wants } = theirs;
+    const has = (part: number): boolean => (parts & part) !== 0;
+    if (theirs.step === 4 || parts === 0 || has(SYNC_PART.last)) return undefined;
+    const message = this.#message(theirs.step + 1, conversation);
+    if (has(SYNC_PART.sketch)) {
+      yield* this.#hashInTurns(conversation);
+      const hashed = this.#message(message.step, conversation);
+      const found = this.#readSketch(theirs);
+      return yield* found === undefined ? this.#allRows(hashed) : this.#differing(hashed, found, wants, merged);
+    }
+    const unheard = has(SYNC_PART.wantsAll) ? yield* this.#rows.unheard(merged.heard) : NO_WORDS;
+    // Each step may go through a hundred thousand rows.
+    if (unheard.length > HASHED_ROWS) yield;
+    if (wants.length > 0) yield* this.#hashInTurns(conversation);
+    const wanted = wants.length > 0 ? this.#matching(0, wants) : NO_WORDS;
+    const slots = this.#rows.union(merged.better, unheard, wanted);
+    // Nothing to send: what they asked for is gone by now, or they sent the last message. But an initiator
+    // that waits still gets an answer.
+    if (slots.length === 0 && theirs.step !== 3) return undefined;
+    if (slots.length > HASHED_ROWS) yield;
+    message.parts = slots.length === 0 ? SYNC_PART.last : SYNC_PART.rows | SYNC_PART.last;
+    if (slots.length > 0) message.blocks = yield* this.#rows.encode(slots, message.version);
+    return message;
+  }
+
+  /**
+   * A message with the rows of the first `found` names in the digest, the rows that they asked for, and those
+   * that we know better. It also lists the names that we do not have.
+   */
+  *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): Turns<SyncMessage> {
+    const { digest } = this.#context.kernels.sync;
+    const slots = this.#rows.union(better, this.#matching(found, wants));
+    const left = digest.u32[DIGEST.unmatched >>> 2] as number;
+    const lacking = digest.u32.slice(digest.namesOffset >>> 2, (digest.namesOffset >>> 2) + left);
+    this.#updateEstimate(found);
+    message.parts |= (slots.length > 0 ? SYNC_PART.rows : 0) | (left > 0 ? SYNC_PART.wants : 0);
+    message.blocks = yield* this.#rows.encode(slots, message.version);
+    message.wants = lacking;
+    return message;
+  }
+
+  /** Slots of the first `found` names in the digest, and of the names that they asked for. */
+  #matching(found: number, wants: Uint32Array): Uint32Array {
+    const { digest } = this.#context.kernels.sync;
+    const names = Math.min(found + wants.length, digest.nameCapacity);
+    digest.u32.set(wants.subarray(0, names - found), (digest.namesOffset >>> 2) + found);
+    const matched = digest.match(names);
+    return digest.u32.slice(digest.slotsOffset >>> 2, (digest.slotsOffset >>> 2) + matched);
+  }
+
+  /** A message with all our rows. They answer with the rows that are missing in it. */
+  *#allRows(message: Draft): Turns<SyncMessage> {
+    this.#context.stats.syncsWhole++;
+    this.#updateEstimate(ITEMS_MIN);
+    message.parts |= SYNC_PART.rows | SYNC_PART.wantsAll;
+    if (message.items > HASHED_ROWS) yield;
+    message.blocks = yield* this.#rows.encode(this.#context.roster.slots(), message.version);
+    return message;
+  }
+
+  /**
+   * Reads their sketch. Returns the number of differing items, whose names are then in the digest; undefined
+   * when the sketch cannot be read.
+   */
+  #readSketch(theirs: SyncMessage): number | undefined {
+    const { digest } = this.#context.kernels.sync;
+    const { cells, sketch } = theirs;
+    if (cells < 4 || cells % 4 !== 0 || cells > digest.cellCapacity) return undefined;
+    const found = digest.peel(cells, sketch, 0);
+    return found < 0 ? undefined : found;
+  }
+
+  /**
+   * Estimates how many items differ from the number of range sums that differ. Each differing member is an
+   * item on both sides.
+   */
+  #estimateOf(theirs: SyncMessage): number {
+    const { digest } = this.#context.kernels.sync;
+    const { rangeBits, ranges } = theirs;
+    const fewest = Math.abs(theirs.items - (digest.u32[HEADER.live >>> 2] as number));
+    if (ranges.length === 0 || 1 << rangeBits > digest.rangeCapacity) return fewest;
+    const count = digest.rangeSums(rangeBits);
+    let different = 0;
+    for (let i = 0; i < count; i++) if (digest.u8[digest.rangesOffset + 8 * i] !== ranges[i]) different++;
+    // Only the lowest byte of each sum is compared, and for one differing range in 256 it is equal. When all
+    // ranges differ, no estimate is possible: take a number that is probably too large.
+    const part = Math.min(1 - 0.5 / count, ((different / count) * 256) / 255);
+    return Math.max(fewest, Math.ceil(-count * Math.log(1 - part) * (part === 1 - 0.5 / count ? 4 : 2.2)));
+  }
+
+  #addSketch(message: Draft, estimate: number): void {
+    const { digest } = this.#context.kernels.sync;
+    const cells = Math.min(cellsFor(estimate), digest.cellCapacity - (digest.cellCapacity % 4));
+    const sketch = new Uint8Array(cells * DIGEST_CELL_BYTES);
+    digest.sketch(cells, sketch, 0);
+    const count = digest.rangeSums(RANGE_BITS);
+    message.parts |= SYNC_PART.sketch;
+    message.cells = cells;
+    message.sketch = sketch;
+    message.rangeBits = RANGE_BITS;
+    // Only the first message can be answered with a larger sketch.
+    if (message.step !== 1) return;
+    message.parts |= SYNC_PART.ranges;
+    message.ranges = new Uint8Array(count);
+    for (let i = 0; i < count; i++) message.ranges[i] = digest.u8[digest.rangesOffset + 8 * i] as number;
+  }
+
+  #message(step: number, { version, key, salt }: Conversation): Draft {
+    const { u32 } = this.#context.kernels.sync.digest;
+    const sum = DIGEST.sum >>> 2;
+    return {
+      version,
+      step,
+      parts: 0,
+      key,
+      salt,
+      items: u32[HEADER.live >>> 2] as number,
+      sumLow: u32[sum] as number,
+      sumHigh: u32[sum + 1] as number,
+      cells: 0,
+      sketch: NO_BYTES,
+      rangeBits: 0,
+      ranges: NO_BYTES,
+      blocks: [],
+      wants: NO_WORDS,
+      userState: NO_BYTES,
+    };
+  }
+
+  #addUserState(message: Draft): void {
+    const userState = this.#context.config.localState?.(false) ?? NO_BYTES;
+    if (userState.length === 0) return;
+    message.parts |= SYNC_PART.userState;
+    message.userState = userState;
+  }
+
+  /**
+   * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table
+   * is compared in a later turn. Other conversations wait meanwhile, because they may have another key.
+   */
+  *#hashInTurns(conversation: Conversation): Turns<void> {
+    const { sync, table } = this.#context.kernels;
+    const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
+    const { hasLongRows } = this.#context.roster;
+    if (rowTop <= (hasLongRows ? LONG_STEP_ROWS : HASHED_ROWS)) {
+      this.#hash(conversation);
+      return;
+    }
+    for (let use = uses.get(sync.digest); use && use.patience-- > 0; use = uses.get(sync.digest)) yield;
+    for (let rows = 0; rows < rowTop; ) {
+      // The first steps are short, because V8 may not have compiled the hashes yet.
+      rows += hasLongRows ? LONG_STEP_ROWS : Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
+      this.#hash(conversation, rows);
+      uses.set(sync.digest, { conversation, patience: PATIENCE_TURNS });
+      yield;
+    }
+    if (uses.get(sync.digest)?.conversation !== conversation) this.#hash(conversation);
+    uses.delete(sync.digest);
+  }
+
+  #hash({ key, salt }: Conversation, rowsMax?: number): void {
+    const { sync, table } = this.#context.kernels;
+    const { digest } = sync;
+    const rows = table.u32[TABLE.rowTop >>> 2] as number;
+    if (rows > digest.capacity)
+      digest.rehome(grownDigestArena(digest.arena, { capacity: Math.max(rows, 2 * digest.capacity) }));
+    digest.u32.set(key, DIGEST.key >>> 2);
+    digest.u32[DIGEST.salt >>> 2] = salt;
+    digest.hashTable(table, rowsMax);
+    uses.delete(digest);
+  }
+
+  /** Uses their key from now on if it is smaller than ours. */
+  #adoptKey(key: Uint32Array): void {
+    for (let i = 3; i >= 0; i--) {
+      const theirs = key[i] as number;
+      const ours = this.#key[i] ?? 0xffffffff;
+      if (theirs > ours) return;
+      if (theirs < ours) {
+        this.#key = key.slice();
+        return;
+      }
+    }
+  }
+
+  #updateEstimate(items: number): void {
+    this.#estimate = Math.max(items, this.#estimate / 2);
+  }
+
+  #counted(message: Uint8Array): Uint8Array {
+    this.#context.stats.syncBytesSent += message.length;
+    return message;
+  }
+}
+
+function cellsFor(items: number): number {
+  return 4 * Math.ceil((CELLS_PER_ITEM * Math.max(items, ITEMS_MIN) + CELLS_EXTRA) / 4);
+}
+
+function failed(problem: string): ReplyStep {
+  return { answer: undefined, expectsReply: false, problem };
+}

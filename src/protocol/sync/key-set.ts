@@ -1,0 +1,28 @@
+import { mixBits } from '../../util/hash.ts';
+
+/**
+ * A set of hashes of up to 53 bits. A Set would make an object of each such number. Others can choose the
+ * hashes, so the place of each depends on a secret `salt`.
+ */
+export class KeySet {
+  readonly #salt: number;
+  /** Each key plus 1, or 0. At most half of the places are used. */
+  readonly #places: Float64Array;
+  size = 0;
+
+  /** Has room for `count` keys. */
+  constructor(salt: number, count: number) {
+    this.#salt = salt;
+    // The system provides a new page twice when it is read before it is written.
+    this.#places = new Float64Array(2 ** Math.ceil(Math.log2(2 * count + 1))).fill(0);
+  }
+
+  add(key: number): void {
+    const places = this.#places;
+    const mask = places.length - 1;
+    let at = mixBits(mixBits(key ^ this.#salt) ^ (key / 2 ** 32)) & mask;
+    for (; places[at] !== 0; at = (at + 1) & mask) if (places[at] === key + 1) return;
+    places[at] = key + 1;
+    this.size++;
+  }
+}

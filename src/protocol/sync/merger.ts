@@ -1,0 +1,303 @@
+import { grownPacketCodecArena } from '../../kernels/arenas/packet-codec.ts';
+import { STATUS_UNKNOWN } from '../../kernels/contract.ts';
+import { CODEC } from '../../kernels/layout.ts';
+import { sameEndpoint } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { PushPullHead } from '../../wire/stream-body.ts';
+import { countReject } from '../base/stats.ts';
+import { TIMER } from '../base/timers.ts';
+import type { MergeFilter } from '../base/types.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { Gate } from '../packets/gate.ts';
+import type { Context } from '../table/context.ts';
+import { RecordView } from '../table/record-view.ts';
+import { VersionCheck } from './versions.ts';
+
+/**
+ * How much work one turn may do. A point is very roughly a microsecond in TypeScript, so a turn stays near
+ * one or two milliseconds. Points are counted, not measured, because the engine has no clock and the same
+ * input must take the same turns on every machine.
+ */
+const TURN_POINTS = 1000;
+/**
+ * The same for the answer to a request of ours. Usually it belongs to a join, which somebody waits for. With
+ * short turns the pauses would take as long as the work, and on a busy machine three times as long.
+ */
+const OWN_TURN_POINTS = 5000;
+/** Cost of reading a node state, and of writing it into the table. */
+const NODE_POINTS = 0.5;
+/** Cost of the consequences of a change: an event, and news to pass on. */
+const CHANGE_POINTS = 6;
+/** Node states per call of the codec, while checking and while merging. */
+const CHECK_NODES = 512;
+const APPLY_NODES = 160;
+/** Most bytes for one call of the codec, and how many bytes cost a point. A node state has at most 64 KiB. */
+const CALL_BYTES = 256 * 1024;
+const POINT_BYTES = 256;
+/** Reserve for node states that are longer than the others. */
+const NODE_BYTES = 1024;
+/**
+ * Bytes of the messages that wait to be merged. Further messages are refused, but the first one is always
+ * accepted.
+ */
+export const WAITING_BYTES_MAX = 64 * 1048576;
+/** Pause between two turns of one merge, ms. It gives time for packets and other timers. */
+const PAUSE_MS = 1;
+
+/** `problem` is the reason why nothing was merged; undefined when everything was. */
+export type MergeReport = (nowMs: number, problem: string | undefined) => void;
+
+type FilterMembers = Parameters<MergeFilter>[0][number][];
+
+/**
+ * Answers to our own requests come first, then short lists, then long ones. Otherwise anybody could delay a
+ * join with long lists.
+ */
+const RANK = { ours: 0, short: 1, long: 2 } as const;
+
+interface Job {
+  /** The node states, and the user state after them. */
+  readonly states: Uint8Array;
+  readonly userState: Uint8Array;
+  /** Size of the whole message, which the two views above keep in memory. */
+  readonly bytes: number;
+  readonly nodes: number;
+  readonly join: boolean;
+  /** SOURCE of the node states. */
+  readonly source: number;
+  /** Lists with a lower rank come first. */
+  readonly rank: number;
+  readonly report: MergeReport;
+  /** Results of the check; undefined before it has begun. */
+  versions: VersionCheck | undefined;
+  isChecked: boolean;
+  readonly members: FilterMembers | undefined;
+  /** Offset of the next node state, and the number of node states that remain. */
+  at: number;
+  left: number;
+}
+
+/**
+ * Merges node states. First it reads all of them without applying anything (bytes, versions of protocol §16,
+ * merge filter). Then it applies them one after the other. A large list takes several turns, with other work
+ * between them, so a node that learns of ten thousand members still answers probes. In the meantime a packet
+ * may bring newer news. That does no harm: each node state is compared with the table as it is then.
+ * (memberlist does the same: it locks per node state.)
+ */
+export class Merger {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #gate: Gate;
+  readonly #record = new RecordView();
+  readonly #jobs: Job[] = [];
+  #waitingBytes = 0;
+  /** True once a member has told us a state in which we are alive at our address. */
+  isSeen = false;
+
+  constructor(context: Context, membership: Membership, gate: Gate) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#gate = gate;
+  }
+
+  /**
+   * Merges the node states of a push/pull, then calls `report`. Does so at once when the list is short and no
+   * other waits. Do not change `message` until then. `isOurs`: it answers a request of ours.
+   */
+  start(
+    nowMs: number,
+    message: Uint8Array,
+    head: PushPullHead,
+    join: boolean,
+    source: number,
+    isOurs: boolean,
+    report: MergeReport,
+  ): void {
+    const { config, stats, timers } = this.#context;
+    const states = message.subarray(head.nodesOffset, head.userStateOffset);
+    if (!isOurs && this.#jobs.length > 0 && this.#waitingBytes + message.length > WAITING_BYTES_MAX) {
+      stats.pushPullsRefused++;
+      report(nowMs, 'too many states wait to be merged');
+      return;
+    }
+    this.#jobs.push({
+      states,
+      userState: message.subarray(head.userStateOffset),
+      bytes: message.length,
+      nodes: head.nodes,
+      join,
+      source,
+      rank: isOurs ? RANK.ours : head.nodes <= CHECK_NODES ? RANK.short : RANK.long,
+      report,
+      versions: undefined,
+      isChecked: false,
+      members: join && config.mergeFilter !== undefined ? [] : undefined,
+      at: 0,
+      left: head.nodes,
+    });
+    this.#waitingBytes += message.length;
+    if (this.#jobs.length > 1) return;
+    // A member that sends a long list has often just asked for ours, which was enough work for one turn.
+    if (head.nodes > CHECK_NODES && !isOurs) timers.schedule(nowMs + PAUSE_MS, TIMER.mergeTurn, 0);
+    else this.run(nowMs);
+  }
+
+  /** The first node state of a push/pull, valid until the next merge; undefined when it cannot be read. */
+  peek(message: Uint8Array, head: PushPullHead): RecordView | undefined {
+    const list = { states: message.subarray(head.nodesOffset, head.userStateOffset), at: 0, left: head.nodes };
+    return this.#index(list, 1) === 1 ? this.#record.of(this.#context.kernels.stateCodec, 0) : undefined;
+  }
+
+  /**
+   * One turn: continues with the oldest list of the lowest rank, then with the next ones, until the points
+   * are used up.
+   */
+  run(nowMs: number): void {
+    let points = this.#first()?.rank === RANK.ours ? OWN_TURN_POINTS : TURN_POINTS;
+    for (let job = this.#first(); job !== undefined; job = this.#first()) {
+      points = this.#advance(nowMs, job, points);
+      if (points <= 0) break;
+    }
+    if (this.#jobs.length > 0) this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.mergeTurn, 0);
+  }
+
+  #first(): Job | undefined {
+    let found = this.#jobs[0];
+    for (const job of this.#jobs) if (job.rank < (found as Job).rank) found = job;
+    return found;
+  }
+
+  /**
+   * Works on a list until it is merged or the points are used up. Returns the remaining points. They are
+   * above 0 only when the list is finished.
+   */
+  #advance(nowMs: number, job: Job, points: number): number {
+    let left = points;
+    let indexed = 0;
+    while (!job.isChecked) {
+      job.versions ??= new VersionCheck(this.#context.self.vsn);
+      if (job.left > 0) {
+        if (left <= 0) return 0;
+        const { at } = job;
+        indexed = this.#index(job, CHECK_NODES);
+        if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state cannot be read');
+        this.#check(job, job.versions, indexed);
+        left -= Math.max(indexed * NODE_POINTS, (job.at - at) / POINT_BYTES);
+        if (job.left > 0) continue;
+      }
+      const problem = this.#verdict(job, job.versions);
+      if (problem !== undefined) return this.#finish(nowMs, job, left, problem);
+      job.isChecked = true;
+      this.#membership.expect(job.nodes, job.source);
+      // A short list is still indexed from the check.
+      if (job.nodes <= APPLY_NODES && indexed === job.nodes) left -= this.#apply(nowMs, job, job.nodes);
+      else {
+        job.at = 0;
+        job.left = job.nodes;
+      }
+    }
+    while (job.left > 0) {
+      if (left <= 0) return 0;
+      const { at } = job;
+      indexed = this.#index(job, APPLY_NODES);
+      // It was readable before, so somebody has changed it.
+      if (indexed < 0) return this.#finish(nowMs, job, left, 'push/pull state was changed while it was merged');
+      left -= Math.max(this.#apply(nowMs, job, indexed), (job.at - at) / POINT_BYTES);
+    }
+    return this.#finish(nowMs, job, left, undefined);
+  }
+
+  #finish(nowMs: number, job: Job, points: number, problem: string | undefined): number {
+    const { config, stats } = this.#context;
+    this.#jobs.splice(this.#jobs.indexOf(job), 1);
+    this.#waitingBytes -= job.bytes;
+    if (problem === undefined) {
+      stats.pushPullsMerged++;
+      if (job.userState.length > 0) config.mergeRemoteState?.(job.userState, job.join);
+    }
+    job.report(nowMs, problem);
+    return points;
+  }
+
+  /** Applies the indexed node states. Returns the points that this has cost. */
+  #apply(nowMs: number, { left, source }: Job, nodes: number): number {
+    const { stateCodec } = this.#context.kernels;
+    this.#gate.filter(stateCodec, 0, nodes);
+    return nodes * NODE_POINTS + this.#membership.merge(nowMs, stateCodec, 0, nodes, 0, source, left) * CHANGE_POINTS;
+  }
+
+  #check(job: Job, versions: VersionCheck, nodes: number): void {
+    const { stateCodec: codec } = this.#context.kernels;
+    const { vsn } = this.#context.self;
+    for (let i = 0; i < nodes; i++) {
+      const record = this.#record.of(codec, i);
+      const { status } = record;
+      const isLikeUs = status === STATUS.alive && record.hasVsn(vsn);
+      const isUnderstood = isLikeUs ? versions.addLikeUs() : versions.add(status, record.vsn);
+      this.isSeen ||= status === STATUS.alive && this.#isSelf(record);
+      if (status !== STATUS_UNKNOWN && isUnderstood) job.members?.push(memberOf(record));
+    }
+  }
+
+  #isSelf(record: RecordView): boolean {
+    const { config, self } = this.#context;
+    return record.isNamed(self.name) && sameEndpoint(record.address(config.address.port), self.address);
+  }
+
+  #verdict(job: Job, versions: VersionCheck): string | undefined {
+    const { config, stats } = this.#context;
+    const isRefused = job.members !== undefined && config.mergeFilter?.(job.members) === false;
+    const problem = versions.verdict() ?? (isRefused ? 'refused by the merge filter' : undefined);
+    if (problem !== undefined) stats.pushPullsRefused++;
+    return problem;
+  }
+
+  /**
+   * Copies the next node states, at most `limit`, into the state codec and indexes them. Returns how many, or
+   * -1 when they cannot be read. All engines of the thread share the codec, so its content is valid only in
+   * this turn.
+   */
+  #index(job: Pick<Job, 'states' | 'at' | 'left'>, limit: number): number {
+    const codec = this.#context.kernels.stateCodec;
+    const rest = job.states.length - job.at;
+    const usual = 1.25 * (rest / job.left);
+    let nodes = Math.min(job.left, limit, Math.max(1, Math.floor(CALL_BYTES / usual)));
+    // Copy the usual length of this many node states, and more when that was too little. When they are
+    // too long for one call, take fewer of them.
+    for (let length = Math.ceil(nodes * usual) + NODE_BYTES; ; length *= 2) {
+      const taken = Math.min(length, rest, CALL_BYTES);
+      if (codec.inboxBytes < taken || codec.recordCapacity < nodes) {
+        codec.rehome(
+          grownPacketCodecArena(codec.arena, { inboxBytes: taken, scratchBytes: taken, recordCapacity: nodes }),
+        );
+      }
+      codec.u8.set(job.states.subarray(job.at, job.at + taken), codec.inboxOffset);
+      codec.u32[CODEC.inboxTop >>> 2] = taken;
+      const end = codec.indexState(0, nodes);
+      if (end >= 0) {
+        this.#context.stats.skippedParts += codec.u32[CODEC.skippedParts >>> 2] as number;
+        job.at += end;
+        job.left -= nodes;
+        return nodes;
+      }
+      const isFull = taken === CALL_BYTES;
+      if (taken < rest && (!isFull || nodes > 1)) {
+        if (isFull) nodes = Math.ceil(nodes / 2);
+        continue;
+      }
+      countReject(this.#context.stats, end);
+      return -1;
+    }
+  }
+}
+
+function memberOf(record: RecordView): FilterMembers[number] {
+  const { ip, port } = record;
+  return {
+    name: textOf(record.name),
+    address: { ip: ip.slice(), port },
+    meta: record.data.slice(),
+    status: record.status,
+  };
+}

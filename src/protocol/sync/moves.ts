@@ -1,0 +1,52 @@
+import type { Address } from '../../util/address.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { Pings } from '../probe/pings.ts';
+import type { Context } from '../table/context.ts';
+import type { PushPull } from './push-pull.ts';
+
+/** Most moves that are checked at the same time. Anybody can report one. */
+export const MOVE_CHECKS_MAX = 3;
+/** Unanswered pings to the old address before we believe that nobody is there. */
+const PINGS = 3;
+
+/**
+ * Follows a member that has restarted at another address while we missed the end of its old life, usually
+ * because we were moving too. Failure detection would take up to a minute: the others do not confirm a
+ * suspicion of a life that is over for them.
+ */
+export class Moves {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #pings: Pings;
+  readonly #pushPull: PushPull;
+  readonly #checking = new Set<number>();
+
+  constructor(context: Context, membership: Membership, pings: Pings, pushPull: PushPull) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#pings = pings;
+    this.#pushPull = pushPull;
+  }
+
+  /** The member at `slot` is reported at `other` with a higher incarnation than we know. */
+  check(nowMs: number, slot: number, other: Address): void {
+    const { roster } = this.#context;
+    if (this.#checking.size >= MOVE_CHECKS_MAX || this.#checking.has(slot) || !roster.isUsed(slot)) return;
+    const name = roster.nameBytes(slot).slice();
+    const old = roster.address(slot);
+    const generation = roster.generation(slot);
+    const askOld = (atMs: number, left: number): void => {
+      const isSame = roster.generation(slot) === generation && roster.status(slot) <= STATUS.suspect;
+      if (isSame && left > 0) {
+        this.#pings.send(atMs, name, old, 0, (ms, ack) => (ack ? this.#checking.delete(slot) : askOld(ms, left - 1)));
+        return;
+      }
+      this.#checking.delete(slot);
+      if (isSame) this.#membership.accuse(atMs, slot, MESSAGE.dead, roster.incarnation(slot));
+      this.#pushPull.exchange(atMs, other, false, () => {});
+    };
+    this.#checking.add(slot);
+    this.#pings.send(nowMs, name, other, 0, (atMs, ack) => (ack ? askOld(atMs, PINGS) : this.#checking.delete(slot)));
+  }
+}

@@ -1,0 +1,374 @@
+import { PICK } from '../../kernels/contract.ts';
+import type { Address } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+import { EXT, MESSAGE } from '../../wire/constants.ts';
+import { decodeMessage } from '../../wire/decode.ts';
+import { type PushPullHead, parsePushPull } from '../../wire/stream-body.ts';
+import { pushPullScaleMs } from '../base/math.ts';
+import { countReject } from '../base/stats.ts';
+import { TIMER } from '../base/timers.ts';
+import type { WantedState } from '../base/types.ts';
+import { type CrowdRounds, EXPECTED_MS, type Teller } from '../fast/crowd-rounds.ts';
+import type { Membership } from '../membership/membership.ts';
+import { SOURCE } from '../membership/sources.ts';
+import type { Gate } from '../packets/gate.ts';
+import { Shedding } from '../packets/shedding.ts';
+import type { Streams } from '../packets/streams.ts';
+import type { Context } from '../table/context.ts';
+import type { Announcement, DeltaSync } from './delta-sync.ts';
+import { type MergeReport, Merger } from './merger.ts';
+import { StateDraft } from './state-draft.ts';
+
+const NO_BYTES = new Uint8Array(0);
+/** Replaces the protocol period when there are no probes. */
+const EARLY_PERIOD_MS = 1000;
+/**
+ * Number of additional exchanges after a crowd of joins or failures: about 2, 6 and 14 periods later, if none
+ * of them brings news.
+ */
+const CROWD_EXCHANGES = 3;
+/**
+ * Number of failed exchanges after a crowd that are repeated at once. When half of the members are gone, one
+ * member in a thousand needs more.
+ */
+const RETRIES = 10;
+/** While timers are late, such an exchange is postponed at most this often. */
+const SHED_MAX = 10;
+/** While we wait for the list of a crowd, an exchange is postponed by one to two times this, ms. */
+const AWAITED_MS = 5000;
+/** Members with these bits in their extension word wait for the list of a crowd. */
+const READS_LISTS = EXT.fast | EXT.deltaSync;
+
+/** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
+export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBefore: number) => void;
+
+/** Exchanges the full state with other members (protocol §7.6, §14.2). */
+export class PushPull {
+  readonly #context: Context;
+  readonly #membership: Membership;
+  readonly #streams: Streams;
+  readonly #sync: DeltaSync;
+  readonly #merger: Merger;
+  readonly #rounds: CrowdRounds;
+  readonly #shedding: Shedding;
+  /** True once a join of ours has worked. */
+  hasJoined = false;
+  #tickToken = 0;
+  /**
+   * Number of early exchanges since the last join, and the timer of the next one with its time. Token 0: none
+   * is planned.
+   */
+  #earlyStep = 0;
+  #earlyToken = 0;
+  #earlyAtMs = 0;
+  /** Number of early exchanges that take place even if the previous one failed or brought no news. */
+  #forcedExchanges = 0;
+  /** How many failed exchanges may still be repeated at once. */
+  #retriesLeft = 0;
+  #onExchanged: ((nowMs: number, slot: number, isJoin: boolean) => void) | undefined;
+
+  constructor(
+    context: Context,
+    membership: Membership,
+    streams: Streams,
+    gate: Gate,
+    sync: DeltaSync,
+    rounds: CrowdRounds,
+  ) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#sync = sync;
+    this.#streams = streams;
+    this.#rounds = rounds;
+    this.#shedding = new Shedding(context, SHED_MAX);
+    this.#merger = new Merger(context, membership, gate);
+  }
+
+  /** True after another member has sent a state in which we are alive at our address. */
+  get isSeen(): boolean {
+    return this.#merger.isSeen;
+  }
+
+  start(nowMs: number): void {
+    const { config, prng, timers } = this.#context;
+    if (config.pushPullIntervalMs === 0) return;
+    // A random delay plus the whole interval, so that members of a new cluster do not all exchange at the
+    // same time.
+    const delayMs = Math.floor(prng.unit() * config.pushPullIntervalMs);
+    this.#tickToken = timers.schedule(nowMs + delayMs + this.#intervalMs(), TIMER.pushPullTick, 0);
+  }
+
+  /**
+   * Plans the next exchange as if this node had run for a long time: at a random moment within the interval
+   * for this number of members.
+   */
+  scheduleRegularly(nowMs: number): void {
+    const { prng, timers } = this.#context;
+    if (this.#tickToken === 0) return;
+    timers.cancel(this.#tickToken);
+    this.#tickToken = timers.schedule(nowMs + Math.ceil(prng.unit() * this.#intervalMs()), TIMER.pushPullTick, 0);
+  }
+
+  /** Exchanges state with one random member. */
+  tick(nowMs: number): void {
+    this.#tickToken = this.#context.timers.schedule(nowMs + this.#intervalMs(), TIMER.pushPullTick, 0);
+    // An exchange is planned for the time after the crowd.
+    if (this.#earlyToken !== 0 && this.#rounds.isExpected(nowMs)) return;
+    this.#exchangeWithAnyone(nowMs, () => {});
+  }
+
+  /** A join worked. Some exchanges follow soon, as long as they bring new members (protocol §14.2). */
+  onJoined(nowMs: number): void {
+    this.hasJoined = true;
+    this.#earlyStep = 0;
+    // Otherwise an exchange is planned already.
+    if (!this.#rounds.isExpected(nowMs) || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
+  }
+
+  /** An exchange after a join or a crowd. `lateMs` is how late the timer fired. */
+  earlyTick(nowMs: number, lateMs: number): void {
+    if (this.#rounds.isAwaited(nowMs)) {
+      this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
+      return;
+    }
+    // What we miss may be on its way, or wait in the sockets of others.
+    if (this.#shedding.sheds(lateMs)) {
+      this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
+      return;
+    }
+    const { roster } = this.#context;
+    this.#earlyToken = 0;
+    const isInsisting = this.#forcedExchanges > 0;
+    this.#earlyStep++;
+    if (isInsisting) {
+      this.#forcedExchanges--;
+      // Plan the next one now and not at the end of this exchange: a dead machine does not even refuse a
+      // connection.
+      this.#scheduleEarly(nowMs);
+    }
+    this.#exchangeWithAnyone(nowMs, (atMs, error, aliveBefore) => {
+      if (error !== undefined) {
+        if (!isInsisting) return;
+        if (this.#retriesLeft === 0) {
+          // Everybody may be busy with the crowd, so take more and more time.
+          if (this.#forcedExchanges > 0) return;
+          this.#forcedExchanges = 1;
+          this.#scheduleEarly(atMs);
+          return;
+        }
+        this.#retriesLeft--;
+        this.#forcedExchanges++;
+        this.#earlyStep = Math.max(0, this.#earlyStep - 1);
+        this.#exchangeIn(atMs, 0);
+        return;
+      }
+      const learned = roster.aliveCount - aliveBefore;
+      if (learned === 0 || (learned < 0 && !isInsisting)) return;
+      if (learned < 0) {
+        // This member knew of failures, so the next one may know of more. Plan one more exchange, even if it
+        // brings nothing.
+        this.#forcedExchanges++;
+        this.#earlyStep = 0;
+      }
+      this.#scheduleEarly(atMs);
+    });
+  }
+
+  #scheduleEarly(nowMs: number): void {
+    const { config, prng } = this.#context;
+    const periodMs = config.probeIntervalMs > 0 ? config.probeIntervalMs : EARLY_PERIOD_MS;
+    const delayMs = Math.floor(periodMs * 2 ** this.#earlyStep * (0.5 + prng.unit()));
+    this.#exchangeIn(nowMs, delayMs);
+  }
+
+  /**
+   * Plans exchanges after a crowd of joins or failures. The first comes after one to two times `delayMs`, so
+   * that not all members begin at once. Some more follow at growing distances.
+   */
+  planCrowdExchanges(nowMs: number, delayMs: number, count = CROWD_EXCHANGES): void {
+    this.#earlyStep = 0;
+    this.#forcedExchanges = count;
+    this.#retriesLeft = count < CROWD_EXCHANGES ? 0 : RETRIES;
+    const spreadMs = delayMs + this.#context.prng.below(delayMs);
+    // Crowds can follow each other. Do not postpone an exchange that is already planned, or it would never
+    // take place. Fewer exchanges are enough for whoever has just been told of a crowd, and later.
+    const isDueSooner = count === CROWD_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
+    if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
+  }
+
+  /** Plans one exchange for the time after a crowd of which a list has told us. */
+  planAfterList(nowMs: number): void {
+    // It must come before the regular one, which is skipped meanwhile.
+    const delayMs = Math.min(this.#rounds.expectedMs - nowMs, this.#intervalMs() / 2);
+    this.planCrowdExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
+  }
+
+  /**
+   * Plans one early exchange and replaces the one that was planned. Does nothing when the next regular
+   * exchange comes sooner, or when there are no regular ones.
+   */
+  #exchangeIn(nowMs: number, delayMs: number): void {
+    const { config, timers } = this.#context;
+    timers.cancel(this.#earlyToken);
+    this.#earlyToken = 0;
+    if (config.pushPullIntervalMs === 0 || delayMs >= this.#intervalMs()) return;
+    this.#earlyAtMs = nowMs + delayMs;
+    this.#earlyToken = timers.schedule(this.#earlyAtMs, TIMER.earlyExchange, 0);
+  }
+
+  #exchangeWithAnyone(nowMs: number, report: ExchangeReport): void {
+    const { kernels, prng, roster, scope, strangers } = this.#context;
+    const { table } = kernels;
+    // Now and then somebody asks a member of any zone. So news crosses even if all relays are liars.
+    const isAbroad = scope.isPart && prng.unit() * scope.memberCount < 1;
+    const from = isAbroad ? table : scope;
+    if (!roster.hasCompany || from.sample(nowMs, 1, PICK.alive | strangers.pick, 0, -1) === 0) return;
+    const slot = table.u32[table.picksOffset >>> 2] as number;
+    this.exchangeWith(nowMs, slot, report);
+  }
+
+  /**
+   * Returns a function that exchanges state with a member. It begins with the rows of this crowd, which the
+   * member probably lacks. They are written only once.
+   */
+  teller(crowd: Uint32Array): Teller {
+    const announcement = this.#sync.announcement(crowd);
+    return (nowMs, slot, done) => this.exchangeWith(nowMs, slot, done, announcement);
+  }
+
+  /** Exchanges state with a member, as a delta exchange if both can. */
+  exchangeWith(nowMs: number, slot: number, report: ExchangeReport, announcement?: Announcement): void {
+    const { roster } = this.#context;
+    const to = roster.address(slot);
+    if (!this.#sync.accepts(slot)) {
+      this.exchange(nowMs, to, false, report);
+      return;
+    }
+    const aliveBefore = roster.aliveCount;
+    this.#sync.exchange(
+      nowMs,
+      slot,
+      (atMs, error) => {
+        if (error === undefined) this.#exchanged(atMs, to, false);
+        report(atMs, error, aliveBefore);
+      },
+      announcement,
+    );
+  }
+
+  /** `report` is called for members with which we have exchanged state. */
+  onExchanged(report: (nowMs: number, slot: number, isJoin: boolean) => void): void {
+    this.#onExchanged = report;
+  }
+
+  #exchanged(nowMs: number, to: Address, isJoin: boolean): void {
+    const slot = this.#onExchanged === undefined ? -1 : this.#context.roster.slotAt(to);
+    if (slot >= 0) this.#onExchanged?.(nowMs, slot, isJoin);
+  }
+
+  /** Exchanges the full state with an address. `report` is called with the outcome. */
+  exchange(nowMs: number, to: Address, join: boolean, report: ExchangeReport): void {
+    const { config, roster, stats } = this.#context;
+    const state = join ? 'join' : 'exchange';
+    const { changeCount } = roster;
+    stats.pushPullsStarted++;
+    this.#streams.start({
+      to,
+      expectsReply: true,
+      deadlineMs: nowMs + config.tcpTimeoutMs,
+      message: () => this.draft(state).finish(),
+      state,
+      finish: (atMs, reply, error) => {
+        const aliveBefore = roster.aliveCount;
+        const source = sourceOf(join, roster.hasCompany);
+        const isUnchanged = roster.changeCount === changeCount;
+        const merged: MergeReport = (endMs, problem) => {
+          if (problem !== undefined) stats.pushPullsFailed++;
+          else this.#exchanged(endMs, to, join);
+          // The list will tell everybody all that we have to say about ourselves.
+          if (problem === undefined && isUnchanged && source === SOURCE.bulk && this.#rounds.isAwaited(endMs))
+            this.#membership.dropOwnNews();
+          report(endMs, problem, aliveBefore);
+        };
+        if (reply === undefined) merged(atMs, error);
+        else this.merge(atMs, reply, to, join, source, merged);
+      },
+    });
+  }
+
+  /**
+   * Answers the state of another member. Our answer is made before their state is merged (protocol §7.6 step
+   * 3). With `mayDefer` it only says which state to send, and the driver has it written in several turns.
+   */
+  answer(nowMs: number, message: Uint8Array, mayDefer: boolean): Uint8Array | WantedState | undefined {
+    const head = parsePushPull(message);
+    if (typeof head === 'number') {
+      countReject(this.#context.stats, head);
+      return undefined;
+    }
+    const state = this.#stateFor(message, head);
+    const answer = mayDefer ? state : this.draft(state).finish();
+    this.#merger.start(nowMs, message, head, head.join, sourceOf(head.join, true), false, () => {});
+    return answer;
+  }
+
+  /**
+   * A newcomer that joins during a crowd gets that crowd later, in one list (protocol §24.5). Whoever has a
+   * name that we know gets everything, because it has to see what we know of that name.
+   */
+  #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
+    if (!head.join) return 'exchange';
+    if (head.nodes !== 1 || this.#rounds.gathering === undefined) return 'join';
+    const record = this.#merger.peek(message, head);
+    const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
+    return readsLists && this.#context.roster.find(record.name) < 0 ? 'crowd' : 'join';
+  }
+
+  /** Our state as a push/pull message, written in several turns. */
+  draft(state: WantedState): StateDraft {
+    const { config, kernels, strangers } = this.#context;
+    const join = state !== 'exchange';
+    const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
+    const crowd = state === 'crowd' ? this.#rounds.gathering : undefined;
+    return new StateDraft(kernels.table, strangers, userState, join, undefined, crowd);
+  }
+
+  /**
+   * Merges a push/pull message and calls `report`. A large message takes several turns; do not change it
+   * until then. With a problem, nothing of it was applied.
+   */
+  merge(nowMs: number, message: Uint8Array, from: Address, join: boolean, source: number, report: MergeReport): void {
+    if (message[0] === MESSAGE.error) {
+      const decoded = decodeMessage(message);
+      const text = typeof decoded === 'object' && decoded.type === 'error' ? textOf(decoded.text) : 'unreadable';
+      report(nowMs, `remote error: ${text}`);
+      return;
+    }
+    const head = parsePushPull(message);
+    if (typeof head === 'number') {
+      countReject(this.#context.stats, head);
+      report(nowMs, `push/pull answer of ${message.length} bytes cannot be read`);
+      return;
+    }
+    if (head.crowd > 0) this.#rounds.await(nowMs, from, head.crowd);
+    this.#merger.start(nowMs, message, head, join, source, true, report);
+  }
+
+  /** The next turn of merging a large state. */
+  mergeTurn(nowMs: number): void {
+    this.#merger.run(nowMs);
+  }
+
+  #intervalMs(): number {
+    return pushPullScaleMs(this.#context.config.pushPullIntervalMs, this.#context.scope.memberCount);
+  }
+}
+
+/**
+ * SOURCE of a received state. When a member joins a cluster alone, the members of the cluster announce
+ * themselves.
+ */
+function sourceOf(join: boolean, hasCompany: boolean): number {
+  if (!join) return SOURCE.exchange;
+  return hasCompany ? SOURCE.join : SOURCE.bulk;
+}

@@ -1,0 +1,61 @@
+import type { Address } from '../../util/address.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { LONG_AGO_MS } from '../base/timers.ts';
+import type { Pings } from '../probe/pings.ts';
+import type { Context } from '../table/context.ts';
+import type { PushPull } from './push-pull.ts';
+
+/** Least time between two attempts that probes of unknown members cause, ms. Anybody can send such probes. */
+export const RECALL_MS = 1000;
+
+/**
+ * Reconnects with members that are not in our cluster any more. It pings the member by name, and joins only
+ * when that answers: a ping costs one packet, and a foreign process that has the address by now ignores it.
+ */
+export class Reconnect {
+  readonly #context: Context;
+  readonly #pings: Pings;
+  readonly #pushPull: PushPull;
+  /** After a partition hundreds answer, and one join connects us with all of them. */
+  #isJoining = false;
+  #recalledMs = LONG_AGO_MS;
+
+  constructor(context: Context, pings: Pings, pushPull: PushPull) {
+    this.#context = context;
+    this.#pings = pings;
+    this.#pushPull = pushPull;
+  }
+
+  /** Looks for the member of this name at this address. */
+  seek(nowMs: number, name: Uint8Array, to: Address): void {
+    this.#pings.send(nowMs, name, to, 0, (atMs, payload) => {
+      if (payload !== undefined && !this.#isJoining) this.#join(atMs, name, to, true);
+    });
+  }
+
+  /**
+   * A member that we do not know has probed us by name. If we have joined nobody, we are a seed that has
+   * restarted before its failure was detected, and its cluster has no reason to look for us.
+   */
+  onUnknownPeer(nowMs: number, name: Uint8Array, address: Address): void {
+    if (this.#pushPull.hasJoined || name.length === 0 || nowMs - this.#recalledMs < RECALL_MS) return;
+    this.#recalledMs = nowMs;
+    this.seek(nowMs, name.slice(), address);
+  }
+
+  #join(nowMs: number, name: Uint8Array, to: Address, mayRepeat: boolean): void {
+    const { roster } = this.#context;
+    const slot = roster.find(name);
+    const isBack = slot >= 0 && roster.status(slot) <= STATUS.suspect;
+    if (isBack || roster.status(roster.selfSlot) === STATUS.left) return;
+    this.#isJoining = true;
+    this.#pushPull.exchange(nowMs, to, true, (atMs, error) => {
+      this.#isJoining = false;
+      if (error !== undefined) return;
+      this.#pushPull.onJoined(atMs);
+      // Each side has just learned that the other lists it as dead. A second exchange carries the
+      // refutations.
+      if (mayRepeat) this.#join(atMs, name, to, false);
+    });
+  }
+}

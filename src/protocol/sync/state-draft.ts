@@ -1,0 +1,136 @@
+import type { MemberTable } from '../../kernels/contract.ts';
+import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
+import { bytesEqual, COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
+import { encodePushPullHeader } from '../../wire/messages.ts';
+import type { Gathering } from '../fast/crowd-rounds.ts';
+import type { Strangers } from '../table/unverified-members.ts';
+
+/** Members per turn: 1 to 4 ms of work. */
+const SLOTS_PER_TURN = 2048;
+/**
+ * Room for the type byte and header of a push/pull. They are written last, because they contain the number of
+ * members.
+ */
+const HEADER_BYTES_MAX = 64;
+/** LZW makes random bytes up to half longer, and a reader with keys takes at most 20 MiB. */
+export const STATE_BYTES_MAX = 13 * 1048576;
+/** Reserve when the buffer grows, relative to the estimate from the members written so far. */
+const SPARE = 1.1;
+
+/**
+ * Our state as a push/pull message. It is written in several turns, because the table may contain a hundred
+ * thousand members. Each member is written as it is at that moment. Members that probably do not exist are
+ * left out, because a new member could not recognize them. If the table is too large for any reader, the
+ * message contains as many members as fit.
+ */
+export class StateDraft {
+  readonly #table: MemberTable;
+  readonly #strangers: Strangers;
+  readonly #isWary: boolean;
+  readonly #userState: () => Uint8Array;
+  readonly #join: boolean;
+  readonly #crowd: Gathering | undefined;
+  readonly #changeCount: number;
+  readonly #ownUserState: Uint8Array;
+  /** Limit without the user state. */
+  readonly #bytesMax: number;
+  #out: Uint8Array = new Uint8Array(0);
+  #at = HEADER_BYTES_MAX;
+  #slot = 0;
+  #nodes = 0;
+
+  /**
+   * `userState` returns the state of the application. A `crowd` is left out, and the message says that a list
+   * of it follows.
+   */
+  constructor(
+    table: MemberTable,
+    strangers: Strangers,
+    userState: () => Uint8Array,
+    join: boolean,
+    bytesMax = STATE_BYTES_MAX,
+    crowd?: Gathering,
+  ) {
+    this.#table = table;
+    this.#strangers = strangers;
+    this.#isWary = strangers.isWary;
+    this.#userState = userState;
+    this.#join = join;
+    this.#crowd = crowd;
+    this.#changeCount = this.#changes();
+    this.#ownUserState = userState();
+    this.#bytesMax = bytesMax;
+  }
+
+  /** True while the table has not changed since the draft was begun. */
+  get isCurrent(): boolean {
+    if (this.#isWary !== this.#strangers.isWary) return false;
+    return this.#changeCount === this.#changes() && bytesEqual(this.#userState(), this.#ownUserState);
+  }
+
+  /** Writes the next members. Returns false when none are left. */
+  advance(): boolean {
+    const table = this.#table;
+    const top = this.#crowd?.slotsBefore ?? (table.u32[TABLE.rowTop >>> 2] as number);
+    const last = Math.min(top, this.#slot + SLOTS_PER_TURN);
+    while (this.#slot < last) {
+      if (this.#isWary && this.#strangers.isStranger(this.#slot)) {
+        this.#slot++;
+        continue;
+      }
+      const next = this.#isWary ? this.#slot + 1 : last;
+      const end = table.encodeState(this.#out, this.#at, this.#slot, next - this.#slot);
+      if (end < 0) {
+        if (this.#grow(-end, top)) return true;
+        this.#slot = Number.POSITIVE_INFINITY;
+        return false;
+      }
+      for (; this.#slot < next; this.#slot++) {
+        if (table.u32[(table.rowsOffset + this.#slot * ROW.stride + ROW.nameId) >>> 2] !== 0) this.#nodes++;
+      }
+      this.#at = end;
+    }
+    return this.#slot < top;
+  }
+
+  /** Writes the rest and returns the message. Call it only once. */
+  finish(): Uint8Array {
+    while (this.advance()) {}
+    const userState = this.#ownUserState;
+    const end = this.#at + userState.length;
+    if (end > this.#out.length) this.#resize(end);
+    const out = this.#out;
+    this.#out = new Uint8Array(0);
+    out.set(userState, this.#at);
+    const crowd = this.#crowd?.size ?? 0;
+    const head = { nodes: this.#nodes, userStateLength: userState.length, join: this.#join, crowd };
+    const headBytes = encodePushPullHeader(out, 0, head);
+    out.copyWithin(HEADER_BYTES_MAX - headBytes, 0, headBytes);
+    return out.subarray(HEADER_BYTES_MAX - headBytes, end);
+  }
+
+  #changes(): number {
+    return this.#table.u32[HEADER.changeCount >>> 2] as number;
+  }
+
+  /**
+   * Makes room for `need` bytes, and for the remaining members if they have the same average length. Returns
+   * false when the message would be too large for a reader.
+   */
+  #grow(need: number, top: number): boolean {
+    if (need > this.#bytesMax) return false;
+    const done = Math.min(top, this.#slot + SLOTS_PER_TURN);
+    const all = done === top ? need : Math.ceil((need / done) * top * SPARE);
+    // A large buffer gets the largest size at once. To copy it later would stop the engine, and memory that
+    // is never written costs nothing.
+    const bytes = all > 2 * COPIED_BYTES_MAX ? this.#bytesMax : Math.min(all, this.#bytesMax);
+    this.#resize(bytes + this.#ownUserState.length);
+    return true;
+  }
+
+  #resize(bytes: number): void {
+    const larger = roomFor(bytes);
+    larger.set(this.#out.subarray(0, this.#at));
+    this.#out = larger;
+  }
+}

@@ -1,0 +1,240 @@
+import { shrinkStateCodec } from '../../kernels/arenas/packet-codec.ts';
+import type { Turns } from '../../util/turns.ts';
+import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
+import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../../wire/sync-message.ts';
+import { countReject } from '../base/stats.ts';
+import type { CrowdRounds } from '../fast/crowd-rounds.ts';
+import type { Membership } from '../membership/membership.ts';
+import { SOURCE } from '../membership/sources.ts';
+import type { Gate } from '../packets/gate.ts';
+import type { Context } from '../table/context.ts';
+import { RecordView } from '../table/record-view.ts';
+import { KeySet } from './key-set.ts';
+import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
+
+/**
+ * If we missed only a few rows, others may have missed them too, so we pass them on. Above this number the
+ * news is on its way to everybody anyway.
+ */
+const FEW_ROWS = 32;
+/** Rows per call of the kernel. */
+const MERGE_ROWS = 64;
+/**
+ * Most changes of the table in one turn. Each causes an event and news to pass on, about 16 us without C++.
+ */
+const TURN_CHANGES = 256;
+/** What a row costs that has no consequences of its own, in changes. */
+const ROW_CHANGES = 1 / 16;
+/** Slots that are looked at in one turn. */
+const TURN_SLOTS = 16_384;
+/** Bytes of blocks that are written in one turn. */
+const TURN_BYTES = 128 * 1024;
+/** Reserve in a message for everything except rows, and for the lengths of the blocks. */
+const OTHER_BYTES = 262_144;
+const BLOCK_HEAD_BYTES = 5;
+
+/** The result of merging rows. */
+export interface MergedRows {
+  /** Why nothing was applied; undefined when everything was. */
+  readonly problem: string | undefined;
+  /** Slots of members in these rows about which we know something newer. The sender should hear it. */
+  readonly better: readonly number[];
+  /** Slots of all members in these rows. */
+  readonly heard: readonly number[];
+}
+
+/** Reads, merges and writes the rows of delta push-pull, one block per turn. */
+export class SyncRows {
+  readonly #context: Context;
+  readonly #record = new RecordView();
+  readonly #membership: Membership;
+  readonly #gate: Gate;
+  readonly #rounds: CrowdRounds;
+
+  constructor(context: Context, membership: Membership, gate: Gate, rounds: CrowdRounds) {
+    this.#context = context;
+    this.#membership = membership;
+    this.#gate = gate;
+    this.#rounds = rounds;
+  }
+
+  /**
+   * Slots that are in at least one of the lists, each once. A Set would be ten times slower, and others can
+   * make us do this with a hundred thousand.
+   */
+  union(...lists: readonly ArrayLike<number>[]): Uint32Array {
+    const isIn = new Uint8Array(this.#context.roster.slotsEnd);
+    const slots = new Uint32Array(lists.reduce((sum, { length }) => sum + length, 0));
+    let count = 0;
+    for (const list of lists) {
+      for (let i = 0; i < list.length; i++) {
+        const slot = list[i] as number;
+        if (isIn[slot] !== 0) continue;
+        isIn[slot] = 1;
+        slots[count++] = slot;
+      }
+    }
+    return slots.subarray(0, count);
+  }
+
+  /** Slots that are not in `heard`, without members that are gone. */
+  unheard(heard: readonly number[]): Turns<Uint32Array> {
+    const { roster } = this.#context;
+    const isHeard = new Uint8Array(roster.slotsEnd);
+    for (const slot of heard) isHeard[slot] = 1;
+    return chosen(roster.slots(), (slot) => isHeard[slot] === 0 && roster.status(slot) <= STATUS.suspect);
+  }
+
+  /**
+   * Merges blocks. Reads all of them before it applies anything. `from` is the slot of the sender, -1 when it
+   * is unknown.
+   */
+  *merge(blocks: readonly Uint8Array[], from: number): Turns<MergedRows> {
+    const better: number[] = [];
+    const heard: number[] = [];
+    const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
+    if (problem === undefined) {
+      // A relay passes on all rows, because our zone may have no other source of news about other zones.
+      const isBulk =
+        (rows > FEW_ROWS || this.#rounds.isCrowded(this.#context.timers.nowMs)) && !this.#context.scope.isRelay;
+      const source = isBulk ? SOURCE.bulk : SOURCE.exchange;
+      for (const [i, block] of blocks.entries()) {
+        if (i > 0) yield;
+        yield* this.#apply(block, source, from, rows, better, heard);
+      }
+    }
+    return { problem, better, heard };
+  }
+
+  *#check(blocks: readonly Uint8Array[]): Turns<{ problem: string | undefined; rows: number }> {
+    const { config, stats, kernels } = this.#context;
+    const codec = kernels.stateCodec;
+    const names = new KeySet(config.rngSeed, rowsIn(blocks));
+    let total = 0;
+    for (const block of blocks) {
+      if (total > 0) yield;
+      const rows = readBlock(kernels, block);
+      for (let i = 0; i < rows; i++) names.add(this.#record.of(codec, i).nameKey);
+      shrinkStateCodec(codec);
+      total += rows;
+      if (rows >= 0 && names.size === total) continue;
+      countReject(stats, rows < 0 ? rows : REJECT.malformed);
+      return {
+        problem: rows < 0 ? 'rows of a sync message cannot be read' : 'a sync message names a member twice',
+        rows,
+      };
+    }
+    return { problem: undefined, rows: total };
+  }
+
+  /** `total` is the number of rows in all blocks. `better` and `heard` are added to (MergedRows). */
+  *#apply(
+    block: Uint8Array,
+    source: number,
+    from: number,
+    total: number,
+    better: number[],
+    heard: number[],
+  ): Turns<void> {
+    const { stats, kernels, timers } = this.#context;
+    const codec = kernels.stateCodec;
+    let rows = readBlock(kernels, block);
+    stats.syncRowsReceived += Math.max(0, rows);
+    let changes = 0;
+    for (let first = 0; first < rows; first += MERGE_ROWS) {
+      if (changes >= TURN_CHANGES) {
+        shrinkStateCodec(codec);
+        yield;
+        rows = readBlock(kernels, block);
+        changes = 0;
+      }
+      const count = Math.min(MERGE_ROWS, rows - first);
+      this.#gate.filter(codec, first, count);
+      const following = total - heard.length - count;
+      changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;
+      const { arrived } = this.#membership;
+      if (arrived.length === count) {
+        // We knew none of them, so we know nothing better.
+        for (const slot of arrived) heard.push(slot);
+        continue;
+      }
+      for (let i = first; i < first + count; i++) {
+        const record = this.#record.of(codec, i);
+        if (record.isRefused) this.#acceptVerdict(record, from);
+        const slot = record.isRefused ? -1 : this.#context.roster.find(record.name);
+        if (slot < 0) continue;
+        heard.push(slot);
+        if (this.#isBetter(record, slot)) better.push(slot);
+      }
+    }
+    shrinkStateCodec(codec);
+  }
+
+  /**
+   * Members of other zones cannot defend themselves in time, so a list of members does not make us suspect
+   * them. But when we know the sender, it can tell us the verdict of their zone.
+   */
+  #acceptVerdict({ name, number, status }: RecordView, from: number): void {
+    const { roster, scope, timers } = this.#context;
+    const slot = from < 0 || status !== STATUS.dead ? -1 : roster.find(name);
+    if (slot < 0 || scope.has(slot) || !scope.believes(MESSAGE.dead, slot, from)) return;
+    this.#membership.accuse(timers.nowMs, slot, MESSAGE.dead, number);
+  }
+
+  /**
+   * Writes these rows as blocks, as many as fit into a message. Leaves out members that probably do not
+   * exist.
+   */
+  *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
+    const { kernels, stats, strangers } = this.#context;
+    const slots = strangers.isWary ? yield* chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
+    const { delta } = kernels.sync;
+    const blocks: Uint8Array[] = [];
+    let room = SYNC_BYTES_MAX - OTHER_BYTES;
+    let pausedAt = room;
+    for (let at = 0; at < slots.length && room >= delta.blockBytes; ) {
+      if (slots.length > BLOCK_ROWS || pausedAt - room > TURN_BYTES) {
+        pausedAt = room;
+        yield;
+      }
+      const { used, bytes } = encodeBlock(
+        kernels,
+        slots.subarray(0, at + blockRows),
+        at,
+        version === SYNC_VERSION.withStarts,
+      );
+      // A block has room for any row, so this happens only with damaged memory.
+      if (used === 0) break;
+      at += used;
+      stats.syncRowsSent += used;
+      if (bytes.length > 0) blocks.push(bytes);
+      room -= bytes.length + BLOCK_HEAD_BYTES;
+    }
+    return blocks;
+  }
+
+  /** True when, after merging this record, we know something newer about the member than the record says. */
+  #isBetter(record: RecordView, slot: number): boolean {
+    const { roster } = this.#context;
+    const said = record.status;
+    const known = roster.status(slot);
+    const isSameIncarnation = record.number === roster.incarnation(slot);
+    // From a push/pull, a dead member only becomes suspected here (protocol §7.6). If both sides know a
+    // member as gone, neither has news.
+    if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
+      return false;
+    const isSameExt = said !== STATUS.alive || record.ext === roster.ext(slot);
+    return said !== known || !isSameIncarnation || !isSameExt;
+  }
+}
+
+/** Moves the slots that qualify to the front, and returns them. filter() takes three times as long. */
+function* chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): Turns<Uint32Array> {
+  let count = 0;
+  for (let i = 0; i < slots.length; i++) {
+    if (i > 0 && i % TURN_SLOTS === 0) yield;
+    const slot = slots[i] as number;
+    if (qualifies(slot)) slots[count++] = slot;
+  }
+  return slots.subarray(0, count);
+}

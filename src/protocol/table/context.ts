@@ -1,0 +1,53 @@
+import type { EngineKernels } from '../../kernels/contract.ts';
+import type { Address } from '../../util/address.ts';
+import type { Prng } from '../../util/prng.ts';
+import { EXT } from '../../wire/constants.ts';
+import type { Awareness } from '../base/awareness.ts';
+import type { EngineConfig } from '../base/config.ts';
+import type { MemberEventName } from '../base/events.ts';
+import type { Reachability } from '../base/reachability.ts';
+import type { Self } from '../base/self.ts';
+import type { EngineStats } from '../base/stats.ts';
+import type { Timers } from '../base/timers.ts';
+import type { GossipEvent } from '../base/types.ts';
+import type { Scope } from './scope.ts';
+import type { SuspicionLog } from './suspicion-log.ts';
+import type { Roster } from './table-view.ts';
+import type { Strangers } from './unverified-members.ts';
+import type { NewsMemory } from './update-memory.ts';
+import type { ZoneTraffic } from './zone-traffic.ts';
+
+/**
+ * What the parts of an engine share. A part knows only this and what its constructor gets, not the other
+ * parts.
+ */
+export interface Context {
+  readonly config: EngineConfig;
+  readonly kernels: EngineKernels;
+  readonly roster: Roster;
+  readonly self: Self;
+  readonly strangers: Strangers;
+  readonly scope: Scope;
+  readonly timers: Timers;
+  readonly prng: Prng;
+  readonly awareness: Awareness;
+  readonly reachability: Reachability;
+  readonly stats: EngineStats;
+  readonly newsMemory: NewsMemory;
+  readonly suspicionLog: SuspicionLog;
+  /** undefined for a member without a zone. */
+  readonly zoneTraffic: ZoneTraffic | undefined;
+  /** Sender of the last rejected packet or stream, by REJECT code. */
+  readonly rejectedFrom: (Address | undefined)[];
+  emit(event: GossipEvent): void;
+  /** Tells the layers, at the end of the turn, that something has happened to the member in a slot. */
+  noteMemberChange(slot: number, change: MemberEventName): void;
+}
+
+/**
+ * True when this member and we both run the fast profile (protocol §24). Other members are treated as
+ * memberlist treats them.
+ */
+export function areBothFast({ roster, self }: Context, slot: number): boolean {
+  return (self.ext & roster.ext(slot) & EXT.fast) !== 0;
+}

@@ -1,0 +1,192 @@
+import { internerEntry } from '../../kernels/arenas/interner.ts';
+import { type Interner, PROFILE } from '../../kernels/contract.ts';
+import { INTERNER_ENTRY } from '../../kernels/layout.ts';
+import type { Address } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+
+const VSN_BYTES = 6;
+const NO_VSN: readonly number[] = [];
+const NOWHERE: Address = { ip: new Uint8Array(0), port: 0 };
+
+/**
+ * Absolute offset of a string in the interner's arena; 0 for an unknown id. Faster than bytes(), which makes
+ * a view.
+ */
+export function stringOffset(interner: Interner, id: number): number {
+  const { u32 } = interner;
+  if (id < 1 || id > interner.capacity) return 0;
+  const entry = internerEntry(u32, id);
+  if (u32[entry + (INTERNER_ENTRY.refs >>> 2)] === 0) return 0;
+  // The heap begins after the last entry.
+  const heap = internerEntry(u32, interner.capacity + 1) << 2;
+  return heap + (u32[entry + (INTERNER_ENTRY.offset >>> 2)] as number);
+}
+
+/** Length of an interned string. The id must be in use. */
+export function stringLength({ u32 }: Interner, id: number): number {
+  return u32[internerEntry(u32, id) + (INTERNER_ENTRY.length >>> 2)] as number;
+}
+
+/**
+ * Keeps the names of members as texts, by id. All engines of a thread share them. An id is reused after its
+ * name is gone, so each call compares the bytes.
+ */
+export class NameTexts {
+  readonly #names: Interner;
+  readonly #known: (string | undefined)[] = [];
+  #last = '';
+
+  constructor(names: Interner) {
+    this.#names = names;
+  }
+
+  of(id: number): string {
+    const names = this.#names;
+    const known = this.#known[id];
+    if (known !== undefined && this.#isSame(known, id)) return known;
+    const bytes = names.bytes(id);
+    const text = textOf(bytes);
+    // Only ASCII has as many characters as bytes. Other texts cannot be compared byte by byte.
+    keep(this.#known, id, text.length === bytes.length ? text : undefined);
+    return text;
+  }
+
+  /** The text of a name in a message. One member often accuses many, so the last name is tried first. */
+  at(bytes: Uint8Array, at: number, length: number): string {
+    if (isTextAt(this.#last, bytes, at, length)) return this.#last;
+    const id = this.#names.lookupAt(bytes, at, length);
+    const text = id === 0 ? textOf(bytes.subarray(at, at + length)) : this.of(id);
+    this.#last = text.length === length ? text : '';
+    return text;
+  }
+
+  #isSame(text: string, id: number): boolean {
+    const names = this.#names;
+    const at = stringOffset(names, id);
+    return at !== 0 && isTextAt(text, names.u8, at, stringLength(names, id));
+  }
+}
+
+/** `text` must be ASCII. */
+function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): boolean {
+  if (length !== text.length) return false;
+  for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== text.charCodeAt(i)) return false;
+  return true;
+}
+
+/** Data of a member that engines need often. Shared: do not change it. */
+export interface Profile {
+  readonly address: Address;
+  readonly vsn: readonly number[];
+}
+
+/**
+ * Words 1 to 4 of the profile show that it is still the same. They contain its versions, its port and an IPv4
+ * address. They are fields with signed numbers, because V8 reads those fastest.
+ */
+interface KnownProfile extends Profile {
+  readonly word1: number;
+  readonly word2: number;
+  readonly word3: number;
+  readonly word4: number;
+}
+
+/** Keeps profiles as objects, by id. So thousands of engines in a thread share one object per member. */
+export class Profiles {
+  readonly #profiles: Interner;
+  readonly #known: (KnownProfile | undefined)[] = [];
+  #lastVsn: readonly number[] = NO_VSN;
+
+  constructor(profiles: Interner) {
+    this.#profiles = profiles;
+  }
+
+  of(id: number): Profile {
+    const profiles = this.#profiles;
+    const at = stringOffset(profiles, id);
+    if (at === 0) return { address: NOWHERE, vsn: NO_VSN };
+    const { u8, u32 } = profiles;
+    const word = at >>> 2;
+    const word1 = (u32[word + 1] as number) | 0;
+    const word2 = (u32[word + 2] as number) | 0;
+    const word3 = (u32[word + 3] as number) | 0;
+    const word4 = (u32[word + 4] as number) | 0;
+    const known = this.#known[id];
+    // An id is reused after its profile is gone. So use the object only if the bytes are the same.
+    if (known !== undefined && known.word3 === word3 && known.word4 === word4) {
+      if (known.word1 === word1 && known.word2 === word2 && isIpAt(known, u8, at)) return known;
+    }
+    const port = ((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number);
+    const end = at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
+    const made: KnownProfile = {
+      address: { ip: u8.slice(at + PROFILE.ip, end), port },
+      vsn: this.#vsnAt(u8, at),
+      word1,
+      word2,
+      word3,
+      word4,
+    };
+    keep(this.#known, id, made);
+    return made;
+  }
+
+  /** Nearly all members have the same versions, and share one list. */
+  #vsnAt(u8: Uint8Array, at: number): readonly number[] {
+    const last = this.#lastVsn;
+    let isSame = last.length === VSN_BYTES;
+    for (let i = 0; i < VSN_BYTES && isSame; i++) isSame = last[i] === u8[at + PROFILE.vsn + i];
+    if (!isSame) this.#lastVsn = Array.from(u8.subarray(at + PROFILE.vsn, at + PROFILE.vsn + VSN_BYTES));
+    return this.#lastVsn;
+  }
+}
+
+/** Writes into an array without a gap. V8 turns an array with a long gap into a slow table. */
+function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
+  while (known.length < id) known.push(undefined);
+  known[id] = value;
+}
+
+/** The words contain the whole address of IPv4. */
+function isIpAt(profile: Profile, u8: Uint8Array, at: number): boolean {
+  if (u8[at + PROFILE.ipLength] === 4) return true;
+  const { ip } = profile.address;
+  for (let i = 0; i < ip.length; i++) if (u8[at + PROFILE.ip + i] !== ip[i]) return false;
+  return true;
+}
+
+const allNames = new WeakMap<Interner, NameTexts>();
+const allProfiles = new WeakMap<Interner, Profiles>();
+const allAddresses = new WeakMap<Interner, Map<number | string, number>>();
+
+/** The kept texts of an interner with names. */
+export function textsOf(names: Interner): NameTexts {
+  let texts = allNames.get(names);
+  if (texts === undefined) {
+    texts = new NameTexts(names);
+    allNames.set(names, texts);
+  }
+  return texts;
+}
+
+/** The kept objects of an interner with profiles. */
+export function profilesOf(profiles: Interner): Profiles {
+  let known = allProfiles.get(profiles);
+  if (known === undefined) {
+    known = new Profiles(profiles);
+    allProfiles.set(profiles, known);
+  }
+  return known;
+}
+
+/**
+ * Name ids of members by the address where an engine has found them. So only one of the engines that share an
+ * interner has to search for an address. Check before use whether the member is still there.
+ */
+export function namesByAddress(names: Interner): Map<number | string, number> {
+  let known = allAddresses.get(names);
+  if (known === undefined) {
+    known = new Map();
+    allAddresses.set(names, known);
+  }
+  return known;
+}

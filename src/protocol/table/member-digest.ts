@@ -1,0 +1,46 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { mixBits } from '../../util/hash.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { MemberDigest } from '../layer.ts';
+import { ringPosition } from './ring.ts';
+import type { Roster } from './table-view.ts';
+import type { NewsMemory } from './update-memory.ts';
+
+/** It makes the second sum independent of the first. */
+const OTHER = 0x9e3779b9;
+
+/** Sums over the names of all living members. Two members with the same list have the same sums. */
+export function digestOf(roster: Roster): MemberDigest {
+  let count = 0;
+  let first = 0;
+  let second = 0;
+  for (let slot = 0; slot < roster.slotsEnd; slot++) {
+    if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect) continue;
+    const position = roster.ringPosition(slot);
+    count++;
+    first = (first + position) >>> 0;
+    second = (second + mixBits(position ^ OTHER)) >>> 0;
+  }
+  return { count, sums: [first, second] };
+}
+
+/**
+ * The present digest, and the digest before each change since `ms`. Returns undefined when there were too
+ * many changes.
+ */
+export function digestsSince(roster: Roster, memory: NewsMemory, ms: number): MemberDigest[] | undefined {
+  const changes = memory.changesSince(ms);
+  if (changes === undefined) return undefined;
+  let digest = digestOf(roster);
+  const digests = [digest];
+  for (const { about, more } of changes) {
+    const position = ringPosition(bytesOf(about));
+    const [first, second] = digest.sums;
+    digest = {
+      count: digest.count - more,
+      sums: [(first - more * position) >>> 0, (second - more * mixBits(position ^ OTHER)) >>> 0],
+    };
+    digests.push(digest);
+  }
+  return digests;
+}

@@ -1,0 +1,222 @@
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { RECORD, RECORD_FLAG } from '../../kernels/layout.ts';
+import type { Address } from '../../util/address.ts';
+import { HASH_START, mixBits } from '../../util/hash.ts';
+import { MESSAGE, START_BIT, START_BYTES } from '../../wire/constants.ts';
+import type { AliveParts } from '../../wire/messages.ts';
+
+const NO_BYTES = new Uint8Array(0);
+const VSN_BYTES = 6;
+
+/**
+ * Reads the records of a codec, one at a time. Only here does the engine know the layout of a record. The
+ * view is moved from record to record, so reading creates no objects. Returned bytes are views, valid until
+ * the codec is used again.
+ */
+export class RecordView implements AliveParts {
+  #u8!: Uint8Array;
+  #u32!: Uint32Array;
+  #at = 0;
+
+  /** Moves the view to a record. */
+  of(codec: PacketCodec, index: number): this {
+    this.#u8 = codec.u8;
+    this.#u32 = codec.u32;
+    this.#at = codec.recordsOffset + index * RECORD.stride;
+    return this;
+  }
+
+  /** Type of the message; MESSAGE.pushPull for an entry in a list of members. */
+  get kind(): number {
+    return this.#u8[this.#at + RECORD.kind] as number;
+  }
+  /** Index of the datagram that contained it. */
+  get packet(): number {
+    return this.#word(RECORD.packet);
+  }
+  /** The incarnation, or the sequence number. */
+  get number(): number {
+    return this.#word(RECORD.number);
+  }
+  /** STATUS of an entry in a list of members. */
+  get status(): number {
+    return this.#u8[this.#at + RECORD.status] as number;
+  }
+  get ext(): number {
+    return this.#word(RECORD.ext);
+  }
+  get layers(): number {
+    return this.#word(RECORD.layers);
+  }
+  get name(): Uint8Array {
+    return this.#span(RECORD.nameOffset);
+  }
+  /** A number of 53 bits for the name. Two names practically never have the same. */
+  get nameKey(): number {
+    const end = this.nodeAt + this.nodeLength;
+    let high = HASH_START;
+    let low = this.nodeLength;
+    for (let i = this.nodeAt; i < end; i++) {
+      const byte = this.#u8[i] as number;
+      high = Math.imul(high ^ byte, 0x01000193);
+      low = Math.imul(low + byte + 1, 0x9e3779b1) ^ (low >>> 15);
+    }
+    return (mixBits(high) >>> 11) * 2 ** 32 + mixBits(low);
+  }
+  /** Name of the accuser, or of the member that asks. */
+  get from(): Uint8Array {
+    return this.#span(RECORD.fromOffset);
+  }
+  get fromAt(): number {
+    return this.#word(RECORD.fromOffset);
+  }
+  get fromLength(): number {
+    return this.#word(RECORD.fromOffset + 4);
+  }
+  get ip(): Uint8Array {
+    return this.#span(RECORD.ipOffset);
+  }
+  /** Metadata, a payload, or the body of a message that the engine does not read. */
+  get data(): Uint8Array {
+    return this.#span(RECORD.dataOffset);
+  }
+  /** Offset of the data in the codec; 0 when there is none. */
+  get dataOffset(): number {
+    return this.#word(RECORD.dataOffset);
+  }
+  get dataLength(): number {
+    return this.#word(RECORD.dataLength);
+  }
+  /** 0 stands for the default port. */
+  get port(): number {
+    return this.#port(RECORD.port);
+  }
+  /** The received version bytes, at most six. */
+  get vsn(): Uint8Array {
+    return this.#u8.subarray(this.vsnAt, this.vsnAt + this.vsnLength);
+  }
+  /** True when `vsn` has the same six bytes. Faster than comparing it, because it makes no view. */
+  hasVsn(bytes: Uint8Array): boolean {
+    if ((this.#u8[this.#at + RECORD.vsnLength] as number) < bytes.length) return false;
+    for (let i = 0; i < bytes.length; i++) if (this.#u8[this.#at + RECORD.vsn + i] !== bytes[i]) return false;
+    return true;
+  }
+  get wantsNack(): boolean {
+    return this.#u8[this.#at + RECORD.nack] !== 0;
+  }
+  get isRefused(): boolean {
+    return ((this.#u8[this.#at + RECORD.flags] as number) & RECORD_FLAG.refused) !== 0;
+  }
+
+  /** True when `name` is this name. Faster than comparing it, because it makes no view. */
+  isNamed(name: Uint8Array): boolean {
+    return this.#equals(RECORD.nameOffset, name);
+  }
+  /** The same for `from`. */
+  isFrom(name: Uint8Array): boolean {
+    return this.#equals(RECORD.fromOffset, name);
+  }
+
+  // Where the parts of an alive message are, for encodeAliveAgain().
+  get bytes(): Uint8Array {
+    return this.#u8;
+  }
+  get addrAt(): number {
+    return this.#word(RECORD.ipOffset);
+  }
+  get addrLength(): number {
+    return this.#word(RECORD.ipOffset + 4);
+  }
+  get metaAt(): number {
+    return this.#word(RECORD.dataOffset);
+  }
+  get metaLength(): number {
+    return this.#word(RECORD.dataOffset + 4);
+  }
+  get nodeAt(): number {
+    return this.#word(RECORD.nameOffset);
+  }
+  get nodeLength(): number {
+    return this.#word(RECORD.nameOffset + 4);
+  }
+  get startAt(): number {
+    return this.fromLength === START_BYTES && (this.layers & START_BIT) !== 0 ? this.fromAt : -1;
+  }
+  get vsnAt(): number {
+    return this.#at + RECORD.vsn;
+  }
+  get vsnLength(): number {
+    return Math.min(VSN_BYTES, this.#u8[this.#at + RECORD.vsnLength] as number);
+  }
+
+  /** The address of the member in this record. */
+  address(defaultPort: number): Address {
+    const port = this.port;
+    return { ip: this.ip.slice(), port: port === 0 ? defaultPort : port };
+  }
+
+  /** The address for the answer that the sender gave, if any. */
+  source(): Address | undefined {
+    const length = this.#u8[this.#at + RECORD.sourceIpLength] as number;
+    const port = this.#port(RECORD.sourcePort);
+    if (length === 0 || port === 0) return undefined;
+    const offset = this.#word(RECORD.sourceIpOffset);
+    return { ip: this.#u8.slice(offset, offset + length), port };
+  }
+
+  /** True when the sender gave this address for the answer, in the same form. */
+  hasSource({ ip, port }: Address): boolean {
+    const length = this.#u8[this.#at + RECORD.sourceIpLength] as number;
+    if (length === 0 || length !== ip.length || port !== this.#port(RECORD.sourcePort)) return false;
+    const offset = this.#word(RECORD.sourceIpOffset);
+    for (let i = 0; i < length; i++) if (this.#u8[offset + i] !== ip[i]) return false;
+    return true;
+  }
+
+  /** Makes the member table skip this record. */
+  refuse(): void {
+    this.#u8[this.#at + RECORD.flags] = (this.#u8[this.#at + RECORD.flags] as number) | RECORD_FLAG.refused;
+  }
+
+  forgetPort(): void {
+    this.#u8[this.#at + RECORD.port] = 0;
+    this.#u8[this.#at + RECORD.port + 1] = 0;
+  }
+
+  /** Removes extension words and layers, as if a memberlist member had passed it on. */
+  forgetExtensions(): void {
+    this.#u32[(this.#at + RECORD.ext) >>> 2] = 0;
+    this.#u32[(this.#at + RECORD.layers) >>> 2] = 0;
+  }
+
+  #port(field: number): number {
+    return (this.#u8[this.#at + field] as number) | ((this.#u8[this.#at + field + 1] as number) << 8);
+  }
+  #word(field: number): number {
+    return this.#u32[(this.#at + field) >>> 2] as number;
+  }
+  #equals(field: number, bytes: Uint8Array): boolean {
+    const word = (this.#at + field) >>> 2;
+    if (this.#u32[word + 1] !== bytes.length) return false;
+    const offset = this.#u32[word] as number;
+    for (let i = 0; i < bytes.length; i++) if (this.#u8[offset + i] !== bytes[i]) return false;
+    return true;
+  }
+  #span(field: number): Uint8Array {
+    const word = (this.#at + field) >>> 2;
+    const length = this.#u32[word + 1] as number;
+    if (length === 0) return NO_BYTES;
+    const offset = this.#u32[word] as number;
+    return this.#u8.subarray(offset, offset + length);
+  }
+}
+
+const RECORDS = new RecordView();
+
+/** Without extensions we pass on only what memberlist would: no extension words and no layers. */
+export function forgetExtensions(codec: PacketCodec, first: number, count: number): void {
+  for (let i = first; i < first + count; i++) {
+    const record = RECORDS.of(codec, i);
+    if (record.kind === MESSAGE.alive || record.kind === MESSAGE.pushPull) record.forgetExtensions();
+  }
+}

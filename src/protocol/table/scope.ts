@@ -1,0 +1,79 @@
+import type { EngineKernels } from '../../kernels/contract.ts';
+import type { Roster } from './table-view.ts';
+import type { Strangers } from './unverified-members.ts';
+
+/**
+ * The members that this node deals with by itself: it probes them, gossips to them, exchanges states with
+ * them and asks them for help. Normally these are all members (Everybody). With zones they are only the
+ * members of our own zone (Zones).
+ */
+export interface Scope {
+  /** True when there can be members outside of the scope. */
+  readonly isPart: boolean;
+  /** Number of members in the scope, of any status, for all calculations. */
+  readonly memberCount: number;
+  /** Number of living members in the scope, with ourselves. */
+  readonly aliveCount: number;
+  /**
+   * True when the others in our scope learn about members outside of it only from us and a few others. Then
+   * we pass on their news like our own.
+   */
+  readonly isRelay: boolean;
+  has(slot: number): boolean;
+  /** False for a member in the scope that may be far away. It gets more time to answer. */
+  isNear(slot: number): boolean;
+  /** Chooses random members in the scope. Arguments, result and picks are those of the member table. */
+  sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
+  /**
+   * True when an accusation counts. `kind` is its type of MESSAGE. `accuser` is -1 when we do not know the
+   * member.
+   */
+  believes(kind: number, subject: number, accuser: number): boolean;
+  /** Something about a member has changed. */
+  onMemberChange(slot: number): void;
+  /** The driver has written the member table itself. */
+  reset(): void;
+}
+
+/** The scope of a cluster without zones. */
+export class Everybody implements Scope {
+  readonly isPart = false;
+  readonly isRelay = false;
+  readonly #kernels: EngineKernels;
+  readonly #roster: Roster;
+  readonly #strangers: Strangers;
+
+  constructor(kernels: EngineKernels, roster: Roster, strangers: Strangers) {
+    this.#kernels = kernels;
+    this.#roster = roster;
+    this.#strangers = strangers;
+  }
+
+  get memberCount(): number {
+    return this.#strangers.memberCount;
+  }
+
+  get aliveCount(): number {
+    return this.#roster.aliveCount;
+  }
+
+  has(): boolean {
+    return true;
+  }
+
+  isNear(): boolean {
+    return true;
+  }
+
+  sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number {
+    return this.#kernels.table.sample(nowMs, count, mask, deadForMs, exceptSlot);
+  }
+
+  believes(): boolean {
+    return true;
+  }
+
+  onMemberChange(): void {}
+
+  reset(): void {}
+}

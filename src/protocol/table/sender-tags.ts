@@ -1,0 +1,53 @@
+import type { Address } from '../../util/address.ts';
+import { nameCheck } from '../../wire/sender-tag.ts';
+import { Summary } from './summary.ts';
+import type { Roster } from './table-view.ts';
+
+/** Finds the member that a sender's tag names (src/wire/sender-tag.ts). */
+export class SenderTags {
+  readonly #roster: Roster;
+  /** Slots by ring position. Built only when a tag and its source address disagree. */
+  readonly #index: Summary<Map<number, number[]>>;
+
+  constructor(roster: Roster) {
+    this.#roster = roster;
+    this.#index = new Summary(roster, () => this.#build());
+  }
+
+  /** The slot of the member whose tag is at `at`; -1 when we do not know it. */
+  slotOf(nowMs: number, from: Address, bytes: Uint8Array, at: number): number {
+    const roster = this.#roster;
+    const position = wordAt(bytes, at);
+    const there = roster.slotAt(from);
+    if (there >= 0 && roster.ringPosition(there) === position) return there;
+    const check = wordAt(bytes, at + 4);
+    // The index may be a second old, so a slot may have another member by now.
+    const isNamed = (slot: number): boolean =>
+      roster.isUsed(slot) && roster.ringPosition(slot) === position && nameCheck(roster.nameBytes(slot)) === check;
+    return this.#index.read(nowMs).get(position)?.find(isNamed) ?? -1;
+  }
+
+  #build(): Map<number, number[]> {
+    const roster = this.#roster;
+    const index = new Map<number, number[]>();
+    for (let slot = 0; slot < roster.slotsEnd; slot++) {
+      if (!roster.isUsed(slot)) continue;
+      const position = roster.ringPosition(slot);
+      const known = index.get(position);
+      if (known === undefined) index.set(position, [slot]);
+      else if (known.length < SHARED_MAX) known.push(slot);
+    }
+    return index;
+  }
+}
+
+/**
+ * Most members at one position that can be found. Honest names share one in pairs at most; invented ones
+ * could make a search slow.
+ */
+const SHARED_MAX = 4;
+
+function wordAt(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at + 3] as number) << 24) | ((bytes[at + 2] as number) << 16);
+  return (high | ((bytes[at + 1] as number) << 8) | (bytes[at] as number)) >>> 0;
+}

@@ -1,0 +1,147 @@
+import type { Suspicion } from './suspicion.ts';
+import type { Roster } from './table-view.ts';
+
+/** This many suspicions are remembered, for this long. */
+export const SUSPICIONS_KEPT = 128;
+export const SUSPICION_KEPT_MS = 3600 * 1000;
+const STEPS_MAX = 16;
+const STRIDE = 3;
+
+export type SuspicionOutcome = 'waiting' | 'answered' | 'failed' | 'left';
+
+export interface SuspicionStep {
+  /** On the engine's clock. */
+  readonly atMs: number;
+  /**
+   * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member
+   * suspects it. The others end the suspicion.
+   */
+  readonly kind: 'unanswered' | 'suspected' | 'confirmed' | Exclude<SuspicionOutcome, 'waiting'>;
+  /** The member that said so. */
+  readonly by: string;
+  /** How much time the suspect still has to answer after this step, in ms. */
+  readonly leftMs: number;
+}
+
+export interface SuspicionRecord {
+  readonly name: string;
+  readonly startMs: number;
+  /** How much time the suspect has if nobody else suspects it, and if enough others do, in ms. */
+  readonly longestMs: number;
+  readonly shortestMs: number;
+  readonly outcome: SuspicionOutcome;
+  readonly steps: SuspicionStep[];
+}
+
+/** The suspicions of the last hour. They show why members were declared dead here, or why not. */
+export class SuspicionLog {
+  readonly #self: string;
+  /**
+   * A ring of SUSPICIONS_KEPT entries with STRIDE values each: a suspicion; or the name of a member that was
+   * declared dead without a suspicion here, who said so, and when we heard it. The latter is the usual case.
+   * When many members fail, each of the others has one for each of them, and objects would cost more than the
+   * rest of the work.
+   */
+  #entries: (Suspicion | string | number)[] = [];
+  #count = 0;
+  /** True when a suspicion has ended since keepNames(). */
+  #hasUnnamed = false;
+  readonly #roster: Pick<Roster, 'name'>;
+
+  constructor(self: string, roster: Pick<Roster, 'name'>) {
+    this.#self = self;
+    this.#roster = roster;
+  }
+
+  began(slot: number, suspicion: Suspicion): void {
+    suspicion.slot = slot;
+    suspicion.number = this.#count;
+    this.#add(suspicion, '', 0);
+  }
+
+  confirmed(nowMs: number, by: string, suspicion: Suspicion): void {
+    suspicion.steps ??= [];
+    if (suspicion.steps.length < STEPS_MAX)
+      suspicion.steps.push({
+        atMs: nowMs,
+        kind: 'confirmed',
+        by,
+        leftMs: Math.max(0, suspicion.deadlineMs - nowMs),
+      });
+  }
+
+  /**
+   * A suspicion has ended, or a member has failed without one. `by` is undefined when the
+   * suspect itself has ended it.
+   */
+  ended(
+    nowMs: number,
+    slot: number,
+    suspicion: Suspicion | undefined,
+    outcome: Exclude<SuspicionOutcome, 'waiting'>,
+    by?: string,
+  ): void {
+    if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
+      if (outcome !== 'failed') return;
+      const name = this.#roster.name(slot);
+      this.failed(nowMs, name, by ?? name);
+      return;
+    }
+    this.#hasUnnamed = true;
+    suspicion.outcome = outcome;
+    suspicion.endMs = nowMs;
+    suspicion.endedBy = by;
+  }
+
+  /**
+   * Call this before members are removed, because their slots are used again. Until then the log reads no
+   * names: in a storm of suspicions it forgets nearly all of them sooner.
+   */
+  keepNames(): void {
+    if (!this.#hasUnnamed) return;
+    this.#hasUnnamed = false;
+    for (const entry of this.#entries)
+      if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#roster.name(entry.slot);
+  }
+
+  /** A member was declared dead without a suspicion here. */
+  failed(nowMs: number, name: string, by: string): void {
+    this.#add(name, by, nowMs);
+  }
+
+  /** All suspicions, the latest first. */
+  list(nowMs: number): readonly SuspicionRecord[] {
+    const records: SuspicionRecord[] = [];
+    for (let n = this.#count - 1; n >= Math.max(0, this.#count - SUSPICIONS_KEPT); n--) {
+      const record = this.#recordAt((n % SUSPICIONS_KEPT) * STRIDE);
+      if (nowMs - record.startMs < SUSPICION_KEPT_MS) records.push(record);
+    }
+    return records;
+  }
+
+  #add(entry: Suspicion | string, by: string, heardMs: number): void {
+    // An array that grows step by step leaves twice its size as garbage.
+    if (this.#count === 0) this.#entries = new Array(SUSPICIONS_KEPT * STRIDE).fill('');
+    const at = (this.#count++ % SUSPICIONS_KEPT) * STRIDE;
+    this.#entries[at] = entry;
+    this.#entries[at + 1] = by;
+    this.#entries[at + 2] = heardMs;
+  }
+
+  #recordAt(at: number): SuspicionRecord {
+    const [name, by, startMs] = this.#entries.slice(at, at + STRIDE) as [Suspicion | string, string, number];
+    if (typeof name !== 'string') return this.#recordOf(name);
+    const step: SuspicionStep = { atMs: startMs, kind: 'failed', by, leftMs: 0 };
+    return { name, startMs, longestMs: 0, shortestMs: 0, outcome: 'failed', steps: [step] };
+  }
+
+  #recordOf(suspicion: Suspicion): SuspicionRecord {
+    const { slot, startMs, accuser: by, minMs: shortestMs, longestMs } = suspicion;
+    const name = suspicion.name || this.#roster.name(slot);
+    const { steps: confirmations = [], outcome, endMs, endedBy } = suspicion;
+    const kind = by === this.#self ? 'unanswered' : 'suspected';
+    const steps: SuspicionStep[] = [{ atMs: startMs, kind, by, leftMs: Math.ceil(longestMs) }, ...confirmations];
+    if (outcome !== 'waiting') steps.push({ atMs: endMs, kind: outcome, by: endedBy ?? name, leftMs: 0 });
+    return { name, startMs, longestMs, shortestMs, outcome, steps };
+  }
+}

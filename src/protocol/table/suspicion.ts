@@ -1,0 +1,99 @@
+import { confirmationsWanted, remainingSuspicionMs, suspicionTimeoutMs } from '../base/math.ts';
+import type { SuspicionOutcome, SuspicionStep } from './suspicion-log.ts';
+
+export interface SuspicionLimits {
+  readonly suspicionMult: number;
+  readonly suspicionMaxTimeoutMult: number;
+  readonly probeIntervalMs: number;
+}
+
+/**
+ * A running suspicion: who accuses, and when it ends if nobody refutes (protocol §12). It has no timer
+ * itself. The engine schedules `deadlineMs`, and ignores timers whose token is not `token`.
+ *
+ * Invariants: confirmations <= wanted. There are at most wanted + 1 accusers. deadlineMs is never before the
+ * start plus minMs, and confirmations only bring it closer.
+ */
+export class Suspicion {
+  readonly startMs: number;
+  readonly minMs: number;
+  readonly maxMs: number;
+  /**
+   * Number of confirmations that reduce the duration to its minimum. 0 = it is at its minimum from the start.
+   */
+  readonly wanted: number;
+  readonly accuser: string;
+  /** The members that have confirmed it. */
+  #others: Set<string> | undefined;
+  #confirmations = 0;
+  #deadlineMs: number;
+  /** Token of the timer for the end. Set by whoever schedules it. */
+  token = 0;
+  /**
+   * Token of the timer for the next reminder to the suspect. 0 = none, because everybody hears of the
+   * suspicion.
+   */
+  remindToken = 0;
+  /**
+   * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
+   * followed.
+   */
+  slot = -1;
+  name = '';
+  number = 0;
+  steps: SuspicionStep[] | undefined;
+  outcome: SuspicionOutcome = 'waiting';
+  endMs = 0;
+  endedBy: string | undefined;
+  /** The deadline was postponed once because this process had stood still (protocol §12.3). */
+  isPostponed = false;
+  /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
+  isOwn = false;
+
+  /**
+   * `n` is the number of table entries of any status. `accuser` does not count as a confirmation. With
+   * `fixedMs` the duration does not depend on n and the confirmations (fast profile).
+   */
+  constructor(startMs: number, accuser: string, n: number, limits: SuspicionLimits, fixedMs?: number) {
+    this.startMs = startMs;
+    this.wanted = fixedMs === undefined ? confirmationsWanted(limits.suspicionMult, n) : 0;
+    this.minMs = fixedMs ?? suspicionTimeoutMs(limits.suspicionMult, n, limits.probeIntervalMs);
+    this.maxMs = fixedMs ?? this.minMs * limits.suspicionMaxTimeoutMult;
+    this.accuser = accuser;
+    this.#deadlineMs = startMs + Math.ceil(this.longestMs);
+  }
+
+  /** Its duration if nobody confirms it. */
+  get longestMs(): number {
+    return this.wanted < 1 ? this.minMs : this.maxMs;
+  }
+
+  /** When to declare the member dead, in whole ms. */
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  get confirmations(): number {
+    return this.#confirmations;
+  }
+
+  /**
+   * Adds an accuser. Returns true when it counts. Then the deadline has come closer, and the accusation
+   * should be passed on.
+   */
+  confirm(nowMs: number, accuser: string): boolean {
+    if (this.#confirmations >= this.wanted || accuser === this.accuser || this.#others?.has(accuser)) return false;
+    this.#others ??= new Set();
+    this.#others.add(accuser);
+    this.#confirmations++;
+    const left = remainingSuspicionMs(this.#confirmations, this.wanted, nowMs - this.startMs, this.minMs, this.maxMs);
+    this.#deadlineMs = Math.min(this.#deadlineMs, nowMs + Math.max(0, Math.ceil(left)));
+    return true;
+  }
+
+  /** Postpones the deadline once, to `untilMs`. */
+  postpone(untilMs: number): void {
+    this.isPostponed = true;
+    this.#deadlineMs = untilMs;
+  }
+}

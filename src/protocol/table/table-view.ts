@@ -1,0 +1,473 @@
+import { internerEntry } from '../../kernels/arenas/interner.ts';
+import { metaAt, metaEnd, startOf } from '../../kernels/arenas/profile.ts';
+import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.ts';
+import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
+import { type Address, plainIp, sameHost } from '../../util/address.ts';
+import { latin1 } from '../../util/bytes.ts';
+import { EXT, STATUS, type Status } from '../../wire/constants.ts';
+import { encodeAlive } from '../../wire/messages.ts';
+import type { MemberInfo } from '../base/types.ts';
+import {
+  type NameTexts,
+  namesByAddress,
+  type Profiles,
+  profilesOf,
+  stringLength,
+  stringOffset,
+  textsOf,
+} from './interned.ts';
+import { type NamePositions, positionsOf } from './name-positions.ts';
+import { Summary } from './summary.ts';
+import type { Strangers } from './unverified-members.ts';
+
+/** There is always room for the addresses of this many members. */
+const ADDRESSES_MIN = 4096;
+
+/** So many IPs are looked up in the table each second. For more of them a map is made. */
+const SEARCHES_MAX = 8;
+
+/** Usual bytes of a name and a profile, and how many more all rows may have together. */
+const USUAL_BYTES = 64;
+const LONG_BYTES = 1048576;
+
+const NO_META = new Uint8Array(0);
+
+/**
+ * Reads the member table. Only here does the engine know the layout of a row. It changes nothing that
+ * others can see, and copies or decodes nothing until it is asked to.
+ */
+export class Roster {
+  readonly #kernels: EngineKernels;
+  readonly #strangers: Strangers;
+  /** Members that were found by address. Checked again before use. */
+  readonly #nameByAddress: Map<number | string, number>;
+  /** Addresses of nodes that are no members (noteGuest). */
+  readonly #guests = new Set<number | string>();
+  /**
+   * The last address without a living member, the change count of the table at that time, and who was there.
+   * It can come again with each of the many messages in a datagram.
+   */
+  #searched: Address | undefined;
+  #searchedAt = -1;
+  #found = -1;
+  readonly #positions: NamePositions;
+  readonly #texts: NameTexts;
+  readonly #profiles: Profiles;
+  readonly #slotByHost = new Summary(this, () => this.#hosts());
+  /** Searches by IP in the second that began at #secondMs. */
+  #searches = 0;
+  #secondMs = Number.NEGATIVE_INFINITY;
+  /** The table's memory, and a view of it. To ask the view for its buffer is slow. */
+  #arena: Arena;
+  #f64: Float64Array;
+
+  constructor(kernels: EngineKernels, strangers: Strangers) {
+    this.#kernels = kernels;
+    this.#strangers = strangers;
+    this.#positions = positionsOf(kernels.names);
+    this.#texts = textsOf(kernels.names);
+    this.#nameByAddress = namesByAddress(kernels.names);
+    this.#profiles = profilesOf(kernels.profiles);
+    this.#arena = kernels.table.arena;
+    this.#f64 = new Float64Array(kernels.table.arena);
+  }
+
+  /** Number of entries of any status: n in the formulas. */
+  get count(): number {
+    return this.#word(HEADER.live);
+  }
+  get aliveCount(): number {
+    return this.#word(TABLE.aliveCount);
+  }
+  /** Slot of the local member, -1 before start. */
+  get selfSlot(): number {
+    return this.#word(TABLE.selfSlot) - 1;
+  }
+  /** True when another member is alive. */
+  get hasCompany(): boolean {
+    const { aliveCount } = this;
+    if (aliveCount !== 1) return aliveCount > 1;
+    const self = this.selfSlot;
+    return self < 0 || this.status(self) !== STATUS.alive;
+  }
+  /** True when there is somebody to probe: an alive or suspected member other than ourselves. */
+  get hasTargets(): boolean {
+    return this.hasCompany || this.#word(TABLE.suspectCount) > 0;
+  }
+
+  isUsed(slot: number): boolean {
+    return this.#row(slot, ROW.nameId) !== 0;
+  }
+  /**
+   * Tells apart the members, and the lives of a member, that use a slot one after the other; 0 for a free
+   * slot. Whoever keeps a slot beyond the present turn must keep this too. Interned ids do not serve: like
+   * slots, they are reused as soon as their member is removed.
+   */
+  generation(slot: number): number {
+    return this.isUsed(slot) ? (this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1 : 0;
+  }
+  nameId(slot: number): number {
+    return this.#row(slot, ROW.nameId);
+  }
+  /** Changes whenever the address, the metadata, the versions or the layers of the member change. */
+  profileId(slot: number): number {
+    return this.#row(slot, ROW.profileId);
+  }
+  incarnation(slot: number): number {
+    return this.#row(slot, ROW.incarnation);
+  }
+  status(slot: number): Status {
+    return this.#kernels.table.u8[this.#at(slot) + ROW.status] as Status;
+  }
+  /** Extension word; 0 when the member has never sent one. */
+  ext(slot: number): number {
+    return this.#row(slot, ROW.ext);
+  }
+  /** The layers that the member runs: bit n = the layer with id n. Also 0 when we do not know. */
+  layers(slot: number): number {
+    const { profiles } = this.#kernels;
+    const at = stringOffset(profiles, this.#row(slot, ROW.profileId));
+    return at === 0 ? 0 : (profiles.u32[(at + PROFILE.layers) >>> 2] as number);
+  }
+  isSelf(slot: number): boolean {
+    return ((this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.self) !== 0;
+  }
+  statusSinceMs(slot: number): number {
+    const { table } = this.#kernels;
+    if (this.#arena !== table.arena) {
+      this.#arena = table.arena;
+      this.#f64 = new Float64Array(table.arena);
+    }
+    return this.#f64[(this.#at(slot) + ROW.statusSinceMs) >>> 3] as number;
+  }
+
+  /** True when somebody claims other metadata of the member (ROW_FLAG.disputed). Clears the flag. */
+  takeDispute(slot: number): boolean {
+    const { u8 } = this.#kernels.table;
+    const at = this.#at(slot) + ROW.flags;
+    const flags = u8[at] as number;
+    u8[at] = flags & ~ROW_FLAG.disputed;
+    return (flags & ROW_FLAG.disputed) !== 0;
+  }
+
+  /** Encodes an alive message with everything that we know about a member. */
+  encodeAlive(out: Uint8Array, at: number, slot: number): number {
+    const { address, vsn } = this.#profiles.of(this.#row(slot, ROW.profileId));
+    const meta = this.meta(slot);
+    return encodeAlive(out, at, {
+      incarnation: this.incarnation(slot),
+      node: this.nameBytes(slot),
+      addr: address.ip,
+      port: address.port,
+      meta: meta.length === 0 ? null : meta,
+      vsn: Uint8Array.from(vsn),
+      ext: this.ext(slot),
+      layers: this.layers(slot),
+      startedMs: this.startedMs(slot),
+    });
+  }
+
+  /** Bytes of the name; a view, valid until the table changes. */
+  nameBytes(slot: number): Uint8Array {
+    return this.#kernels.names.bytes(this.nameId(slot));
+  }
+  name(slot: number): string {
+    return this.#texts.of(this.nameId(slot));
+  }
+  /** The text of a name in a message. For the names of members it is kept. */
+  textAt(bytes: Uint8Array, at: number, length: number): string {
+    return this.#texts.at(bytes, at, length);
+  }
+  /** Position of the member on the ring: `ringPosition()` of its name. */
+  ringPosition(slot: number): number {
+    return this.#positions.of(this.nameId(slot));
+  }
+  /** Slot of a name, -1 when unknown. */
+  find(name: Uint8Array): number {
+    return this.#kernels.table.find(name);
+  }
+
+  /** Highest protocol version that the member understands. */
+  protocolMax(slot: number): number {
+    const { profiles } = this.#kernels;
+    const at = stringOffset(profiles, this.#row(slot, ROW.profileId));
+    return at === 0 ? 0 : (profiles.u8[at + PROFILE.vsn + 1] as number);
+  }
+
+  /** False for a member that we know only from a push/pull without its address. It cannot be reached. */
+  hasAddress(slot: number): boolean {
+    const { profiles } = this.#kernels;
+    const at = stringOffset(profiles, this.#row(slot, ROW.profileId));
+    return at !== 0 && profiles.u8[at + PROFILE.ipLength] !== 0;
+  }
+
+  /** True for another member that announced the fast profile and has an address, whatever its status. */
+  isFastPeer(slot: number): boolean {
+    const isFast = this.isUsed(slot) && (this.ext(slot) & EXT.fast) !== 0;
+    return isFast && !this.isSelf(slot) && this.hasAddress(slot) && !this.#strangers.isDoubtful(slot);
+  }
+
+  /**
+   * The first slot from `from` on whose member announced the fast profile, whatever its status; -1 when there
+   * is none. It passes over others in a short loop: a hundred thousand invented members must not stop us.
+   */
+  nextFast(from: number): number {
+    const { rowsOffset, u32 } = this.#kernels.table;
+    const end = this.slotsEnd;
+    let at = (rowsOffset + from * ROW.stride) >>> 2;
+    for (let slot = from; slot < end; slot++, at += ROW.stride >>> 2) {
+      const isUsed = u32[at + (ROW.nameId >>> 2)] !== 0;
+      if (isUsed && ((u32[at + (ROW.ext >>> 2)] as number) & EXT.fast) !== 0) return slot;
+    }
+    return -1;
+  }
+
+  /** Address of the member. All engines of the thread share the object: do not change it. */
+  address(slot: number): Address {
+    return this.#profiles.of(this.#row(slot, ROW.profileId)).address;
+  }
+
+  /** A copy of the metadata. Members without metadata share one empty array. */
+  meta(slot: number): Uint8Array {
+    const { profiles } = this.#kernels;
+    const id = this.#row(slot, ROW.profileId);
+    const at = stringOffset(profiles, id);
+    if (at === 0) return NO_META;
+    const start = metaAt(profiles.u8, at);
+    const end = metaEnd(profiles.u8, at, stringLength(profiles, id));
+    return end === start ? NO_META : profiles.u8.slice(start, end);
+  }
+
+  /** When the member's process started, ms since 1970 by its own clock; 0 when we do not know. */
+  startedMs(slot: number): number {
+    const { profiles } = this.#kernels;
+    const id = this.#row(slot, ROW.profileId);
+    const at = stringOffset(profiles, id);
+    return at === 0 ? 0 : startOf(profiles.u8, at, stringLength(profiles, id));
+  }
+
+  /** A copy of everything that we know about a member. */
+  info(slot: number, name = this.name(slot)): MemberInfo {
+    const { u8, u32 } = this.#kernels.table;
+    const at = this.#at(slot);
+    const ext = u32[(at + ROW.ext) >>> 2] as number;
+    const { address, vsn } = this.#profiles.of(u32[(at + ROW.profileId) >>> 2] as number);
+    return {
+      name,
+      address,
+      meta: this.meta(slot),
+      incarnation: u32[(at + ROW.incarnation) >>> 2] as number,
+      status: u8[at + ROW.status] as Status,
+      stalled: (ext & EXT.stalled) !== 0,
+      extended: (ext & EXT.present) !== 0,
+      replicates: (ext & EXT.state) !== 0,
+      unpacks: (ext & EXT.packed) !== 0,
+      vsn,
+      statusSinceMs: this.statusSinceMs(slot),
+      startedMs: this.startedMs(slot),
+    };
+  }
+
+  /** Name of the member at an address, '' when there is none. */
+  nameAt(address: Address): string {
+    const slot = this.slotAt(address);
+    return slot < 0 ? '' : this.name(slot);
+  }
+
+  /**
+   * A layer deals with a node at this address that is no member. Without this, each of its packets would cost
+   * a search through all members.
+   */
+  noteGuest(address: Address, isHere: boolean): void {
+    if (isHere) this.#guests.add(addressKey(address));
+    else this.#guests.delete(addressKey(address));
+  }
+
+  /**
+   * Slot of the member at an address, -1 when there is none. A member that has failed or left counts only
+   * when no other one is there now. Sockets report IPv4 peers with 4 bytes, but members may announce 16
+   * (protocol §9.1).
+   */
+  slotAt(address: Address): number {
+    const { changeCount } = this;
+    if (address === this.#searched && changeCount === this.#searchedAt) return this.#found;
+    const known = this.recentSlotAt(address);
+    if (known >= 0) return known;
+    const key = addressKey(address);
+    if (this.#guests.has(key)) return -1;
+    let found = -1;
+    for (let slot = this.#nextLike(0, address); slot >= 0; slot = this.#nextLike(slot + 1, address)) {
+      if (!this.#isAt(slot, address)) continue;
+      found = slot;
+      if (this.status(slot) > STATUS.suspect) continue;
+      if (this.#nameByAddress.size >= Math.max(ADDRESSES_MIN, this.#kernels.names.capacity))
+        this.#nameByAddress.clear();
+      this.#nameByAddress.set(key, this.nameId(slot));
+      return slot;
+    }
+    this.#searched = address;
+    this.#searchedAt = changeCount;
+    this.#found = found;
+    return found;
+  }
+
+  /**
+   * The first slot from `from` on whose address ends with the same bytes in its IP and its port; -1 when
+   * there is none. The loop makes no calls, because each packet of a stranger may need it.
+   */
+  #nextLike(from: number, { ip, port }: Address): number {
+    const { profiles, table } = this.#kernels;
+    const { u8, u32 } = profiles;
+    const rows = table.u32;
+    const entries = internerEntry(u32, 1) + (INTERNER_ENTRY.offset >>> 2);
+    const heap = internerEntry(u32, profiles.capacity + 1) << 2;
+    const last = ip[ip.length - 1];
+    const end = this.slotsEnd;
+    for (let slot = from, row = (this.#at(from) + ROW.profileId) >>> 2; slot < end; slot++, row += ROW.stride >>> 2) {
+      const id = rows[row] as number;
+      if (id === 0) continue;
+      const at = heap + (u32[entries + (id - 1) * (INTERNER_ENTRY.stride >>> 2)] as number);
+      const ipEnd = at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
+      if (u8[ipEnd - 1] === last && u8[at + PROFILE.port + 1] === (port & 255)) return slot;
+    }
+    return -1;
+  }
+
+  /** The same without a search: -1 also when nobody has asked for this address lately. */
+  recentSlotAt(address: Address): number {
+    const slot = this.#slotOf(this.#nameByAddress.get(addressKey(address)) ?? 0);
+    return slot >= 0 && this.#isAt(slot, address) && this.status(slot) <= STATUS.suspect ? slot : -1;
+  }
+
+  /** Slot of the member with this name id, -1 when there is none. */
+  #slotOf(nameId: number): number {
+    const { slotOfOffset, u32 } = this.#kernels.table;
+    return nameId < this.#word(TABLE.nameCapacity) ? (u32[(slotOfOffset >>> 2) + nameId] as number) - 1 : -1;
+  }
+
+  #isAt(slot: number, address: Address): boolean {
+    const { profiles } = this.#kernels;
+    const at = this.isUsed(slot) ? stringOffset(profiles, this.#row(slot, ROW.profileId)) : 0;
+    if (at === 0) return false;
+    const { u8 } = profiles;
+    const { ip, port } = address;
+    if ((((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number)) !== port) return false;
+    // An IPv4 address can also have 16 bytes.
+    if (u8[at + PROFILE.ipLength] !== ip.length) return sameHost(this.address(slot).ip, ip);
+    // Most addresses differ in their last byte.
+    for (let i = ip.length - 1; i >= 0; i--) if (u8[at + PROFILE.ip + i] !== ip[i]) return false;
+    return true;
+  }
+
+  /** Name of the only member with this IP; '' when there is none or several. */
+  nameAtIp(nowMs: number, ip: Uint8Array): string {
+    const slot = this.#slotAtHost(nowMs, ip) ?? -1;
+    const isThere = slot >= 0 && this.isUsed(slot) && sameHost(this.address(slot).ip, ip);
+    return isThere ? this.name(slot) : '';
+  }
+
+  /** True when a member has this IP. */
+  hasHost(nowMs: number, ip: Uint8Array): boolean {
+    return this.#slotAtHost(nowMs, ip) !== undefined;
+  }
+
+  /**
+   * The slot of the only member with this IP, -1 when several have it. A search is ten times cheaper than
+   * making the map, but strangers may ask for any number of them.
+   */
+  #slotAtHost(nowMs: number, ip: Uint8Array): number | undefined {
+    const key = hostKey(ip, 0, ip.length);
+    if (nowMs - this.#secondMs >= 1000) {
+      this.#secondMs = nowMs;
+      this.#searches = 0;
+    }
+    if (++this.#searches > SEARCHES_MAX) return this.#slotByHost.read(nowMs).get(key);
+    let found: number | undefined;
+    for (let slot = 0; slot < this.slotsEnd; slot++) {
+      if (this.#host(slot) === key) found = found === undefined ? slot : -1;
+    }
+    return found;
+  }
+
+  /** The IP of a slot as a key; undefined when there is none. */
+  #host(slot: number): number | string | undefined {
+    const { profiles } = this.#kernels;
+    const at = this.isUsed(slot) ? stringOffset(profiles, this.#row(slot, ROW.profileId)) : 0;
+    if (at === 0) return undefined;
+    return hostKey(profiles.u8, at + PROFILE.ip, profiles.u8[at + PROFILE.ipLength] as number);
+  }
+
+  /**
+   * The slot of the only member with each IP, -1 where several have it. Streams come from other ports, so the
+   * port does not help.
+   */
+  #hosts(): Map<number | string, number> {
+    const hosts = new Map<number | string, number>();
+    for (let slot = 0; slot < this.slotsEnd; slot++) {
+      const key = this.#host(slot);
+      if (key !== undefined) hosts.set(key, hosts.has(key) ? -1 : slot);
+    }
+    return hosts;
+  }
+
+  /** True when names and metadata together are much longer than usual, so that work on many rows is slow. */
+  get hasLongRows(): boolean {
+    const { names, profiles } = this.#kernels;
+    const bytes = (names.u32[INTERNER.heapTop >>> 2] as number) + (profiles.u32[INTERNER.heapTop >>> 2] as number);
+    return bytes > USUAL_BYTES * (names.u32[HEADER.live >>> 2] as number) + LONG_BYTES;
+  }
+
+  /** A number that changes whenever the table changes. */
+  get changeCount(): number {
+    return this.#word(HEADER.changeCount);
+  }
+
+  /**
+   * All slots are below this number; check each with isUsed(). This order is the order in memory, so it is
+   * faster than the probe order.
+   */
+  get slotsEnd(): number {
+    return this.#word(TABLE.rowTop);
+  }
+
+  /** A copy of the slots in use, in probe order. */
+  slots(): Uint32Array {
+    const { table } = this.#kernels;
+    const first = table.orderOffset >>> 2;
+    return table.u32.slice(first, first + this.count);
+  }
+
+  #at(slot: number): number {
+    return this.#kernels.table.rowsOffset + slot * ROW.stride;
+  }
+  #row(slot: number, field: number): number {
+    return this.#kernels.table.u32[(this.#at(slot) + field) >>> 2] as number;
+  }
+  #word(offset: number): number {
+    return this.#kernels.table.u32[offset >>> 2] as number;
+  }
+}
+
+/** A key for an IP. Both forms of an IPv4 address have the same key. */
+function hostKey(bytes: Uint8Array, at: number, length: number): number | string {
+  if (length === 4) {
+    // A signed number, which V8 stores as a small integer. This is calculated for each member of a table with
+    // up to a hundred thousand.
+    return (
+      ((bytes[at] as number) << 24) |
+      ((bytes[at + 1] as number) << 16) |
+      ((bytes[at + 2] as number) << 8) |
+      (bytes[at + 3] as number)
+    );
+  }
+  const ip = plainIp(bytes.subarray(at, at + length));
+  return ip.length === 4 ? hostKey(ip, 0, 4) : latin1(ip);
+}
+
+/** A key for an address. Both forms of an IPv4 address have the same key. */
+function addressKey({ ip, port }: Address): number | string {
+  // Arithmetic, because the key has up to 48 bits.
+  if (ip.length === 4) return (hostKey(ip, 0, 4) as number) * 65536 + port;
+  const plain = plainIp(ip);
+  return plain.length === 4 ? addressKey({ ip: plain, port }) : `${port} ${latin1(plain)}`;
+}

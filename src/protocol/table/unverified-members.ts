@@ -1,0 +1,184 @@
+import { type EngineKernels, PICK } from '../../kernels/contract.ts';
+import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
+
+/** We become wary when this many more probes of strangers fail than succeed. */
+const WARY_FROM = 3;
+const SCORE_MAX = 8;
+/** There is always room for this many strangers, if the table has room at all. */
+const ROOM_MIN = 1024;
+/** How many strangers make room for others at a time, and how often, ms. It costs up to 10 ms. */
+const EVICTED = 64;
+const EVICTION_PAUSE_MS = 100;
+/** While we are wary: probes of strangers per protocol period, in addition to the regular probe. */
+export const STRANGERS_PER_PERIOD = 16;
+
+/**
+ * Strangers are members that others told us of, and that we have never heard ourselves. In a new cluster
+ * nearly all members are strangers, and all of them answer. But anybody can tell us of a hundred thousand
+ * members that do not exist. Then probes and gossip would go to them, and a real failure would be found only
+ * after hours.
+ *
+ * So when strangers do not answer, we become wary. Then regular probes, gossip and exchanges of state use
+ * only members that we have heard, and strangers are probed separately. A member that answers is no stranger
+ * any more.
+ */
+export class Strangers {
+  readonly #kernels: EngineKernels;
+  /** Strangers that did not answer, minus those that did, within limits. */
+  #score = 0;
+  #isWary = false;
+  /** Number of members that we have heard. Counted once a period while we are wary. */
+  #heard = 0;
+  #watch: (() => void) | undefined;
+  #evictedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(kernels: EngineKernels) {
+    this.#kernels = kernels;
+  }
+
+  /** `watch` is called when we become wary, and when that ends. */
+  onWary(watch: () => void): void {
+    this.#watch = watch;
+  }
+
+  /** True while most strangers do not answer. */
+  get isWary(): boolean {
+    return this.#isWary;
+  }
+
+  /** A PICK bit for sample(). While we are wary it selects only members that we have heard. */
+  get pick(): number {
+    return this.#isWary ? PICK.heardFirst : 0;
+  }
+
+  /** The number of members for all calculations. While we are wary, at most half of them may be strangers. */
+  get memberCount(): number {
+    const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
+    return this.#isWary ? Math.min(count, 2 * this.#heard) : count;
+  }
+
+  /** The most members that we may know. While we are wary, strangers get a quarter of the room. */
+  membersMax(configured: number): number {
+    if (!this.#isWary) return configured;
+    return Math.min(configured, this.#heard + Math.max(ROOM_MIN, configured >> 2));
+  }
+
+  /**
+   * True for a member that probably does not exist: we have never heard it, and most such members do not
+   * answer.
+   */
+  isDoubtful(slot: number): boolean {
+    return this.#isWary && this.isStranger(slot);
+  }
+
+  isStranger(slot: number): boolean {
+    return ((this.#kernels.table.u8[this.#flagsAt(slot)] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) === 0;
+  }
+
+  /** A member answered or sent something. It is no stranger any more. */
+  onHeard(slot: number): void {
+    const { u8 } = this.#kernels.table;
+    const at = this.#flagsAt(slot);
+    u8[at] = (u8[at] as number) | ROW_FLAG.heard;
+    this.#heard++;
+    this.#rate(-1);
+  }
+
+  /** We may never hear this member, but others do: those of its zone, or its neighbours on the ring. */
+  vouchFor(slot: number): void {
+    const { u8 } = this.#kernels.table;
+    const at = this.#flagsAt(slot);
+    u8[at] = (u8[at] as number) | ROW_FLAG.heard;
+  }
+
+  /** There was no stranger among some random members. */
+  onNoneFound(): void {
+    this.#rate(-1);
+  }
+
+  /** A member did not answer a probe. */
+  onSilence(slot: number): void {
+    if (this.isStranger(slot)) this.#rate(1);
+  }
+
+  /**
+   * True when strangers may make room for others in a full table. Otherwise nobody could join until they are
+   * forgotten.
+   */
+  mayEvict(nowMs: number): boolean {
+    return this.#isWary && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;
+  }
+
+  /** Strangers that should go now. Call MemberTable.nextProbe() when they are dead: it removes them. */
+  toEvict(nowMs: number): Uint32Array {
+    this.#evictedMs = nowMs;
+    const { table } = this.#kernels;
+    const count = table.u32[HEADER.live >>> 2] as number;
+    // Dead members are removed at the end of the probe list.
+    table.u32[TABLE.probeIndex >>> 2] = count;
+    const first = table.orderOffset >>> 2;
+    // The list is in random order.
+    return table.u32.slice(first, first + Math.min(count, EVICTED)).filter((slot) => this.isStranger(slot));
+  }
+
+  /** This stranger has just been declared dead. It need not be remembered, so its row can be used again. */
+  forget(slot: number): void {
+    const { arena, rowsOffset } = this.#kernels.table;
+    new Float64Array(arena)[(rowsOffset + slot * ROW.stride + ROW.statusSinceMs) >>> 3] = -1;
+  }
+
+  /** While we are wary, moves the walk of probes past the next strangers. Returns their number. */
+  skipDoubtful(): number {
+    if (!this.#isWary) return 0;
+    const { orderOffset, u32 } = this.#kernels.table;
+    const count = u32[HEADER.live >>> 2] as number;
+    const first = u32[TABLE.probeIndex >>> 2] as number;
+    let next = first;
+    while (next < count && this.isStranger(u32[(orderOffset >>> 2) + next] as number)) next++;
+    u32[TABLE.probeIndex >>> 2] = next;
+    return next - first;
+  }
+
+  /** A protocol period begins. */
+  tick(): void {
+    if (this.#isWary) this.countHeard();
+  }
+
+  /** The number of members that we have heard, ourselves included. */
+  countHeard(): number {
+    const { table } = this.#kernels;
+    this.#heard = 0;
+    const end = table.rowsOffset + (table.u32[TABLE.rowTop >>> 2] as number) * ROW.stride;
+    for (let at = table.rowsOffset; at < end; at += ROW.stride) {
+      if (((table.u8[at + ROW.flags] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) !== 0) this.#heard++;
+    }
+    return this.#heard;
+  }
+
+  #rate(change: number): void {
+    this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + change));
+    const wasWary = this.#isWary;
+    // We stay wary until the score is back at 0, so that a real member among the invented ones changes
+    // nothing.
+    this.#isWary = this.#score >= WARY_FROM || (wasWary && this.#score > 0);
+    if (this.#isWary === wasWary) return;
+    if (this.#isWary) this.#becomeWary();
+    this.#watch?.();
+  }
+
+  /** By now the queue is full of news of invented members, before the news of real ones. */
+  #becomeWary(): void {
+    this.countHeard();
+    const { queue, table } = this.#kernels;
+    const entries = queue.u32[QUEUE.entryTop >>> 2] as number;
+    for (let i = 0; i < entries; i++) {
+      const nameId = queue.u32[(queue.entriesOffset + i * QUEUE_ENTRY.stride + QUEUE_ENTRY.key) >>> 2] as number;
+      const slot = table.slotOf(nameId);
+      if (slot >= 0 && this.isStranger(slot)) queue.invalidate(nameId);
+    }
+  }
+
+  #flagsAt(slot: number): number {
+    return this.#kernels.table.rowsOffset + slot * ROW.stride + ROW.flags;
+  }
+}

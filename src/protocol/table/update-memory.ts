@@ -1,0 +1,79 @@
+import type { RecentNews } from '../layer.ts';
+
+/** This many changes of members are remembered, and as many broadcasts. */
+export const NEWS_KEPT = 64;
+
+/** Values of a change: its kind, the name of the member, when we heard it, and `more`. */
+const STRIDE = 4;
+const REST_OF_RING = Array.from({ length: (NEWS_KEPT - 1) * STRIDE }, () => '');
+type Change = [kind: Exclude<RecentNews['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
+
+/** The latest news that this member has received, with their times. */
+export class NewsMemory {
+  /**
+   * These are rings: entry n is at index n modulo NEWS_KEPT. A change is STRIDE values and no object, because
+   * each member notes each change of each other one.
+   */
+  #changes: (string | number)[] = [];
+  readonly #broadcasts: RecentNews[] = [];
+  #changeCount = 0;
+  #broadcastCount = 0;
+  /** When a change was last not remembered. */
+  #forgottenMs = Number.NEGATIVE_INFINITY;
+  /** When a living member last joined, failed or left. */
+  changedMs = 0;
+
+  /** `more` is the change in the number of living members. */
+  noteChange(nowMs: number, kind: Change[0], about: string, more: number): void {
+    if (more !== 0) this.changedMs = nowMs;
+    // The first change is our own start. Many simulated members never see another one.
+    if (this.#changeCount === 1) this.#changes = this.#changes.concat(REST_OF_RING);
+    const at = (this.#changeCount++ % NEWS_KEPT) * STRIDE;
+    this.#changes[at] = kind;
+    this.#changes[at + 1] = about;
+    this.#changes[at + 2] = nowMs;
+    this.#changes[at + 3] = more;
+  }
+
+  /** Notes one of so many changes that it will not be remembered. */
+  noteOneOfMany(nowMs: number, more: number): void {
+    if (more !== 0) this.changedMs = nowMs;
+    this.#forgottenMs = nowMs;
+  }
+
+  /** Call this when our program sends a broadcast, or when one arrives for the first time. */
+  noteBroadcast(nowMs: number, id: string, from: string): void {
+    this.#broadcasts[this.#broadcastCount++ % NEWS_KEPT] = { kind: 'broadcast', about: from, id, heardMs: nowMs };
+  }
+
+  /** All news, the latest first. */
+  list(): RecentNews[] {
+    const news: RecentNews[] = [];
+    for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - NEWS_KEPT); n--) {
+      const [kind, about, heardMs] = this.#change(n);
+      news.push({ kind, about, id: '', heardMs });
+    }
+    return [...news, ...this.#broadcasts].sort((a, b) => b.heardMs - a.heardMs);
+  }
+
+  /**
+   * The changes of the list of living members since `ms`, the latest first. Returns undefined when there were
+   * too many.
+   */
+  changesSince(ms: number): { readonly about: string; readonly more: number }[] | undefined {
+    if (this.#forgottenMs >= ms) return undefined;
+    const found: { about: string; more: number }[] = [];
+    for (let n = this.#changeCount - 1; n >= 0; n--) {
+      if (n < this.#changeCount - NEWS_KEPT) return undefined;
+      const [, about, heardMs, more] = this.#change(n);
+      if (heardMs < ms) break;
+      if (more !== 0) found.push({ about, more });
+    }
+    return found;
+  }
+
+  #change(n: number): Change {
+    const at = (n % NEWS_KEPT) * STRIDE;
+    return this.#changes.slice(at, at + STRIDE) as Change;
+  }
+}

@@ -1,0 +1,45 @@
+import type { Address } from '../../util/address.ts';
+import type { ZoneBytes } from '../base/stats.ts';
+import { ZONES_MAX, type Zones } from '../zones/zones.ts';
+import type { Roster } from './table-view.ts';
+
+/**
+ * Counts what this member sends to the other zones and gets from there: packets, and the streams that it
+ * opened.
+ */
+export class ZoneTraffic {
+  readonly #roster: Roster;
+  readonly #zones: Zones;
+  readonly #byZone: Record<string, ZoneBytes>;
+
+  /** Writes to `byZone`. */
+  constructor(roster: Roster, zones: Zones, byZone: Record<string, ZoneBytes>) {
+    this.#roster = roster;
+    this.#zones = zones;
+    this.#byZone = byZone;
+  }
+
+  /** We are about to deal with this member. Afterwards its address is found without a search. */
+  expect(slot: number): void {
+    if (!this.#zones.has(slot)) this.#roster.slotAt(this.#roster.address(slot));
+  }
+
+  count(address: Address, sent: number, received: number): void {
+    const zone = this.#zones.zoneAt(this.#roster.recentSlotAt(address));
+    if (zone === '' || zone === this.#zones.own) return;
+    const bytes = this.#of(zone);
+    bytes.sent += sent;
+    bytes.received += received;
+  }
+
+  #of(zone: string): ZoneBytes {
+    const known = this.#byZone[zone];
+    if (known !== undefined) return known;
+    // Anybody can invent zones.
+    const names = Object.keys(this.#byZone);
+    if (names.length >= ZONES_MAX) for (const name of names) delete this.#byZone[name];
+    const bytes = { sent: 0, received: 0 };
+    this.#byZone[zone] = bytes;
+    return bytes;
+  }
+}

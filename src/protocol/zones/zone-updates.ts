@@ -1,0 +1,87 @@
+import { MESSAGE } from '../../wire/constants.ts';
+import { TIMER } from '../base/timers.ts';
+import type { Outbox } from '../packets/outbox.ts';
+import { NewsBatch } from '../packets/update-batch.ts';
+import type { Context } from '../table/context.ts';
+import type { Zones } from './zones.ts';
+
+/** Pause between two packets to the same relay, ms. News in the meantime is sent together. */
+const PAUSE_MS = 20;
+/**
+ * A relay passes on this many messages in a second, and more for a short time. So a flood in one zone does
+ * not reach the others: they get what changed with the next exchange of lists.
+ */
+const MESSAGES_PER_SECOND = 200;
+const MESSAGES_AT_ONCE = 2000;
+/** So many relays of each other zone get each piece of news, from different relays of ours. */
+const COPIES = 2;
+
+/**
+ * Tells the other zones what happens in ours. Each relay does its part: the name of the member that the news
+ * is about decides which relays send it, and to whom. A receiver treats it like news of its own.
+ */
+export class ZoneNews {
+  readonly #context: Context;
+  readonly #outbox: Outbox;
+  readonly #zones: Zones;
+  /** Waiting news by the slot of its receiver. */
+  readonly #waiting = new Map<number, NewsBatch>();
+  #isPaused = false;
+  /** How many messages we may still pass on, at this time. */
+  #left = MESSAGES_AT_ONCE;
+  #leftMs = 0;
+
+  constructor(context: Context, outbox: Outbox, zones: Zones) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#zones = zones;
+  }
+
+  /** Sends the message bytes[start, end) about a member to the other zones, if that is our part. */
+  pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
+    const { roster, timers } = this.#context;
+    // A suspicion concerns only the member's own zone. News of another zone has come from there.
+    if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
+    const ours = this.#zones.relays(this.#zones.own);
+    const rank = ours.indexOf(roster.selfSlot);
+    if (rank < 0 || !this.#mayPass(timers.nowMs)) return;
+    const first = roster.ringPosition(slot);
+    for (const theirs of this.#zones.others().values()) {
+      for (let copy = 0; copy < Math.min(COPIES, Math.max(ours.length, theirs.length)); copy++) {
+        if ((first + copy) % ours.length !== rank) continue;
+        const to = theirs[(first + copy) % theirs.length] as number;
+        let batch = this.#waiting.get(to);
+        if (batch === undefined) {
+          batch = new NewsBatch();
+          this.#waiting.set(to, batch);
+        }
+        batch.add(bytes, start, end);
+      }
+    }
+    if (this.#waiting.size > 0 && !this.#isPaused) {
+      this.#isPaused = true;
+      timers.schedule(timers.nowMs, TIMER.zoneNews, 0);
+    }
+  }
+
+  #mayPass(nowMs: number): boolean {
+    const earned = ((nowMs - this.#leftMs) / 1000) * MESSAGES_PER_SECOND;
+    this.#left = Math.min(MESSAGES_AT_ONCE, this.#left + earned);
+    this.#leftMs = nowMs;
+    if (this.#left < 1) {
+      this.#context.stats.zoneNewsHeld++;
+      return false;
+    }
+    this.#left--;
+    return true;
+  }
+
+  /** Sends the waiting news, or ends the pause. */
+  tick(nowMs: number): void {
+    this.#isPaused = this.#waiting.size > 0;
+    if (!this.#isPaused) return;
+    for (const [slot, batch] of this.#waiting) batch.send(this.#outbox, [slot]);
+    this.#waiting.clear();
+    this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.zoneNews, 0);
+  }
+}

@@ -1,0 +1,206 @@
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import type { StreamConnection } from '../../util/stream-connection.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { Timeline } from '../time/timeline.ts';
+import type { Network } from './network.ts';
+
+/** Port from which streams come. */
+const CLIENT_PORT = 40_000;
+/** A long message arrives in pieces of this length. */
+const PIECE_BYTES = 65_536;
+
+type Connected = (outcome: StreamConnection | Error) => void;
+
+/** The content of an arrival: bytes, the end of one direction (undefined), or a reset. */
+type Arrival = Uint8Array | Error | undefined;
+
+/**
+ * Opens streams between nodes. The systems of both nodes connect, even while a process is paused. Then each
+ * piece is sent through the network. When a rule of the network drops a piece, it is never repeated: this
+ * direction stays silent, and the deadlines of both sides have to end the stream.
+ */
+export class StreamCourier {
+  readonly #timeline: Timeline;
+  readonly #network: Network;
+
+  constructor(timeline: Timeline, network: Network) {
+    this.#timeline = timeline;
+    this.#network = network;
+  }
+
+  /** `target` is undefined when nobody has this address. */
+  connect(from: SimNode, target: SimNode | undefined, timeoutMs: number, done: Connected): void {
+    const timeline = this.#timeline;
+    const there = target ? this.delay(from, target, 0) : -1;
+    const back = target && there >= 0 ? this.delay(target, from, 0) : -1;
+    const limitMs = timeoutMs * from.msPerTick;
+    if (!target || back < 0 || there + back > limitMs) {
+      timeline.at(limitMs, from, () =>
+        done(new HearsayError('ERR_STREAM_TIMEOUT', `no stream within ${timeoutMs} ms`)),
+      );
+      return;
+    }
+    const brokenSide = this.#network.brokenSide();
+    const ours = new SimStream(
+      this,
+      timeline,
+      from,
+      { ip: target.address.ip, port: target.address.port },
+      brokenSide === 0,
+    );
+    const theirs = new SimStream(this, timeline, target, { ip: from.address.ip, port: CLIENT_PORT }, brokenSide === 1);
+    ours.other = theirs;
+    theirs.other = ours;
+    let isRefused = false;
+    timeline.in(there, {
+      node: target,
+      life: target.life,
+      run: () => {
+        target.traffic.streamsAccepted++;
+        target.driver.accept(theirs);
+      },
+      drop: () => {
+        isRefused = true;
+      },
+    });
+    timeline.at(there + back, from, () => {
+      if (isRefused) {
+        done(systemError('ECONNREFUSED'));
+        return;
+      }
+      from.traffic.streamsOpened++;
+      done(ours);
+    });
+  }
+
+  /** Time for this many bytes, ms; negative when they are lost. */
+  delay(from: SimNode, to: SimNode, lengthBytes: number): number {
+    return this.#network.route(from.name, to.name, 'stream', lengthBytes, this.#timeline.nowMs);
+  }
+}
+
+/** One side of a stream. */
+class SimStream implements StreamConnection {
+  readonly remote: Address;
+  other!: SimStream;
+  readonly #courier: StreamCourier;
+  readonly #timeline: Timeline;
+  readonly #node: SimNode;
+  readonly #life: number;
+  /** The first message of this side breaks off in the middle and ends the stream. */
+  #isBreaking: boolean;
+  /** Pieces on their way to this side, in order. */
+  readonly #arrivals: Arrival[] = [];
+  /** When the last of them arrives. */
+  #lastMs = 0;
+  /** Nothing that this side sends arrives any more. */
+  #isSilent = false;
+  /** This side has sent its last byte. */
+  #isEnded = false;
+  /** This side has closed the stream at once. */
+  #isDestroyed = false;
+  #hasHeardEnd = false;
+  #onData: (chunk: Uint8Array) => void = () => {};
+  #onEnd: (error: Error | undefined) => void = () => {};
+
+  constructor(courier: StreamCourier, timeline: Timeline, node: SimNode, remote: Address, isBreaking: boolean) {
+    this.#courier = courier;
+    this.#timeline = timeline;
+    this.#node = node;
+    this.#life = node.life;
+    this.remote = remote;
+    this.#isBreaking = isBreaking;
+  }
+
+  onData(handler: (chunk: Uint8Array) => void): void {
+    this.#onData = handler;
+  }
+
+  onEnd(handler: (error: Error | undefined) => void): void {
+    this.#onEnd = handler;
+  }
+
+  write(bytes: Uint8Array, sent?: () => void): void {
+    if (this.#isEnded) return;
+    const length = this.#isBreaking ? bytes.length >> 1 : bytes.length;
+    for (let at = 0; at < length; at += PIECE_BYTES) this.#send(bytes.subarray(at, Math.min(length, at + PIECE_BYTES)));
+    if (this.#isBreaking) this.#break();
+    else if (sent && !this.#isSilent) this.#at(this.other.#lastMs, () => this.#isDestroyed || sent());
+  }
+
+  end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#send(undefined);
+  }
+
+  destroy(): void {
+    if (this.#isDestroyed) return;
+    this.end();
+    this.#isDestroyed = true;
+    this.#at(this.#timeline.nowMs, () => {
+      // Most streams have ended by now, and an error is expensive.
+      if (!this.#hasHeardEnd) this.#hearEnd(new HearsayError('ERR_STREAM_FAILED', 'the stream was closed'));
+    });
+  }
+
+  #break(): void {
+    this.#isBreaking = false;
+    this.#isEnded = true;
+    this.#send(systemError('ECONNRESET'));
+    this.#at(this.other.#lastMs, () => this.#hearEnd(systemError('ECONNRESET')));
+  }
+
+  #at(atMs: number, run: () => void): void {
+    this.#timeline.in(Math.max(0, atMs - this.#timeline.nowMs), { node: this.#node, life: this.#life, run });
+  }
+
+  #send(what: Arrival): void {
+    const { other } = this;
+    const delayMs = this.#isSilent
+      ? -1
+      : this.#courier.delay(this.#node, other.#node, what instanceof Uint8Array ? what.length : 0);
+    if (delayMs < 0) {
+      this.#isSilent = true;
+      return;
+    }
+    const { nowMs } = this.#timeline;
+    other.#lastMs = Math.max(other.#lastMs, nowMs + delayMs);
+    other.#arrivals.push(what);
+    this.#timeline.in(other.#lastMs - nowMs, {
+      node: other.#node,
+      life: other.#life,
+      run: () => other.#arrive(),
+      // When the process of the node has ended, its system answers.
+      drop: () => other.#refuse(other.#arrivals.shift()),
+    });
+  }
+
+  /**
+   * Handles the next piece in order, whichever step calls this. After a pause, a process gets its steps in no
+   * certain order.
+   */
+  #arrive(): void {
+    const what = this.#arrivals.shift();
+    if (this.#isDestroyed) this.#refuse(what);
+    else if (what instanceof Uint8Array) this.#onData(what);
+    else this.#hearEnd(what);
+  }
+
+  #refuse(what: Arrival): void {
+    if (what instanceof Uint8Array) this.#send(systemError('ECONNRESET'));
+  }
+
+  #hearEnd(error: Error | undefined): void {
+    if (error) this.#isEnded = true;
+    if (this.#hasHeardEnd) return;
+    this.#hasHeardEnd = true;
+    this.#onEnd(error);
+  }
+}
+
+/** An error like those of the system. */
+function systemError(code: 'ECONNREFUSED' | 'ECONNRESET'): Error {
+  return Object.assign(new Error(code), { code });
+}

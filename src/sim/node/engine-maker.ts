@@ -1,0 +1,112 @@
+import { type Backend, chooseBackend } from '../../kernels/backend.ts';
+import type { EngineKernels } from '../../kernels/contract.ts';
+import { coordinates } from '../../layers/coordinates/coordinates.ts';
+import { layersOf } from '../../layers/index.ts';
+import { type EngineConfig, type EngineOptions, PROFILES, type ProfileName } from '../../protocol/base/config.ts';
+import { profileFor } from '../../protocol/base/tuning.ts';
+import { GossipEngine } from '../../protocol/engine.ts';
+import type { LayerSetup } from '../../protocol/layer.ts';
+import { Prng } from '../../util/prng.ts';
+import type { SimulationOptions } from '../simulation.ts';
+import type { SimNode } from './sim-node.ts';
+
+/** Smallest capacity of a table. */
+const MEMBERS_MIN = 16;
+/**
+ * Initial room for names. A merge is interrupted when names need more room. With alternating backends this
+ * would happen at different moments, because each backend has its own names.
+ */
+const NAMES_MIN = 1024;
+
+type SharedKernels = Pick<EngineKernels, 'codec' | 'stateCodec' | 'sync' | 'names' | 'profiles'>;
+
+type MakerOptions = Pick<SimulationOptions, 'backend' | 'profile' | 'tuning' | 'layers' | 'shareKernels'>;
+
+/** The parts of a simulated process. */
+interface Made {
+  readonly engine: GossipEngine;
+  readonly kernels: EngineKernels;
+  readonly backend: Pick<Backend, 'name' | 'reason'>;
+}
+
+/**
+ * Creates the engines of nodes. By default, engines with the same backend share everything except the state
+ * of a single node.
+ */
+export class EngineMaker {
+  readonly #backends: readonly Backend[];
+  readonly #shared = new Map<string, SharedKernels>();
+  readonly #isSharing: boolean;
+  readonly #profile: ProfileName;
+  readonly #tuning: Partial<EngineConfig>;
+  /** In addition to hearsay's own layers. */
+  readonly #layers: readonly LayerSetup[];
+  readonly #random: Prng;
+  /** Virtual time. */
+  readonly #nowMs: () => number;
+  /** Expected number of members. Tables grow when there are more. */
+  #expected = MEMBERS_MIN;
+
+  constructor(seed: number, options: MakerOptions, nowMs: () => number) {
+    const { backend, tuning = {}, profile = profileFor(tuning), layers = [], shareKernels = true } = options;
+    this.#isSharing = shareKernels;
+    this.#nowMs = nowMs;
+    this.#layers = layers;
+    this.#random = new Prng(seed);
+    this.#backends = backend === 'mixed' ? [chooseBackend('native'), chooseBackend('js')] : [chooseBackend(backend)];
+    this.#profile = profile;
+    this.#tuning = tuning;
+  }
+
+  /** There will be at least this many nodes. */
+  expect(count: number): void {
+    this.#expected = Math.max(this.#expected, count);
+  }
+
+  /**
+   * Creates the engine for one life of a node. `index` is the number of the node, and selects the backend
+   * when backends alternate.
+   */
+  make(
+    node: SimNode,
+    index: number,
+    own: Partial<EngineOptions>,
+    { lacks = [], hasZone = false }: { readonly lacks?: readonly string[] | undefined; readonly hasZone?: boolean },
+  ): Made {
+    const { name, address, life } = node;
+    const backend = this.#backends[index % this.#backends.length] as Backend;
+    const rngSeed = this.#random.next();
+    const nonces = new Prng(rngSeed ^ life);
+    const settings: EngineOptions = {
+      stopwatch: { nowUs: () => Math.round(1000 * node.clockMs(this.#nowMs())), workedUs: () => 0 },
+      startedMs: node.startedMs,
+      ...this.#tuning,
+      ...own,
+      // Coordinates change with each probe, which makes a calm cluster much slower to simulate. So they run
+      // only on request.
+      layers: [
+        ...layersOf({ ...this.#tuning, ...own }, hasZone).filter(
+          ({ kind }) => kind !== coordinates && !lacks.includes(kind.name),
+        ),
+        ...(own.layers ?? this.#layers),
+      ],
+      nonces: (out) => nonces.fill(out),
+      name,
+      address,
+      rngSeed,
+    };
+    const kernels = backend.createEngineKernels({
+      rngSeed,
+      compact: true,
+      maxMembers: this.#expected,
+      nameCapacity: Math.max(this.#expected, NAMES_MIN),
+      ...this.#shared.get(backend.name),
+    });
+    if (this.#isSharing && !this.#shared.has(backend.name)) this.#shared.set(backend.name, kernels);
+    return {
+      engine: new GossipEngine(PROFILES[this.#profile](settings), kernels),
+      kernels,
+      backend: { name: backend.name, reason: backend.reason },
+    };
+  }
+}

@@ -1,0 +1,53 @@
+import { MapDriver } from '../../driver/map-driver.ts';
+import { MemberList } from '../../driver/member-list.ts';
+import type { MapMail } from '../../layers/maps.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { SimNode } from './sim-node.ts';
+import type { Surroundings } from './surroundings.ts';
+
+/** The maps of one life of a simulated node, and the results of sending their messages. */
+export class SimMaps {
+  readonly driver: MapDriver;
+  /** Callbacks for the results of sending, by the engine's request id. */
+  readonly #requests = new Map<number, (isWritten: boolean) => void>();
+  readonly #clock: Clock;
+
+  constructor(node: SimNode, seed: number, { clock, turn }: Surroundings) {
+    const { engine } = node;
+    const members = new MemberList(engine, node.kernels);
+    this.#clock = clock;
+    this.driver = new MapDriver({
+      node: node.name,
+      seed,
+      clock,
+      members: () => members.read(),
+      announce: () =>
+        turn((nowMs) => {
+          engine.setReplicates(nowMs, true);
+          engine.commandLayer(nowMs, 'maps', 'open');
+        }),
+      send: ({ to, bytes: data, isReliable, isDense }, sent) => {
+        if (engine.member(to) === undefined) {
+          sent?.(false);
+          return;
+        }
+        turn((nowMs) => {
+          const mail: MapMail = { to, data, isReliable, isDense };
+          const request = engine.commandLayer(nowMs, 'maps', 'send', mail);
+          if (sent) this.#requests.set(request, sent);
+        });
+      },
+    });
+  }
+
+  onEvent(event: GossipEvent): void {
+    // Do it later, because the engine is still reporting events.
+    if (event.type === 'layer' && event.layer === 'maps')
+      this.#clock.soon(() => this.driver.receive(event.from, event.payload));
+    else if (event.type === 'done') {
+      this.#requests.get(event.request)?.(event.ok);
+      this.#requests.delete(event.request);
+    } else this.driver.onMembersChanged();
+  }
+}

@@ -1,0 +1,178 @@
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { HostHello } from '../../cluster/link/link.ts';
+import type { ClusterStats } from '../../cluster/link/stats.ts';
+import type { NodeDriver } from '../../driver/node-driver.ts';
+import type { Rejoiner } from '../../driver/rejoiner.ts';
+import type { EngineKernels } from '../../kernels/contract.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import type { Address } from '../../util/address.ts';
+import { textOf } from '../../util/bytes.ts';
+import type { Prng } from '../../util/prng.ts';
+import type { SimLink } from './sim-link.ts';
+import type { SimMaps } from './sim-maps.ts';
+
+/** 14 November 2023, 22:13:20 UTC. */
+const WALL_EPOCH_MS = 1_700_000_000_000;
+
+const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
+
+/** The parts of a simulated process. Each life has new ones. */
+export interface Body {
+  readonly driver: NodeDriver;
+  readonly kernels: EngineKernels;
+  readonly backend: HostHello['backend'];
+  readonly rejoiner: Rejoiner;
+}
+
+/** A simulated process: an engine, its own clock, and the events that it has received. */
+export class SimNode {
+  readonly name: string;
+  /** Changes when the process restarts at another address. */
+  address: Address = NOWHERE;
+  /** False after a crash. */
+  isUp = false;
+  /** Incremented with each start, to recognize steps of an earlier life. */
+  life = 0;
+  /** When the present life began, by the node's wall clock. */
+  startedMs = 0;
+  /** Until this time, everything that arrives has to wait. */
+  pausedUntilMs = 0;
+  /** Processor time for each step, ms. */
+  stepMs = 0;
+  /** When the engine has to be called, on the node's clock. */
+  dueMs = -1;
+  /** Used by Agreement: the node knows the right number of alive members. */
+  hasRightCount = false;
+  /** Looks for its seeds and for failed members in the present life. */
+  rejoiner!: Rejoiner;
+  /**
+   * How far its wall clock is ahead of the right time, ms. It may be changed at any moment. Only replicated
+   * maps read this clock.
+   */
+  clockErrorMs = 0;
+  /** Its replicated maps in the present life. */
+  maps: SimMaps | undefined;
+  /** Its Cluster in the present life, and the link between the two. */
+  cluster: Cluster | undefined;
+  link: SimLink | undefined;
+  /** Packets and streams of the present life. */
+  traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
+  /** Random choices of its driver. */
+  readonly luck: Prng;
+  /** Events of the engine in the present life. */
+  events: GossipEvent[] = [];
+  readonly #rate: number;
+  readonly #history: number;
+  readonly #make: () => Body;
+  #bornMs = 0;
+  // Parts of the present life. They are plain fields, because every packet of a simulation reads them.
+  driver!: NodeDriver;
+  engine!: GossipEngine;
+  kernels!: EngineKernels;
+  backend!: HostHello['backend'];
+
+  constructor(name: string, rate: number, history: number, luck: Prng, make: () => Body) {
+    this.name = name;
+    this.#rate = rate;
+    this.#history = history;
+    this.luck = luck;
+    this.#make = make;
+  }
+
+  /** Starts a life with a new engine. */
+  boot(nowMs: number): void {
+    this.life++;
+    // A real process needs time to start, so two lives never begin in the same ms.
+    const wallMs = this.wallMs(nowMs);
+    this.startedMs = wallMs === this.startedMs ? wallMs + 1 : wallMs;
+    const { driver, kernels, backend, rejoiner } = this.#make();
+    this.rejoiner = rejoiner;
+    this.driver = driver;
+    this.engine = driver.engine;
+    this.kernels = kernels;
+    this.backend = backend;
+    this.#bornMs = nowMs;
+    this.isUp = true;
+    this.pausedUntilMs = 0;
+    this.events = [];
+    this.maps = undefined;
+    this.traffic = noTraffic();
+  }
+
+  /** Ends the present life. */
+  end(): void {
+    this.isUp = false;
+    this.driver.stop();
+    this.link?.end();
+    this.link = undefined;
+    this.cluster = undefined;
+  }
+
+  /** Time of this process's clock, integer ms since its start. */
+  localMs(nowMs: number): number {
+    return Math.floor(this.clockMs(nowMs));
+  }
+
+  /** The same with fractions. */
+  clockMs(nowMs: number): number {
+    return (nowMs - this.#bornMs) * this.#rate;
+  }
+
+  /**
+   * Time of its wall clock, ms since 1970. The simulation begins in November 2023. A restart does not reset
+   * it.
+   */
+  wallMs(nowMs: number): number {
+    return WALL_EPOCH_MS + Math.floor(nowMs * this.#rate) + this.clockErrorMs;
+  }
+
+  /** Virtual ms per ms of its clock. */
+  get msPerTick(): number {
+    return 1 / this.#rate;
+  }
+
+  /** The virtual time at which this process's clock shows `localMs`. */
+  simMs(localMs: number): number {
+    // Add a nanosecond: with a rounding error in the other direction, the clock would still show the previous
+    // ms.
+    return this.#bornMs + localMs / this.#rate + 1e-6;
+  }
+
+  addEvent(event: GossipEvent): void {
+    if (this.#history === 0 || event.type === 'layer') return;
+    if (this.events.length >= this.#history) this.events.splice(0, (this.#history + 1) >> 1);
+    this.events.push(event);
+  }
+
+  /** A member, as this node sees it. */
+  member(name: string): MemberInfo | undefined {
+    return this.engine.member(name);
+  }
+
+  /** Its events about members, in order: "join b", "suspect c". */
+  story(): string[] {
+    return this.events.flatMap((event) =>
+      'member' in event && event.type !== 'probe' ? [`${event.type} ${event.member.name}`] : [],
+    );
+  }
+
+  /** Texts of the messages that it received, in order. */
+  messages(): string[] {
+    return this.events.flatMap((event) => (event.type === 'message' ? [textOf(event.payload)] : []));
+  }
+}
+
+function noTraffic(): SimNode['traffic'] {
+  return {
+    packetsSent: 0,
+    bytesSent: 0,
+    packetsReceived: 0,
+    bytesReceived: 0,
+    packetsDropped: 0,
+    streamsOpened: 0,
+    streamsAccepted: 0,
+    streamsRefused: 0,
+    faults: 0,
+  };
+}

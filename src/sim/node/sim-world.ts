@@ -1,0 +1,95 @@
+import { localJobs } from '../../driver/local-jobs.ts';
+import type { NodeWorld, StreamJobs } from '../../driver/world.ts';
+import type { PacketCodec } from '../../kernels/contract.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { Address } from '../../util/address.ts';
+import type { Step, Timeline } from '../time/timeline.ts';
+import type { SimNode } from './sim-node.ts';
+
+/** Duration of one pass of a node's event loop, ms. */
+const PASS_MS = 0.1;
+
+/** What all nodes of a simulation share. */
+export interface Outside {
+  readonly timeline: Timeline;
+  send(from: SimNode, to: Address, bytes: Uint8Array): void;
+  connect(from: SimNode, to: Address, timeoutMs: number, done: Parameters<NodeWorld['connect']>[2]): void;
+  onEvent(node: SimNode, event: GossipEvent): void;
+  onTurnEnd(node: SimNode): void;
+}
+
+/** Wakes a node up. A class, because a closure for each of the many wake-ups would cost more. */
+class WakeUp implements Step {
+  readonly node: SimNode;
+  readonly life: number;
+  readonly #dueMs: number;
+
+  constructor(node: SimNode, dueMs: number) {
+    this.node = node;
+    this.life = node.life;
+    this.#dueMs = dueMs;
+  }
+
+  run(): void {
+    // The driver checks this too. But many of these steps are outdated, and the node is already in the
+    // processor's cache.
+    if (this.node.dueMs === this.#dueMs) this.node.driver.wake(this.#dueMs);
+  }
+}
+
+/**
+ * The outside world for the driver of a simulated node, in one life of the node. It is a class, because
+ * closures for each of 10,000 nodes would not fit into the processor's cache.
+ */
+export class SimWorld implements NodeWorld {
+  readonly #node: SimNode;
+  readonly #outside: Outside;
+  readonly #codec: PacketCodec;
+
+  constructor(node: SimNode, outside: Outside, codec: PacketCodec) {
+    this.#node = node;
+    this.#outside = outside;
+    this.#codec = codec;
+  }
+
+  get jobs(): StreamJobs {
+    return localJobs(this, this.#codec);
+  }
+
+  now(): number {
+    return this.#node.clockMs(this.#outside.timeline.nowMs);
+  }
+
+  soon(run: () => void): void {
+    this.#outside.timeline.at(PASS_MS, this.#node, run);
+  }
+
+  after(ms: number, run: () => void): () => void {
+    return this.#outside.timeline.timer(ms, this.#node, run);
+  }
+
+  send(to: Address, bytes: Uint8Array): void {
+    this.#outside.send(this.#node, to, bytes);
+  }
+
+  flush(): void {}
+
+  connect(to: Address, timeoutMs: number, done: Parameters<NodeWorld['connect']>[2]): void {
+    this.#outside.connect(this.#node, to, timeoutMs, done);
+  }
+
+  onEvent(event: GossipEvent): void {
+    this.#outside.onEvent(this.#node, event);
+  }
+
+  wakeAt(dueMs: number): void {
+    const node = this.#node;
+    const { timeline } = this.#outside;
+    node.dueMs = dueMs;
+    timeline.in(Math.max(0, node.simMs(dueMs) - timeline.nowMs), new WakeUp(node, dueMs));
+  }
+
+  onTurnEnd(): void {
+    this.#outside.onTurnEnd(this.#node);
+  }
+}

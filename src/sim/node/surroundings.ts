@@ -1,0 +1,35 @@
+import type { Address } from '../../util/address.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { Flow } from '../time/flow.ts';
+import type { Timeline } from '../time/timeline.ts';
+import type { SimNode } from './sim-node.ts';
+
+/** The simulation from the point of view of a node's program, in one life of the node. */
+export interface Surroundings {
+  readonly clock: Clock;
+  /** Calls the node's engine, then does what it asks for. */
+  turn<T>(step: (nowMs: number) => T): T;
+  /** Addresses by the names of nodes. */
+  addressOf(name: string): Address | undefined;
+  /** The program has received an answer, so its promises may settle now. */
+  onInput(): void;
+  /** Ends the node. */
+  stop(): void;
+}
+
+/** The clock for a node's program. After a crash it never calls back. */
+export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
+  const asInput =
+    (run: () => void): (() => void) =>
+    () => {
+      flow.onInput();
+      run();
+    };
+  return {
+    now: () => node.clockMs(timeline.nowMs),
+    wallMs: () => node.wallMs(timeline.nowMs),
+    soon: (run) => timeline.at(0, node, asInput(run)),
+    after: (ms, run) => timeline.timer(ms, node, asInput(run)),
+    during: (promise) => flow.during(node, promise),
+  };
+}

@@ -1,0 +1,135 @@
+import { atNextTurn } from '../../cluster/link/system-clock.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { Step, Timeline } from './timeline.ts';
+
+/** The event loop runs at least once per this much virtual time, ms. */
+const SLICE_MS = 1000;
+
+/** Somebody who waits for a condition or for a virtual time. */
+interface Wait {
+  readonly endMs: number;
+  readonly condition: () => boolean;
+  readonly done: (isMet: boolean) => void;
+  readonly fail: (error: unknown) => void;
+}
+
+/** A call for which a node's program waits. When this life of the node is over, nobody waits any more. */
+interface Call {
+  readonly node: SimNode;
+  readonly life: number;
+}
+
+/**
+ * Lets virtual time pass while somebody waits for it; otherwise it stands still. Whenever the program under
+ * test has received something, the event loop runs once before time continues. By then all promises that
+ * could settle have settled. So the program acts at the right moment, and in the same order in each run.
+ */
+export class Flow {
+  readonly #timeline: Timeline;
+  readonly #waits = new Set<Wait>();
+  readonly #calls = new Set<Call>();
+  #isFlowing = false;
+  #hasInput = false;
+
+  /** `tick` is called for each ms that passes. */
+  constructor(timeline: Timeline, tick?: (ms: number) => void) {
+    this.#timeline = timeline;
+    if (!tick) return;
+    const step: Step = {
+      node: { isUp: true, life: 0, pausedUntilMs: 0, stepMs: 0 },
+      life: 0,
+      run: () => {
+        timeline.in(1, step);
+        // We do not know whether one of the test's timers was due, so assume it.
+        this.onInput();
+        tick(1);
+      },
+    };
+    timeline.in(1, step);
+  }
+
+  /** Call this when the program under test has received something. */
+  onInput(): void {
+    this.#hasInput = true;
+  }
+
+  /** Resolves with true when the condition is true, and with false at `endMs`. */
+  wait(endMs: number, condition: () => boolean): Promise<boolean> {
+    return new Promise((done, fail) => {
+      this.#waits.add({ endMs, condition, done, fail });
+      this.#start();
+    });
+  }
+
+  /** Lets time pass until a promise is settled for which the program of this node waits. */
+  during<T>(node: SimNode, promise: Promise<T>): Promise<T> {
+    const call: Call = { node, life: node.life };
+    this.#calls.add(call);
+    this.#start();
+    const end = (): void => void this.#calls.delete(call);
+    promise.then(end, end);
+    return promise;
+  }
+
+  #start(): void {
+    if (this.#isFlowing) return;
+    this.#isFlowing = true;
+    // First finish everything that needs no time.
+    atNextTurn(this.#step);
+  }
+
+  // Not an async function: under a test runner a promise costs more than a turn of the event loop, and there
+  // may be one turn per ms.
+  readonly #step = (): void => {
+    this.#isFlowing = this.#waits.size > 0 || this.#isCalling();
+    if (!this.#isFlowing) return;
+    atNextTurn(this.#step);
+    try {
+      this.#advance();
+    } catch (error) {
+      // A listener or a checker has thrown. Report it to everybody who waits for time to pass, or else to the
+      // process.
+      if (this.#waits.size === 0) throw error;
+      for (const { fail } of this.#waits) fail(error);
+      this.#waits.clear();
+    }
+  };
+
+  /** Advances time until the program has received something or somebody need not wait any longer. */
+  #advance(): void {
+    if (this.#answer(false)) return;
+    let endMs = this.#timeline.nowMs + SLICE_MS;
+    for (const wait of this.#waits) endMs = Math.min(endMs, wait.endMs);
+    this.#hasInput = false;
+    const isBefore = this.#timeline.drive(endMs, () => this.#hasInput || this.#isMet());
+    this.#answer(!isBefore);
+  }
+
+  #isCalling(): boolean {
+    for (const call of this.#calls) {
+      if (call.node.isUp && call.node.life === call.life) return true;
+      this.#calls.delete(call);
+    }
+    return false;
+  }
+
+  #isMet(): boolean {
+    for (const { condition } of this.#waits) if (condition()) return true;
+    return false;
+  }
+
+  /**
+   * Answers everybody whose condition is true, and, after everything for this moment has happened, everybody
+   * whose time is over. Returns true when there was one.
+   */
+  #answer(isAllDone: boolean): boolean {
+    const before = this.#waits.size;
+    for (const wait of this.#waits) {
+      const isMet = wait.condition();
+      if (!isMet && !(isAllDone && wait.endMs <= this.#timeline.nowMs)) continue;
+      this.#waits.delete(wait);
+      wait.done(isMet);
+    }
+    return this.#waits.size < before;
+  }
+}

@@ -1,0 +1,93 @@
+import type { SimNode } from '../node/sim-node.ts';
+import { EventHeap } from './event-heap.ts';
+
+/** Most steps at the same virtual time. With more, engines are probably triggering each other for ever. */
+const STEPS_AT_ONE_TIME_MAX = 1_000_000;
+
+/** Something that happens to a node at a certain time, if the node is still in the same life. */
+export interface Step {
+  readonly node: Pick<SimNode, 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'>;
+  /** The life of the node to which the step belongs. A crash ends it. */
+  readonly life: number;
+  run(): void;
+  /** Called instead of running the step, when its life is over. */
+  drop?(): void;
+}
+
+/** Virtual time and the future steps. */
+export class Timeline {
+  nowMs = 0;
+  /** Number of finished steps. */
+  steps = 0;
+  readonly #heap = new EventHeap<Step>();
+  readonly #seed: number;
+
+  /** `seed` is only used in error messages. */
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  /** Runs a step after `inMs`. */
+  in(inMs: number, step: Step): void {
+    this.#heap.push(this.nowMs + inMs, step);
+  }
+
+  /** Like in(), for a function that belongs to a node. */
+  at(inMs: number, node: SimNode, run: () => void): void {
+    this.in(inMs, { node, life: node.life, run });
+  }
+
+  /** Like at(), after this many ms of the node's clock. The returned function cancels it. */
+  timer(ms: number, node: SimNode, run: () => void): () => void {
+    let isWanted = true;
+    this.at(ms * node.msPerTick, node, () => {
+      if (isWanted) run();
+    });
+    return () => {
+      isWanted = false;
+    };
+  }
+
+  /**
+   * Removes and returns the next step if it happens now, in the same life of the same node, and `is` returns
+   * true. The caller has to run it.
+   */
+  also<T extends Step>({ node, life }: Step, is: (step: Step) => step is T): T | undefined {
+    const next = this.#heap.next;
+    if (this.#heap.nextMs !== this.nowMs || next === undefined || next.node !== node || next.life !== life)
+      return undefined;
+    if (!is(next)) return undefined;
+    this.#heap.pop();
+    this.steps++;
+    return next;
+  }
+
+  /** Runs steps in order until the condition is true (returns true) or `endMs` is reached. */
+  drive(endMs: number, condition?: () => boolean): boolean {
+    const heap = this.#heap;
+    let stepsAtOnce = 0;
+    for (let nextMs = heap.nextMs; nextMs !== undefined && nextMs <= endMs; nextMs = heap.nextMs) {
+      const step = heap.pop() as Step;
+      stepsAtOnce = nextMs > this.nowMs ? 0 : stepsAtOnce + 1;
+      if (stepsAtOnce > STEPS_AT_ONE_TIME_MAX) {
+        throw new Error(`hearsay: ${stepsAtOnce} steps at ${this.nowMs} ms without time going on (seed ${this.#seed})`);
+      }
+      this.nowMs = nextMs;
+      const { node } = step;
+      if (!node.isUp || node.life !== step.life) {
+        step.drop?.();
+        continue;
+      }
+      if (node.pausedUntilMs > nextMs) {
+        heap.push(node.pausedUntilMs, step);
+        continue;
+      }
+      if (node.stepMs > 0) node.pausedUntilMs = nextMs + node.stepMs;
+      this.steps++;
+      step.run();
+      if (condition?.()) return true;
+    }
+    this.nowMs = Math.max(this.nowMs, endMs);
+    return false;
+  }
+}

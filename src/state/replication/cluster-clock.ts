@@ -1,0 +1,253 @@
+import type { Prng } from '../../util/prng.ts';
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+
+/** Clocks that differ by less agree, ms. Two members then differ by less than the default clockDriftMaxMs. */
+const TOLERANCE_MS = 20_000;
+/** Members that are asked in one vote. */
+const VOTERS = 7;
+/** Members that have not answered are asked again after this time, ms, and this often in all. */
+const RETRY_MS = 200;
+const TRIES = 3;
+/** An answer that took longer says little about the time, ms: its sender was paused. */
+const ROUND_TRIP_MAX_MS = 2000;
+/**
+ * Ages are measured over the network, so the name decides between those that differ by less than this, ms.
+ */
+const SAME_AGE_MS = 250;
+/** The shortest pause between two votes, and the pause while our own clock is outvoted or unconfirmed, ms. */
+const PAUSE_MS = 1000;
+const REPEAT_MS = 10_000;
+/** Members that are asked in one call of haveAllAnswered(). */
+const ROLL_CALL_MAX = 64;
+
+export interface ClusterClockPort {
+  readonly node: string;
+  /** Integer ms on a clock that never jumps. */
+  now(): number;
+  /** The machine's clock, ms since 1970. */
+  wallMs(): number;
+  ask(to: string, body: Uint8Array): void;
+  /** tick() is due earlier than before. */
+  wake(): void;
+  /** The machine's clock has jumped, so what is written from now on may get a wrong stamp. */
+  doubted(): void;
+  /** The time has jumped. `isVoted`: because of the other members' clocks, not the machine's. */
+  stepped(byMs: number, isVoted: boolean): void;
+  /** A vote is over. `errorMs`: how far the machine's clock is ahead of the time in use. */
+  settled(isConfirmed: boolean, errorMs: number): void;
+}
+
+/** A member's clocks, as differences to our monotonic clock. */
+interface Ballot {
+  readonly name: string;
+  /** Of its machine, and the one that it uses. */
+  readonly machineMs: number;
+  readonly usedMs: number;
+  /** Since when it has used this time, on our monotonic clock. */
+  readonly sinceMs: number;
+}
+
+interface Vote {
+  readonly voters: readonly string[];
+  readonly ballots: Map<string, Ballot>;
+  tries: number;
+}
+
+/**
+ * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it
+ * is theirs. A node cannot tell by itself whether a jump of its clock is a correction or a fault, so it keeps
+ * its time until the others have answered. They are asked only when there is a reason for doubt.
+ */
+export class ClusterClock {
+  readonly #port: ClusterClockPort;
+  readonly #prng: Prng;
+  #peers: readonly string[] = [];
+  /** Live members that have answered a question, so their version has this protocol. */
+  #answered = new Set<string>();
+  /** The machine's clock minus the monotonic one, at the last reading. */
+  #machineMs: number;
+  /** What is added to the machine's clock. */
+  #correctionMs = 0;
+  #sinceMs: number;
+  /** The machine's clock has jumped since the last vote. */
+  #hasJumped = false;
+  #isConfirmed = false;
+  #vote: Vote | undefined;
+  #votedMs = Number.NEGATIVE_INFINITY;
+  /** When tick() is due. */
+  dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(port: ClusterClockPort, prng: Prng) {
+    this.#port = port;
+    this.#prng = prng;
+    this.#sinceMs = port.now();
+    this.#machineMs = port.wallMs() - this.#sinceMs;
+  }
+
+  /** The time for stamps and times to live, ms since 1970. */
+  wallMs(): number {
+    const wallMs = this.#port.wallMs();
+    const machineMs = wallMs - this.#port.now();
+    const jumpMs = machineMs - this.#machineMs;
+    this.#machineMs = machineMs;
+    if (Math.abs(jumpMs) > TOLERANCE_MS / 2) this.#noteJump(jumpMs);
+    return wallMs + this.#correctionMs;
+  }
+
+  /** True when other members have confirmed the time since the machine's clock last jumped. */
+  get isConfirmed(): boolean {
+    return this.#isConfirmed;
+  }
+
+  /** True while a vote runs, or is needed and about to begin. */
+  get isVoting(): boolean {
+    return this.#vote !== undefined || (this.#peers.length > 0 && !Number.isFinite(this.#votedMs));
+  }
+
+  /** `peers`: the other live members that have maps. */
+  setPeers(peers: readonly string[]): void {
+    const hadNobody = this.#peers.length === 0;
+    this.#peers = peers;
+    if (this.#answered.size > 0) this.#answered = new Set(peers.filter((name) => this.#answered.has(name)));
+    if (hadNobody && !this.#isConfirmed) this.#voteAt(0);
+  }
+
+  /**
+   * Another member's stamp is too far ahead. Returns true when a recent vote has shown that our time is not
+   * the reason.
+   */
+  doubt(nowMs: number): boolean {
+    const isChecked = !this.isVoting && nowMs - this.#votedMs < REPEAT_MS && this.#sinceMs < this.#votedMs;
+    if (!isChecked) this.#voteAt(this.#votedMs + PAUSE_MS);
+    return isChecked;
+  }
+
+  /** True when all members are known to run this protocol. Asks some of the others. */
+  haveAllAnswered(nowMs: number): boolean {
+    const missing = this.#peers.filter((name) => !this.#answered.has(name));
+    for (const name of missing.slice(0, ROLL_CALL_MAX)) this.#ask(nowMs, name);
+    return missing.length === 0;
+  }
+
+  /** Returns the answer to a member's question; undefined when it cannot be read. */
+  answer(nowMs: number, question: Uint8Array): Uint8Array | undefined {
+    const input = new MessageReader(question);
+    const [askedMs, theirMs] = [input.varint(), input.varint()];
+    if (input.refused !== undefined) return undefined;
+    const usedMs = this.wallMs();
+    if (!agree(theirMs, usedMs)) this.#voteAt(this.#votedMs + PAUSE_MS);
+    return varints(askedMs, usedMs - this.#correctionMs, usedMs, nowMs - this.#sinceMs);
+  }
+
+  /** A member has answered. */
+  hear(nowMs: number, name: string, answer: Uint8Array): void {
+    const input = new MessageReader(answer);
+    const [askedMs, machineMs, usedMs, ageMs] = [input.varint(), input.varint(), input.varint(), input.varint()];
+    if (input.refused !== undefined || !this.#peers.includes(name)) return;
+    this.#answered.add(name);
+    const vote = this.#vote;
+    if (!vote?.voters.includes(name) || nowMs - askedMs > ROUND_TRIP_MAX_MS) return;
+    vote.ballots.set(name, { name, machineMs: machineMs - nowMs, usedMs: usedMs - nowMs, sinceMs: nowMs - ageMs });
+    const own = this.#ownBallot();
+    const supporters = [...vote.ballots.values()].filter((ballot) => agree(ballot.machineMs, own.machineMs));
+    if (vote.ballots.size === vote.voters.length || 2 * (supporters.length + 1) > vote.voters.length + 1)
+      this.#decide(nowMs, vote);
+  }
+
+  tick(nowMs: number): void {
+    this.wallMs();
+    if (nowMs < this.dueMs) return;
+    this.#vote ??= { voters: this.#drawVoters(), ballots: new Map(), tries: 0 };
+    const vote = this.#vote;
+    if (vote.voters.length === 0 || vote.tries++ >= TRIES) {
+      this.#decide(nowMs, vote);
+      return;
+    }
+    this.dueMs = nowMs + RETRY_MS;
+    for (const name of vote.voters) if (!vote.ballots.has(name)) this.#ask(nowMs, name);
+  }
+
+  #noteJump(jumpMs: number): void {
+    this.#isConfirmed = false;
+    this.#correctionMs -= jumpMs;
+    this.#port.doubted();
+    if (this.#peers.length === 0) {
+      this.#correct(0, false);
+      return;
+    }
+    this.#hasJumped = true;
+    this.#vote = undefined;
+    this.#voteAt(0);
+  }
+
+  #decide(nowMs: number, { voters, ballots }: Vote): void {
+    const own = this.#ownBallot();
+    this.#isConfirmed = ballots.size > 0;
+    if (this.#isConfirmed) {
+      const chosenMs = choose(own, [...ballots.values()], voters.length + 1);
+      if (agree(chosenMs, own.machineMs)) this.#correct(0, true);
+      else if (!agree(chosenMs, own.usedMs)) this.#correct(chosenMs - own.machineMs, true);
+    } else if (this.#hasJumped) this.#correct(0, false);
+    this.#hasJumped = false;
+    this.#vote = undefined;
+    this.#votedMs = nowMs;
+    const isSettled = this.#peers.length === 0 || (this.#isConfirmed && this.#correctionMs === 0);
+    this.dueMs = isSettled ? Number.POSITIVE_INFINITY : nowMs + REPEAT_MS;
+    if (voters.length > 0) this.#port.settled(this.#isConfirmed, -this.#correctionMs);
+  }
+
+  #correct(correctionMs: number, isVoted: boolean): void {
+    const byMs = correctionMs - this.#correctionMs;
+    this.#correctionMs = correctionMs;
+    if (Math.abs(byMs) <= TOLERANCE_MS / 2) return;
+    this.#sinceMs = this.#port.now();
+    this.#port.stepped(byMs, isVoted);
+  }
+
+  #ownBallot(): Ballot {
+    const machineMs = this.#machineMs;
+    return { name: this.#port.node, machineMs, usedMs: machineMs + this.#correctionMs, sinceMs: this.#sinceMs };
+  }
+
+  #voteAt(ms: number): void {
+    if (this.#vote !== undefined || this.#peers.length === 0 || ms >= this.dueMs) return;
+    this.dueMs = ms;
+    this.#port.wake();
+  }
+
+  #drawVoters(): string[] {
+    if (this.#peers.length <= VOTERS) return [...this.#peers];
+    const voters = new Set<string>();
+    while (voters.size < VOTERS) voters.add(this.#peers[this.#prng.below(this.#peers.length)] as string);
+    return [...voters];
+  }
+
+  #ask(nowMs: number, name: string): void {
+    this.#port.ask(name, varints(nowMs, this.wallMs()));
+  }
+}
+
+/**
+ * The time of most machines. Without a majority, as between two members, it is the time that has been in use
+ * the longest. So the clock that has jumped, or the member that has just started, gives way.
+ */
+function choose(own: Ballot, others: readonly Ballot[], electorate: number): number {
+  const all = [own, ...others];
+  for (const { machineMs } of all) {
+    const count = all.filter((ballot) => agree(ballot.machineMs, machineMs)).length;
+    if (2 * count > electorate || count === all.length) return machineMs;
+  }
+  const firstMs = Math.min(...all.map(({ sinceMs }) => sinceMs));
+  const oldest = all.filter(({ sinceMs }) => sinceMs - firstMs <= SAME_AGE_MS);
+  return oldest.reduce((a, b) => (b.name < a.name ? b : a)).usedMs;
+}
+
+function agree(aMs: number, bMs: number): boolean {
+  return Math.abs(aMs - bMs) <= TOLERANCE_MS;
+}
+
+function varints(...numbers: readonly number[]): Uint8Array {
+  const out = new MessageWriter(8 * numbers.length);
+  for (const number of numbers) out.varint(Math.max(0, number));
+  return out.toBytes();
+}

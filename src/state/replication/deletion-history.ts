@@ -1,0 +1,99 @@
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import type { MapStore } from '../store/map-store.ts';
+import { readGraves, writeGraves } from '../store/purged-tombstones.ts';
+
+/** A member that has not answered is asked again after this time, ms, and this often in all. */
+const RETRY_MS = 250;
+const TRIES = 3;
+/** Members whose history is fetched after the map was opened. */
+const FIRST_SOURCES = 3;
+/** Shortest pause between two fetches after that, ms. A history has up to 150 kB. */
+const PAUSE_MS = 300_000;
+/** A requested history is accepted for this long, ms: the timeout of a stream. */
+const ANSWER_MS = 15_000;
+
+interface Request {
+  readonly askedMs: number;
+  tries: number;
+}
+
+/**
+ * Passes the graves of a map from member to member. Tombstones are collected, so a member that started or was
+ * away after a deletion has no other proof of it, and would accept the key from an old snapshot. With this
+ * the proof outlives every member that took part in the deletion.
+ */
+export class DeletionHistory {
+  readonly #store: MapStore;
+  readonly #ask: (to: string, body: Uint8Array) => void;
+  readonly #requests = new Map<string, Request>();
+  #sources = 0;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #mayHaveGaps = false;
+  /** Since when we, or the members that we have it from, know of every deletion. On the clock of `nowMs`. */
+  sinceMs: number;
+
+  constructor(nowMs: number, store: MapStore, ask: (to: string, body: Uint8Array) => void) {
+    this.#store = store;
+    this.#ask = ask;
+    this.sinceMs = nowMs;
+  }
+
+  /** When tick() is due. Infinity when no answer is awaited. */
+  get dueMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    for (const { askedMs, tries } of this.#requests.values())
+      if (tries <= TRIES) dueMs = Math.min(dueMs, askedMs + tries * RETRY_MS);
+    return dueMs;
+  }
+
+  /** Members are back that were unreachable. They may have collected tombstones that we never saw. */
+  noteReunion(): void {
+    this.#mayHaveGaps = true;
+  }
+
+  /** We have compared the map with a member, so we cover the writes that its graves are about. */
+  noteCompared(nowMs: number, peer: string): void {
+    const isWanted = this.#sources < FIRST_SOURCES || (this.#mayHaveGaps && nowMs - this.#fetchedMs >= PAUSE_MS);
+    if (!isWanted || this.#requests.has(peer)) return;
+    if (this.#sources++ >= FIRST_SOURCES) {
+      this.#mayHaveGaps = false;
+      this.#fetchedMs = nowMs;
+    }
+    this.#requests.set(peer, { askedMs: nowMs, tries: 0 });
+    this.tick(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    for (const [peer, request] of this.#requests) {
+      if (nowMs - request.askedMs > ANSWER_MS) this.#requests.delete(peer);
+      else if (nowMs >= request.askedMs + request.tries * RETRY_MS && request.tries++ < TRIES) {
+        const out = new MessageWriter(8);
+        out.word(this.#store.graves.checksum);
+        this.#ask(peer, out.toBytes());
+      }
+    }
+  }
+
+  /** The answer to a member's request. It has no graves when the member has the same. */
+  answer(nowMs: number, request: Uint8Array): Uint8Array {
+    const { graves, index } = this.#store;
+    const out = new MessageWriter();
+    out.word(index.keyId);
+    out.varint(nowMs - this.sinceMs);
+    writeGraves(out, new MessageReader(request).word() === graves.checksum ? [] : graves);
+    return out.toBytes();
+  }
+
+  /** Takes a member's answer. Returns false when it cannot be read. */
+  hear(nowMs: number, peer: string, answer: Uint8Array): boolean {
+    const input = new MessageReader(answer);
+    const [keyId, ageMs, theirs] = [input.word(), input.varint(), readGraves(input)];
+    if (!input.isWhole()) return false;
+    const { graves, index, limitMs } = this.#store;
+    // With another secret, the places are those of other keys.
+    if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
+    graves.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
+    this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);
+    return true;
+  }
+}

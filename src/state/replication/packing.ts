@@ -1,0 +1,43 @@
+import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { MESSAGE_BYTES_MAX } from '../reconcile/codec.ts';
+
+/** First byte of a packed message. It is no id of a strategy (STRATEGY_ID). */
+const PACKED = 0;
+/** A shorter message is not worth the 50 us. */
+const PACKED_FROM_BYTES = 512;
+
+/**
+ * Quality 2 makes lists of records a quarter shorter than LZW and takes as long. The next ones take longer
+ * and save one percent (docs/internals/benchmarks.md).
+ */
+const PARAMS = {
+  [constants.BROTLI_PARAM_QUALITY]: 2,
+  [constants.BROTLI_PARAM_LGWIN]: 18,
+};
+
+/** Compresses a message of an exchange. Returns the message itself when that does not make it shorter. */
+export function packMessage(message: Uint8Array): Uint8Array {
+  if (message.length < PACKED_FROM_BYTES) return message;
+  const packed = brotliCompressSync(message, { params: PARAMS });
+  if (packed.length + 1 >= message.length) return message;
+  const out = new Uint8Array(packed.length + 1);
+  out[0] = PACKED;
+  out.set(packed, 1);
+  return out;
+}
+
+/**
+ * Returns the message that was given to packMessage(), or undefined when it cannot be read or is too long.
+ */
+export function unpackMessage(bytes: Uint8Array): Uint8Array | undefined {
+  if (bytes[0] !== PACKED) return bytes;
+  try {
+    const { buffer, byteOffset, length } = brotliDecompressSync(bytes.subarray(1), {
+      maxOutputLength: MESSAGE_BYTES_MAX,
+    });
+    // A Buffer would share its memory where a Uint8Array copies.
+    return new Uint8Array(buffer, byteOffset, length);
+  } catch {
+    return undefined;
+  }
+}

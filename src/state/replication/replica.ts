@@ -1,0 +1,593 @@
+import { concatBytes } from '../../util/bytes.ts';
+import type { Prng } from '../../util/prng.ts';
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import { choosePartner } from '../reconcile/partners.ts';
+import type { StateEntry, Strategy } from '../reconcile/port.ts';
+import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
+import type { MapStore } from '../store/map-store.ts';
+import { copyEntry, nodeOf } from '../store/record.ts';
+import { CatchUp } from './catch-up.ts';
+import type { ClusterClock } from './cluster-clock.ts';
+import { DeletionHistory } from './deletion-history.ts';
+import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
+import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
+import { Certificates } from './tombstone-collector.ts';
+
+/** First byte of a message about one map, after its name (docs/internals/wire.md §11). */
+const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, gravesWanted: 6, graves: 7 } as const;
+
+/** Most packets of rumors for one member per tick. */
+const PACKETS_MAX = 16;
+/** Approximate bytes of records for one request by name, and for all requests of one tick. */
+const WANTED_BYTES_MAX = 1 << 20;
+const GIVEN_BYTES_MAX = 8 << 20;
+/** A member that does not have this map is not asked again for this time, ms. */
+const UNKNOWN_MS = 60_000;
+/** After an exchange that found differences, the next one follows soon, because there may be more, ms. */
+const SOON_MS = 1000;
+/**
+ * How often a record is sent: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
+ * everybody, up to this number of members.
+ */
+const RETRANSMIT_MULT = 4;
+const TOLD_ALL_MAX = 8;
+/** How often a new record is sent to each other zone, to another member each time. */
+const COPIES_ABROAD = 2;
+/** A requested record is not requested again for this time, ms. And the most such records. */
+const ASKED_MS = 2000;
+const ASKED_MAX = 4096;
+/** Most messages that wait while a snapshot is read. */
+const HELD_MAX = 256;
+
+/** A member, as maps see it. */
+export interface Peer {
+  readonly name: string;
+  readonly isLive: boolean;
+  /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
+  readonly goneSinceMs: number;
+  /** It reads packed messages. */
+  readonly unpacks?: boolean;
+  /** The name of its zone, if it is not in ours. */
+  readonly zone?: string;
+}
+
+/** The members of another zone, and what is to be sent there. */
+interface Abroad {
+  readonly members: string[];
+  readonly rumors: Rumors;
+}
+
+export interface ReplicaOptions {
+  /** How to compare two maps; see docs/internals/reconciliation.md. Default checksum-first. */
+  readonly strategy: Strategy;
+  readonly mode: ExchangeMode;
+  /** Pause between exchanges, ms; 0 = this node opens none. */
+  readonly intervalMs: number;
+  /** Interval of rumors, ms, and number of members per tick. */
+  readonly gossipMs: number;
+  readonly fanout: number;
+  readonly packetBytes: number;
+  /** How long the records of a node are kept after it is gone, ms. */
+  readonly ownerTtlMs: number;
+  readonly certificates: ConstructorParameters<typeof Certificates>[1];
+  /** Only the members of one zone share the map. */
+  readonly isLocal: boolean;
+  /** Distance of members, to prefer near ones for exchanges. */
+  readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
+}
+
+/** Sends a message. With `ticket` ≠ 0, sent() must be called afterwards. */
+export type Send = (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
+
+/** Statistics of the communication between this node's map and the others. */
+export interface ReplicaStats {
+  packetsSent: number;
+  packetBytes: number;
+  streamsSent: number;
+  streamBytes: number;
+  exchanges: number;
+  exchangesFailed: number;
+  entriesByRumor: number;
+  entriesByExchange: number;
+  /** Unreadable messages. */
+  messagesRefused: number;
+  /** @deprecated Always Number.MAX_SAFE_INTEGER: writes are not limited. */
+  readonly writesAllowed: number;
+  /** @deprecated Writes of this node between the last two exchanges that it has opened. */
+  writesWanted: number;
+}
+
+/**
+ * One map on one node. It sends new records to others, compares the map with other members, and deletes
+ * tombstones that everybody has seen. Like the engine it does no I/O: it gets the time as an argument, passes
+ * messages to `send`, and work() is called until nothing is left to do.
+ */
+export class Replica {
+  readonly store: MapStore;
+  readonly stats: ReplicaStats = {
+    packetsSent: 0,
+    packetBytes: 0,
+    streamsSent: 0,
+    streamBytes: 0,
+    exchanges: 0,
+    exchangesFailed: 0,
+    entriesByRumor: 0,
+    entriesByExchange: 0,
+    messagesRefused: 0,
+    writesAllowed: Number.MAX_SAFE_INTEGER,
+    writesWanted: 0,
+  };
+  readonly rumors: Rumors;
+  readonly #options: ReplicaOptions;
+  readonly #prng: Prng;
+  readonly #send: Send;
+  readonly #exchanges: Exchanges;
+  readonly #certificates: Certificates;
+  readonly #catchUp: CatchUp;
+  readonly #history: DeletionHistory;
+  readonly #clock: ClusterClock;
+  /** Live members, without those that do not have this map. */
+  #live: string[] = [];
+  #others: string[] = [];
+  /** Those of #others that are in our zone, or have none. */
+  #near: readonly string[] = [];
+  /** The zones of members that are not in ours. */
+  #zones: ReadonlyMap<string, string> = new Map();
+  /** All other zones. */
+  readonly #abroad = new Map<string, Abroad>();
+  #liveSet: ReadonlySet<string> = new Set();
+  /** Members of other zones, when the map is local. */
+  #strangers: ReadonlySet<string> = new Set();
+  /** The next members for rumors, the last one first. */
+  #order: string[] = [];
+  #gone: readonly Peer[] = [];
+  /** Members that read packed messages. */
+  #unpacking: ReadonlySet<string> = new Set();
+  /** Owners that are no live members, and since when. */
+  readonly #absentSince = new Map<string, number>();
+  readonly #unknownUntil = new Map<string, number>();
+  readonly #asked = new Map<string, number>();
+  #gossipAtMs: number;
+  #exchangeAtMs: number;
+  #certificatesAtMs: number;
+  #wantsFull = false;
+  #writtenBefore = 0;
+  #isHandedOver = true;
+  /** Bytes that were sent on request since the last tick. */
+  #given = 0;
+  /** The latest stamp in the oldest restored snapshot; 0 without one. */
+  restoredMs = 0;
+  /** Number of calls of hold() that are not released, and the messages that wait for that. */
+  #holds = 0;
+  readonly #held: [from: string, message: Uint8Array][] = [];
+
+  constructor(nowMs: number, store: MapStore, clock: ClusterClock, options: ReplicaOptions, prng: Prng, send: Send) {
+    this.store = store;
+    this.#clock = clock;
+    this.#options = options;
+    this.#prng = prng;
+    this.#send = (to, body, isReliable, ticket, isDense) => {
+      if (isReliable) {
+        this.stats.streamsSent++;
+        this.stats.streamBytes += body.length;
+      } else {
+        this.stats.packetsSent++;
+        this.stats.packetBytes += body.length;
+      }
+      send(to, body, isReliable, ticket, isDense);
+    };
+    this.rumors = new Rumors(store);
+    this.#exchanges = new Exchanges({
+      store,
+      packetBytes: options.packetBytes,
+      doesUnpack: (peer) => this.#unpacking.has(peer),
+      send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
+      repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
+      finished: (report, atMs) => this.#finished(atMs, report),
+    });
+    this.#certificates = new Certificates(store, options.certificates);
+    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.gravesWanted, body, false, 0));
+    this.#catchUp = new CatchUp(prng, {
+      exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
+      activeMs: (peer) => this.#exchanges.activeMs(peer),
+      isWaiting: () => clock.isVoting || Number.isFinite(this.#history.dueMs),
+    });
+    // A random start, so that nodes that start together do not send at the same moments.
+    this.#gossipAtMs = nowMs + Math.floor(prng.unit() * options.gossipMs);
+    this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
+    this.#certificatesAtMs = nowMs + Math.floor(prng.unit() * options.certificates.intervalMs);
+  }
+
+  /** Known members that share the map, without this node. */
+  get peers(): readonly string[] {
+    return this.#others;
+  }
+
+  /** A record was accepted here and should be sent to others. */
+  spread(slot: number): void {
+    const n = this.#near.length + 1;
+    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
+    // The node that writes a record tells the other zones. Then it travels once over each line, and again if
+    // that is lost.
+    if (this.#abroad.size > 0 && nodeOf(this.store.read(slot).writer) === this.store.node)
+      for (const { rumors } of this.#abroad.values()) rumors.add(slot, COPIES_ABROAD);
+    if (n < 2 || this.rumors.add(slot, times)) return;
+    // There is more news than rumors can carry. Then comparing is cheaper.
+    this.#exchangeSoon();
+  }
+
+  /** The members have changed. */
+  setPeers(nowMs: number, all: readonly Peer[]): void {
+    const { node } = this.store;
+    const peers = this.#options.isLocal ? all.filter(({ zone }) => zone === undefined) : all;
+    this.#strangers = new Set(this.#options.isLocal ? all.flatMap(({ name, zone }) => (zone ? [name] : [])) : []);
+    for (const [name, untilMs] of this.#unknownUntil) if (untilMs <= nowMs) this.#unknownUntil.delete(name);
+    this.#live = [node, ...peers.filter(({ name, isLive }) => isLive && name !== node).map(({ name }) => name)].filter(
+      (name) => !this.#unknownUntil.has(name),
+    );
+    this.#others = this.#live.filter((name) => name !== node);
+    this.#zones = new Map(peers.flatMap(({ name, zone }) => (zone === undefined ? [] : [[name, zone]])));
+    this.#divide();
+    const hadNobody = this.#liveSet.size <= 1;
+    this.#liveSet = new Set(this.#live);
+    if (this.#gone.some(({ name }) => this.#liveSet.has(name)) || hadNobody) this.#history.noteReunion();
+    this.#gone = peers.filter(({ isLive }) => !isLive);
+    this.#unpacking = new Set(peers.flatMap(({ name, unpacks }) => (unpacks ? [name] : [])));
+    for (const name of this.store.goneOwners) if (this.#liveSet.has(name)) this.store.setOwnerGone(name, false);
+    this.#expireOwners(nowMs);
+    // This node was alone and now has company, so its copy may be out of date.
+    if (hadNobody && this.#others.length > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+  }
+
+  /** Sorts the other members by zone. */
+  #divide(): void {
+    this.#near = this.#zones.size === 0 ? this.#others : this.#others.filter((name) => !this.#zones.has(name));
+    for (const abroad of this.#abroad.values()) abroad.members.length = 0;
+    for (const name of this.#zones.size === 0 ? [] : this.#others) {
+      const zone = this.#zones.get(name);
+      if (zone === undefined) continue;
+      const abroad = this.#abroad.get(zone) ?? { members: [], rumors: new Rumors(this.store) };
+      abroad.members.push(name);
+      this.#abroad.set(zone, abroad);
+    }
+    for (const [zone, { members }] of this.#abroad) if (members.length === 0) this.#abroad.delete(zone);
+  }
+
+  /** A message about this map from another member. */
+  receive(nowMs: number, from: string, message: Uint8Array): void {
+    this.#held.push([from, message]);
+    if (this.#holds === 0 || this.#held.length > HELD_MAX) this.#handleHeld(nowMs);
+  }
+
+  /**
+   * Defers the messages of other members until release(). While a snapshot is being read, we would end the
+   * records of our earlier life that they send.
+   */
+  hold(): void {
+    this.#holds++;
+  }
+
+  release(nowMs: number): void {
+    if (--this.#holds === 0) this.#handleHeld(nowMs);
+  }
+
+  #handleHeld(nowMs: number): void {
+    for (const [from, message] of this.#held.splice(0)) this.#handle(nowMs, from, message);
+  }
+
+  #handle(nowMs: number, from: string, message: Uint8Array): void {
+    if (this.#strangers.has(from)) return;
+    const body = message.subarray(1);
+    // A member that sends messages about this map has it.
+    if (message[0] !== BODY.unknown && this.#unknownUntil.delete(from) && !this.#liveSet.has(from)) {
+      this.#live.push(from);
+      this.#others.push(from);
+      this.#liveSet = new Set(this.#live);
+      this.#divide();
+    }
+    switch (message[0]) {
+      case BODY.rumors:
+        this.#hear(nowMs, from, body);
+        break;
+      case BODY.want:
+        this.#sendWanted(from, body);
+        break;
+      case BODY.exchange:
+      case BODY.repeated:
+        this.#exchanges.receive(nowMs, from, body, message[0] === BODY.repeated);
+        break;
+      case BODY.gravesWanted:
+        this.#sendGraves(nowMs, from, body);
+        break;
+      case BODY.graves:
+        if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
+        break;
+      case BODY.unknown:
+        this.#unknownUntil.set(from, nowMs + UNKNOWN_MS);
+        this.#live = this.#live.filter((name) => name !== from);
+        this.#others = this.#others.filter((name) => name !== from);
+        this.#liveSet = new Set(this.#live);
+        this.#divide();
+        break;
+      default:
+        this.stats.messagesRefused++;
+    }
+  }
+
+  /** A stream was written, or writing failed. */
+  sent(nowMs: number, ticket: number, isWritten: boolean): void {
+    this.#exchanges.sent(nowMs, ticket, isWritten);
+  }
+
+  /** Does a piece of the waiting work. Returns false when there is none. */
+  work(nowMs: number): boolean {
+    const hasMore = this.#exchanges.work(nowMs);
+    return this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others) || hasMore;
+  }
+
+  /** When tick() is due. */
+  get dueMs(): number {
+    const gossipMs = this.#hasNews() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
+    return Math.min(gossipMs, this.#exchangeAtMs, this.#certificatesAtMs, this.#exchanges.dueMs, this.#history.dueMs);
+  }
+
+  /** Does everything that is due. */
+  tick(nowMs: number): void {
+    const { gossipMs, intervalMs, certificates } = this.#options;
+    this.store.sweep();
+    this.#exchanges.tick(nowMs, (peer) => this.#liveSet.has(peer));
+    this.#history.tick(nowMs);
+    this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others);
+    if (nowMs >= this.#gossipAtMs) {
+      this.#gossipAtMs = nowMs + gossipMs;
+      this.#given = 0;
+      this.#gossip();
+    }
+    if (nowMs >= this.#certificatesAtMs) {
+      this.#certificatesAtMs = nowMs + Math.max(1, Math.floor(certificates.intervalMs / 4));
+      this.#expireOwners(nowMs);
+      this.#certificates.tick(this.#live);
+      this.#askMissing(nowMs);
+      this.#foldCounters(nowMs);
+    }
+    if (intervalMs > 0 && nowMs >= this.#exchangeAtMs) {
+      // A random time between 0.75 and 1.25 intervals, so that nodes do not act at the same moments.
+      this.#exchangeAtMs = nowMs + Math.floor(intervalMs * (0.75 + this.#prng.unit() / 2));
+      const peer = this.#partner();
+      if (peer !== undefined) this.exchange(nowMs, peer);
+    }
+  }
+
+  /**
+   * Calls `done` when this copy was compared with three members since it was opened, or with all when there
+   * are fewer. Its argument is their number.
+   */
+  synced(done: (compared: number) => void): void {
+    this.#catchUp.wait(done);
+  }
+
+  /** Compares with a member now, unless such an exchange is already running. */
+  exchange(
+    nowMs: number,
+    peer: string,
+    report?: (report: ExchangeReport) => void,
+    mode: ExchangeMode = this.#options.mode,
+  ): void {
+    if (!report && this.#exchanges.isTalkingTo(peer)) return;
+    const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
+    this.#wantsFull = false;
+    this.stats.exchanges++;
+    this.stats.writesWanted = this.store.stats.written - this.#writtenBefore;
+    this.#writtenBefore = this.store.stats.written;
+    this.#exchanges.begin(nowMs, peer, chosen, mode, this.#prng.next(), report);
+  }
+
+  /** We have written something that is of use after we have left. */
+  noteWrite(): void {
+    this.#isHandedOver = false;
+  }
+
+  /** Calls `done` when another member has all our writes, or that has failed. At once when nothing is due. */
+  handOver(nowMs: number, done: () => void): void {
+    const peers = this.#near.length > 0 ? this.#near : this.#others;
+    if (this.#isHandedOver || peers.length === 0) done();
+    else this.exchange(nowMs, peers[this.#prng.below(peers.length)] as string, done, 'pushPull');
+    this.#isHandedOver = true;
+  }
+
+  /** Our time has jumped, so we may have refused or expired records wrongly. */
+  timeStepped(nowMs: number): void {
+    this.#catchUp.reset();
+    this.#wantsFull = true;
+    if (this.#options.intervalMs > 0) this.#exchangeAtMs = nowMs;
+  }
+
+  /** Since when we know of every deletion, ms since 1970. */
+  historyMs(nowMs: number): number {
+    return this.store.wallMs - (nowMs - this.#history.sinceMs);
+  }
+
+  close(nowMs: number): void {
+    this.#exchanges.close(nowMs);
+  }
+
+  #partner(): string | undefined {
+    const { distance } = this.#options;
+    // All members of a zone together compare about once per interval with another zone.
+    const isAbroad = this.#abroad.size > 0 && this.#prng.unit() * (this.#near.length + 1) < 1;
+    const zones = isAbroad ? [...this.#abroad.values()] : [];
+    const peers = isAbroad ? (zones[this.#prng.below(zones.length)] as Abroad).members : this.#near;
+    const choice = distance && {
+      exponent: distance.exponent,
+      distance: (i: number) => distance.of(peers[i] as string),
+    };
+    return peers[choosePartner(this.#prng, peers.length, choice)];
+  }
+
+  #finished(nowMs: number, report: ExchangeReport): void {
+    this.stats.entriesByExchange += report.stats.entriesApplied;
+    if (report.needsFull) this.#wantsFull = true;
+    if (!report.isOpener) return;
+    if (!report.isComplete) this.stats.exchangesFailed++;
+    else if (!report.needsFull) this.#history.noteCompared(nowMs, report.peer);
+    const { entriesApplied, entriesSent, entriesObsolete } = report.stats;
+    const hasFound = entriesApplied + entriesSent + entriesObsolete > 0;
+    if (!hasFound && !this.#wantsFull) return;
+    this.#exchangeSoon();
+  }
+
+  #exchangeSoon(): void {
+    if (this.#options.intervalMs === 0 || this.#exchangeAtMs <= this.#gossipAtMs + SOON_MS) return;
+    this.#exchangeAtMs = this.#gossipAtMs + Math.floor(SOON_MS * (0.5 + this.#prng.unit()));
+  }
+
+  #gossip(): void {
+    for (const { members, rumors } of this.#abroad.values())
+      if (rumors.waiting > 0) this.#tell(rumors, [members[this.#prng.below(members.length)] as string]);
+    if (this.rumors.waiting > 0 && this.#near.length > 0) this.#tell(this.rumors, this.#sample(this.#options.fanout));
+  }
+
+  #tell(rumors: Rumors, peers: readonly string[]): void {
+    for (const peer of peers) {
+      const told = new Set<number>();
+      for (let i = 0; i < PACKETS_MAX; i++) {
+        const packet = rumors.packet(this.#options.packetBytes, told);
+        if (!packet) break;
+        this.#say(peer, BODY.rumors, packet, false, 0);
+      }
+    }
+    rumors.sort();
+  }
+
+  #hasNews(): boolean {
+    if (this.rumors.waiting > 0) return true;
+    for (const { rumors } of this.#abroad.values()) if (rumors.waiting > 0) return true;
+    return false;
+  }
+
+  /**
+   * The next few members in a random order. A new order is drawn when all have had their turn, as SWIM does
+   * for probes, so that nobody is left out by chance.
+   */
+  #sample(count: number): string[] {
+    const chosen: string[] = [];
+    while (chosen.length < Math.min(count, this.#near.length)) {
+      const next = this.#order.pop();
+      if (next === undefined) {
+        this.#order = [...this.#near];
+        for (let i = this.#order.length - 1; i > 0; i--) {
+          const j = this.#prng.below(i + 1);
+          [this.#order[i], this.#order[j]] = [this.#order[j] as string, this.#order[i] as string];
+        }
+      } else if (this.#liveSet.has(next) && !chosen.includes(next)) chosen.push(next);
+    }
+    return chosen;
+  }
+
+  #hear(nowMs: number, from: string, body: Uint8Array): void {
+    const rumors = readRumors(body);
+    if (typeof rumors === 'string') {
+      this.stats.messagesRefused++;
+      return;
+    }
+    const { applied } = this.store.apply(nowMs, rumors.entries, []);
+    this.stats.entriesByRumor += applied;
+    const wanted = rumors.names.filter(
+      ({ writer, sequence }) =>
+        !this.store.table.log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
+    );
+    if (wanted.length === 0) return;
+    const out = new MessageWriter();
+    writeNames(out, wanted);
+    this.#say(from, BODY.want, out.toBytes(), false, 0);
+  }
+
+  #asks(nowMs: number, writer: string, sequence: number): boolean {
+    const id = `${sequence} ${writer}`;
+    if ((this.#asked.get(id) ?? 0) > nowMs) return false;
+    if (this.#asked.size >= ASKED_MAX) this.#asked.clear();
+    this.#asked.set(id, nowMs + ASKED_MS);
+    return true;
+  }
+
+  /** Sends large records to a member that requested them by name. */
+  #sendWanted(from: string, body: Uint8Array): void {
+    const input = new MessageReader(body);
+    const names: RecordName[] = readNames(input);
+    if (!input.isWhole()) {
+      this.stats.messagesRefused++;
+      return;
+    }
+    const entries: StateEntry[] = [];
+    let bytes = 0;
+    for (const { writer, sequence } of names) {
+      const slot = this.store.table.log.slotOf(writer, sequence);
+      // A member that asks for more than this per tick finds the rest in an exchange.
+      if (slot < 0 || bytes > WANTED_BYTES_MAX || this.#given > GIVEN_BYTES_MAX) continue;
+      const entry = copyEntry(this.store.read(slot));
+      bytes += entry.value.length;
+      this.#given += entry.value.length;
+      entries.push(entry);
+    }
+    if (entries.length > 0) this.#say(from, BODY.rumors, writeEntries(entries), true, 0);
+  }
+
+  #sendGraves(nowMs: number, to: string, request: Uint8Array): void {
+    if (this.#given > GIVEN_BYTES_MAX) return;
+    const answer = this.#history.answer(nowMs, request);
+    this.#given += answer.length;
+    this.#say(to, BODY.graves, answer, answer.length > this.#options.packetBytes, 0);
+  }
+
+  /** One member folds for all, and only when all members understand a fold. */
+  #foldCounters(nowMs: number): void {
+    const { node, folds, wallMs } = this.store;
+    // After a short life, or with an old snapshot, we may lack parts that other members have.
+    const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
+    if (knownMs > 0 && this.#others.every((name) => name > node))
+      folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
+  }
+
+  #expireOwners(nowMs: number): void {
+    const gone = new Map(this.#gone.map(({ name, goneSinceMs }) => [name, goneSinceMs]));
+    for (const owner of this.store.owners()) {
+      if (owner === this.store.node || this.#liveSet.has(owner)) {
+        this.#absentSince.delete(owner);
+        continue;
+      }
+      // If the owner is no longer remembered as a member, count from the moment when we noticed this.
+      const sinceMs = gone.get(owner) ?? this.#absentSince.get(owner) ?? nowMs;
+      this.#absentSince.set(owner, sinceMs);
+      if (nowMs - sinceMs < this.#options.ownerTtlMs) continue;
+      this.#absentSince.delete(owner);
+      this.store.setOwnerGone(owner, true);
+    }
+  }
+
+  /** A member without a certificate may not have the map. An exchange will show it. */
+  #askMissing(nowMs: number): void {
+    const { missing } = this.#certificates;
+    if (missing.length === 0) return;
+    const peer = missing[this.#prng.below(missing.length)] as string;
+    if (peer !== this.store.node && this.#options.intervalMs > 0) this.exchange(nowMs, peer);
+  }
+
+  #say(to: string, kind: number, body: Uint8Array, isReliable: boolean, ticket: number, isDense = false): void {
+    this.#send(to, concatBytes([Uint8Array.of(kind), body]), isReliable, ticket, isDense);
+  }
+}
+
+/**
+ * The answer to a message about a map that is not open here. Returns undefined when the message is such an
+ * answer itself.
+ */
+export function unknownMap(message: Uint8Array): Uint8Array | undefined {
+  return message[0] === BODY.unknown ? undefined : UNKNOWN_MAP;
+}
+
+export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
+
+/** True for a message that the first versions would count as unreadable. */
+export function isLaterKind(message: Uint8Array): boolean {
+  return (message[0] ?? 0) > BODY.unknown;
+}

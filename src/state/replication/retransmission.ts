@@ -1,0 +1,67 @@
+import { bytesEqual } from '../../util/bytes.ts';
+
+/** The first timeout for the answer to a message of an exchange, ms. It doubles with each retransmission. */
+const FIRST_TIMEOUT_MS = 200;
+/** Packets are numbered 1 to this, over and over. The number has three bits. */
+const NUMBERS = 7;
+
+/**
+ * Makes the packets of one conversation reliable (docs/internals/wire.md §11). The side that waits repeats
+ * its last packet, and the other side recognizes a repetition by the packet's number. The opening, streams
+ * and all messages of older versions have the number 0.
+ */
+export class Retransmission {
+  /** When poll() has something. */
+  dueMs = Number.POSITIVE_INFINITY;
+  #number = 0;
+  #last: Uint8Array | undefined;
+  #timeoutMs = FIRST_TIMEOUT_MS;
+  /** Our turn goes over streams, and no answer has come. */
+  #isStreaming = false;
+  /** The numbers of the other side's last two packets; undefined before its first message. */
+  #heard: readonly number[] | undefined;
+  /** The other side's first message, if it has no number. A copy of it is recognized by its bytes. */
+  #opening: Uint8Array | undefined;
+
+  nextNumber(): number {
+    this.#number = (this.#number % NUMBERS) + 1;
+    return this.#number;
+  }
+
+  /** We have sent this packet, and wait for the answer. */
+  sentPacket(nowMs: number, packet: Uint8Array): void {
+    this.#isStreaming = false;
+    this.#last = packet;
+    this.#timeoutMs = FIRST_TIMEOUT_MS;
+    this.dueMs = nowMs + FIRST_TIMEOUT_MS;
+  }
+
+  beginStreams(): void {
+    this.#isStreaming = true;
+  }
+
+  /** Our streams have arrived. The answer may still be a packet that is lost, so `reminder` asks for it. */
+  sentStreams(nowMs: number, reminder: Uint8Array): void {
+    if (this.#isStreaming) this.sentPacket(nowMs, reminder);
+  }
+
+  /** Returns the packet that is to be sent again now, if any. */
+  poll(nowMs: number): Uint8Array | undefined {
+    if (nowMs < this.dueMs) return undefined;
+    this.#timeoutMs *= 2;
+    this.dueMs = nowMs + this.#timeoutMs;
+    return this.#last;
+  }
+
+  /** Notes a message of the other side. Returns false when it has arrived before. */
+  accept(number: number, isRepeated: boolean, body: Uint8Array): boolean {
+    const heard = this.#heard;
+    if (number > 0 && heard?.includes(number)) return false;
+    if (number === 0 && heard && (isRepeated || (this.#opening && bytesEqual(this.#opening, body)))) return false;
+    if (number === 0 && !heard) this.#opening = body;
+    this.#heard = number > 0 ? [heard?.at(-1) ?? 0, number] : (heard ?? []);
+    this.#isStreaming = false;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    return true;
+  }
+}

@@ -1,0 +1,159 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { MessageReader, MessageWriter, readSum, writeSum } from '../reconcile/codec.ts';
+import { shortId } from '../reconcile/hashes.ts';
+import type { RangeSum } from '../reconcile/port.ts';
+import { isSame } from '../reconcile/turns.ts';
+import type { MapStore } from '../store/map-store.ts';
+import { recordKey, SPACE } from '../store/record.ts';
+
+const NO_GROUP = new Uint8Array(0);
+
+export interface CertificateOptions {
+  /**
+   * How often nodes compare, ms. Use the same value on all nodes; different values cause additional rounds.
+   */
+  readonly intervalMs: number;
+  /** Younger tombstones are ignored, because they are still being sent, ms. */
+  readonly settleMs: number;
+  /** Number of nodes that keep a collected tombstone. */
+  readonly sites: number;
+  /** How long they keep it, ms. */
+  readonly retentionMs: number;
+}
+
+/** What one node has: the sum of all its tombstones up to a time. */
+interface Horizon {
+  readonly untilMs: number;
+  readonly sum: RangeSum;
+}
+
+/**
+ * Decides when tombstones may be deleted (Demers et al. 1987, §2: death certificates; chitchat has the same
+ * goal, but only waits). A tombstone may be forgotten when every live member has it.
+ *
+ * To find this out, each node publishes a sum of all its tombstones up to a time, in its own namespace. (The
+ * time is a multiple of the interval, so most nodes use the same one.) A node that has no tombstones does so
+ * too when it sees that others have some. When the sums of all live members equal ours for the same times,
+ * all of them have everything up to the earliest of these times, and we delete those tombstones. This costs a
+ * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
+ * node learns from the others that its old records have ended.
+ *
+ * Some nodes, chosen by the key (`sites`), keep a copy of the tombstone for `retentionMs`. After that, a node
+ * that comes back with an old version can restore it, if it meets no member that covers the version. This is
+ * the limit of the method.
+ */
+export class Certificates {
+  readonly #store: MapStore;
+  readonly #options: CertificateOptions;
+  #published: Horizon | undefined;
+  #live: readonly string[] = [];
+  /**
+   * Members whose sum was missing or different at the last check. A member that answers that it does not have
+   * the map is not asked again.
+   */
+  missing: readonly string[] = [];
+
+  constructor(store: MapStore, options: CertificateOptions) {
+    this.#store = store;
+    this.#options = options;
+    store.isKeptHere = (key) => this.#isKeptHere(key);
+  }
+
+  /** Publishes our sum and compares. `live` are all live members that may have the map, with this node. */
+  tick(live: readonly string[]): void {
+    const { intervalMs, settleMs, retentionMs } = this.#options;
+    const store = this.#store;
+    const { wallMs } = store;
+    this.#live = live;
+    store.dormants.forget(wallMs - retentionMs);
+    this.missing = [];
+    const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
+    const sum = store.tombstoneSum(untilMs);
+    if (sum.count === 0 && !this.#othersWait(untilMs)) return;
+    this.#publish({ untilMs, sum });
+    if (sum.count === 0) return;
+    const missing: string[] = [];
+    // Calculate our sum for their time, because clocks may disagree about the present interval.
+    const sums = new Map([[untilMs, sum]]);
+    let commonMs = untilMs;
+    for (const name of live) {
+      if (name === store.node) continue;
+      const theirs = this.#horizonOf(name);
+      if (!theirs) {
+        missing.push(name);
+        continue;
+      }
+      const mine = sums.get(theirs.untilMs) ?? store.tombstoneSum(theirs.untilMs);
+      sums.set(theirs.untilMs, mine);
+      if (!isSame(theirs.sum, mine)) missing.push(name);
+      commonMs = Math.min(commonMs, theirs.untilMs);
+    }
+    if (missing.length > 0) {
+      this.missing = missing;
+      return;
+    }
+    store.collectTombstones(commonMs);
+  }
+
+  /** True when another member has published for this interval. */
+  #othersWait(untilMs: number): boolean {
+    for (const slot of this.#store.group(SPACE.horizon, NO_GROUP)) {
+      const value = this.#store.valueAt(slot);
+      const horizon = value && decode(value.payload);
+      if (horizon && horizon.untilMs >= untilMs && horizon.sum.count > 0) return true;
+    }
+    return false;
+  }
+
+  #publish(horizon: Horizon): void {
+    const known = this.#published;
+    if (known?.untilMs === horizon.untilMs && isSame(known.sum, horizon.sum)) return;
+    this.#published = horizon;
+    const { intervalMs } = this.#options;
+    // It expires by itself when nobody needs it any more.
+    this.#store.write(keyOf(this.#store.node), encode(horizon), this.#store.wallMs + 4 * intervalMs);
+  }
+
+  #horizonOf(name: string): Horizon | undefined {
+    const value = this.#store.get(keyOf(name));
+    return value && decode(value.payload);
+  }
+
+  /**
+   * Rendezvous hashing (Thaler, Ravishankar 1998). Members that agree on who is alive also agree on who keeps
+   * a key.
+   */
+  #isKeptHere(key: Uint8Array): boolean {
+    const { hash } = this.#store.table;
+    hash.ofKey(key);
+    const { low, high } = hash;
+    const scoreOf = (name: string): number => {
+      hash.ofKey(bytesOf(name));
+      return shortId(low ^ hash.low, high ^ hash.high, 0x5bd1e995);
+    };
+    const own = scoreOf(this.#store.node);
+    let better = 0;
+    for (const name of this.#live) {
+      if (name !== this.#store.node && scoreOf(name) > own && ++better >= this.#options.sites) return false;
+    }
+    return true;
+  }
+}
+
+function keyOf(name: string): Uint8Array {
+  return recordKey(SPACE.horizon, NO_GROUP, bytesOf(name));
+}
+
+function encode({ untilMs, sum }: Horizon): Uint8Array {
+  const out = new MessageWriter(32);
+  out.varint(untilMs);
+  writeSum(out, sum);
+  return out.toBytes();
+}
+
+function decode(payload: Uint8Array): Horizon | undefined {
+  const input = new MessageReader(payload);
+  const untilMs = input.varint();
+  const sum = readSum(input);
+  return input.isWhole() ? { untilMs, sum } : undefined;
+}

@@ -1,0 +1,142 @@
+import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
+import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+import type { StateEntry } from '../reconcile/port.ts';
+import type { MapStore } from './map-store.ts';
+import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './record.ts';
+import { KIND } from './record-table.ts';
+
+/** A counter with fewer retired parts than this keeps them all, and is exact whatever happens. */
+export const FOLDED_MIN = 32;
+/** The shortest time for which parts are kept, ms, even when `retentionMs` is less. */
+const KEPT_MS_MIN = 3_600_000;
+const FOLD_SUFFIX = '.fold';
+
+/** What has been added and subtracted. */
+export interface Sums {
+  readonly up: number;
+  readonly down: number;
+}
+
+/** The sums of all parts of a counter that were last written up to `untilMs`. */
+interface Fold extends Sums {
+  readonly untilMs: number;
+  /** How often `untilMs` had to go back because the clocks did. */
+  readonly resets: number;
+  /** The key of its record, as latin1. */
+  readonly key: string;
+}
+
+/**
+ * Bounds the records of counters. Each process writes a part of its own, so parts that nobody has written for
+ * the retention time are replaced by their sum. A fold covers everything up to a time. So any member may make
+ * one, in a partition too: the later fold contains the earlier one, and each member drops the same parts.
+ */
+export class CounterFolds {
+  readonly #store: MapStore;
+  /** How long parts are kept apart, ms. */
+  readonly keptMs: number;
+  /** The fold that counts, by the counter's name as latin1. */
+  readonly #folds = new Map<string, Fold>();
+  /** The key of the part that we add to, likewise. */
+  readonly #ownKeys = new Map<string, Uint8Array>();
+
+  constructor(store: MapStore, retentionMs: number) {
+    this.#store = store;
+    this.keptMs = Math.max(KEPT_MS_MIN, retentionMs);
+  }
+
+  /** The key for our next addition. We leave a part alone long before anybody may fold it. */
+  ownKey(name: Uint8Array): Uint8Array {
+    const store = this.#store;
+    const { writer, sequence } = store.nextWrite(SPACE.counter);
+    const known = this.#ownKeys.get(latin1(name));
+    const slot = known ? store.table.find(known) : -1;
+    if (known && slot >= 0 && store.table.timeMs(slot) > store.wallMs - this.keptMs / 2) return known;
+    const key = recordKey(SPACE.counter, name, bytesOf(known ? `${writer}.${sequence.toString(36)}` : writer));
+    this.#ownKeys.set(latin1(name), key);
+    return key;
+  }
+
+  /** True when a fold that we hold contains this record of a counter. */
+  contains(entry: StateEntry, { group, rest }: RecordKey): boolean {
+    const fold = this.#folds.get(latin1(group));
+    if (fold === undefined || entry.kind !== KIND.value) return false;
+    const other = foldOf(entry, rest);
+    if (other) return other.key !== fold.key && compareFolds(other, fold) < 0;
+    return entry.timeMs <= fold.untilMs && this.#isPlausible(fold);
+  }
+
+  /** A record of a counter was stored. Returns the slots of the records that it replaces. */
+  note(entry: StateEntry, { group, rest }: RecordKey): number[] {
+    const fold = foldOf(entry, rest);
+    if (fold === undefined) return [];
+    this.#folds.set(latin1(group), fold);
+    return [...this.#store.group(SPACE.counter, group)].filter((slot) => {
+      const held = this.#store.read(slot);
+      return this.contains(held, parseKey(held.key) as RecordKey);
+    });
+  }
+
+  /**
+   * Folds the counters that have enough retired parts. We know all that was written up to `knownMs`.
+   * `mayFold` is asked only when there is something to fold.
+   */
+  fold(knownMs: number, mayFold: () => boolean): void {
+    const store = this.#store;
+    for (const name of store.groupsOf(SPACE.counter)) {
+      const before = this.#folds.get(latin1(name));
+      const isReset = before !== undefined && !this.#isPlausible(before);
+      const slots = store.group(SPACE.counter, name);
+      if (slots.size < FOLDED_MIN && !isReset) continue;
+      const untilMs = Math.max(0, knownMs - this.keptMs);
+      let { up, down } = before ?? { up: 0, down: 0 };
+      let count = 0;
+      for (const slot of slots) {
+        const { key, timeMs } = store.read(slot);
+        const payload = store.valueAt(slot)?.payload;
+        if (!payload || timeMs > untilMs || latin1(key) === before?.key) continue;
+        const sums = readSums(payload);
+        [up, down, count] = [up + sums.up, down + sums.down, count + 1];
+      }
+      if ((count < FOLDED_MIN && !isReset) || !mayFold()) continue;
+      const key = recordKey(SPACE.counter, name, bytesOf(store.nextWrite(SPACE.counter).writer + FOLD_SUFFIX));
+      store.overwrite(key, writeSums({ up, down }, untilMs, (before?.resets ?? 0) + Number(isReset)));
+    }
+  }
+
+  /** False when the clocks have gone back so far that new parts would be taken for folded ones. */
+  #isPlausible({ untilMs }: Fold): boolean {
+    return untilMs <= this.#store.wallMs - this.keptMs / 2;
+  }
+}
+
+/** The writer to which a part of a counter belongs. */
+export function writerOfPart(rest: Uint8Array): string {
+  return textOf(rest).replace(/\.[0-9a-z]+$/, '');
+}
+
+/** The payload of a part. A fold has two more numbers. */
+export function writeSums({ up, down }: Sums, ...more: readonly number[]): Uint8Array {
+  const out = new MessageWriter(32);
+  for (const number of [up, down, ...more]) out.varint(Math.min(Number.MAX_SAFE_INTEGER, number));
+  return out.toBytes();
+}
+
+/** Zeros when the payload is invalid. */
+export function readSums(payload: Uint8Array): Sums {
+  const input = new MessageReader(payload);
+  const sums = { up: input.varint(), down: input.varint() };
+  return input.refused === undefined ? sums : { up: 0, down: 0 };
+}
+
+function foldOf({ key, kind, value }: StateEntry, rest: Uint8Array): Fold | undefined {
+  const payload = kind === KIND.value && textOf(rest).endsWith(FOLD_SUFFIX) && decodeValue(value)?.payload;
+  if (!payload) return undefined;
+  const input = new MessageReader(payload);
+  const [up, down, untilMs, resets] = [input.varint(), input.varint(), input.varint(), input.varint()];
+  return input.isWhole() ? { up, down, untilMs, resets, key: latin1(key) } : undefined;
+}
+
+function compareFolds(a: Fold, b: Fold): number {
+  return a.resets - b.resets || a.untilMs - b.untilMs || (a.key < b.key ? -1 : 1);
+}

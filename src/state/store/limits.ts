@@ -1,0 +1,94 @@
+import { HearsayError } from '../../util/errors.ts';
+import { converted, NUMBER } from '../../util/options.ts';
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
+import { VALUE_HEAD_BYTES } from './record.ts';
+
+/**
+ * Limits of a map. Use the same on all nodes: if one accepts what another refuses, their copies cannot become
+ * equal.
+ */
+export interface MapLimits {
+  /**
+   * Bytes of a key, and likewise of an owner's name, a set's name and its elements. Default 1,024, which is
+   * also the maximum.
+   */
+  readonly keyBytes: number;
+  /** Bytes of a value. Default 65,536, maximum 1,048,000. */
+  readonly valueBytes: number;
+  /** Number of records, with tombstones. Default 1,000,000. */
+  readonly records: number;
+  /** Number of records that one node may own, with tombstones. Default 1,000,000. */
+  readonly ownRecords: number;
+  /** Bytes of all keys and values. Default 256 MiB. */
+  readonly totalBytes: number;
+}
+
+const MAP_LIMITS: MapLimits = {
+  keyBytes: 1024,
+  valueBytes: 65_536,
+  records: 1_000_000,
+  ownRecords: 1_000_000,
+  totalBytes: 256 * 1024 * 1024,
+};
+
+const LIMITS_MAX: MapLimits = {
+  keyBytes: 1024,
+  valueBytes: VALUE_BYTES_MAX - VALUE_HEAD_BYTES - 556,
+  records: 100_000_000,
+  ownRecords: 100_000_000,
+  totalBytes: 2 ** 40,
+};
+
+const FORMS = Object.fromEntries(Object.keys(MAP_LIMITS).map((name) => [name, NUMBER]));
+
+/** Throws ERR_ARGUMENT_INVALID. */
+export function checkLimits(limits: Partial<MapLimits> = {}): MapLimits {
+  const checked = { ...MAP_LIMITS, ...converted(limits, FORMS) };
+  for (const [name, value] of Object.entries(checked)) {
+    const max = LIMITS_MAX[name as keyof MapLimits];
+    if (max === undefined) {
+      throw new HearsayError(
+        'ERR_ARGUMENT_INVALID',
+        `limits: expected some of ${Object.keys(MAP_LIMITS).join(', ')}, got ${name}`,
+      );
+    }
+    if (!Number.isInteger(value) || value < 1 || value > max) {
+      throw new HearsayError(
+        'ERR_ARGUMENT_INVALID',
+        `limits.${name}: expected a whole number from 1 to ${max}, got ${String(value)}`,
+      );
+    }
+  }
+  return checked;
+}
+
+/** Throws ERR_MAP_LIMIT. */
+export function checkLength(what: string, length: number, max: number): void {
+  if (length >= 1 && length <= max) return;
+  throw new HearsayError(
+    'ERR_MAP_LIMIT',
+    length < 1 ? `${what}: expected at least one byte` : `${what}: expected at most ${max} bytes, got ${length}`,
+  );
+}
+
+/** Most bytes of a record's key: two parts and a tag. */
+export const RECORD_KEY_BYTES_MAX = Math.min(KEY_BYTES_MAX, 3 * 1024);
+
+/** Throws ERR_MAP_LIMIT. */
+export function checkValue({ valueBytes }: MapLimits, length: number): void {
+  if (length > valueBytes)
+    throw new HearsayError('ERR_MAP_LIMIT', `value: expected at most ${valueBytes} bytes, got ${length}`);
+}
+
+/** Throws ERR_MAP_LIMIT when a map may not grow to this size. */
+export function checkRoom(limits: MapLimits, size: Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>): void {
+  for (const name of ['ownRecords', 'records'] as const) {
+    if (size[name] > limits[name])
+      throw new HearsayError('ERR_MAP_LIMIT', `${name}: expected at most ${limits[name]}, tombstones included`);
+  }
+  if (size.totalBytes <= limits.totalBytes) return;
+  throw new HearsayError(
+    'ERR_MAP_LIMIT',
+    `totalBytes: expected at most ${limits.totalBytes} bytes of keys and values, got ${size.totalBytes}`,
+  );
+}

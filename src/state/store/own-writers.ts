@@ -1,0 +1,44 @@
+import type { WriterLogView } from '../reconcile/port.ts';
+import { SPACE, type Space, writerOf } from './record.ts';
+
+/** The writer names that a node uses in one life, with the last sequence of each. */
+export class OwnWriters {
+  readonly #node: string;
+  readonly #log: WriterLogView;
+  readonly #sequences = new Map<string, number>();
+  #generation: number;
+
+  constructor(node: string, generation: number, log: WriterLogView) {
+    this.#node = node;
+    this.#generation = generation;
+    this.#log = log;
+  }
+
+  /** Writer name and sequence of the next write in a space. */
+  next(space: Space, wallMs: number): { readonly writer: string; readonly sequence: number } {
+    const writer = writerOf(this.#node, this.#generation, space === SPACE.own || space === SPACE.horizon);
+    const written = this.#sequences.get(writer) ?? 0;
+    const seen = this.#log.version(writer);
+    if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };
+    // Others have seen writes of ours that we do not know. Either one of them lies, or this machine was
+    // restored from an old state. They would mistake our next write for one of those. With a new name they
+    // cannot.
+    this.#generation = Math.max(wallMs, this.#generation + 1);
+    return this.next(space, wallMs);
+  }
+
+  /** Notes that this sequence was used. */
+  note(writer: string, sequence: number): void {
+    this.#sequences.set(writer, sequence);
+  }
+
+  /** The last sequence of each writer name, as a copy. */
+  sequences(): ReadonlyMap<string, number> {
+    return new Map(this.#sequences);
+  }
+
+  /** True when this node has used this writer name in its present life. */
+  has(writer: string): boolean {
+    return this.#sequences.has(writer);
+  }
+}

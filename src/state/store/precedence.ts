@@ -1,0 +1,53 @@
+import { bytesEqual, compareBytes } from '../../util/bytes.ts';
+import type { StateEntry } from '../reconcile/port.ts';
+import { compareStamps, type Stamp } from './clock.ts';
+import { decodeValue, expiryOf, type RecordKey, SPACE } from './record.ts';
+import { KIND } from './record-table.ts';
+
+/**
+ * True when `a` replaces `b`: the later stamp wins, then the writer's name, then its sequence, then kind and
+ * bytes. This order is total, so all stores choose the same record.
+ */
+export function supersedes(a: StateEntry, b: StateEntry): boolean {
+  if (a.timeMs !== b.timeMs) return a.timeMs > b.timeMs;
+  if (a.counter !== b.counter) return a.counter > b.counter;
+  if (a.writer !== b.writer) return a.writer > b.writer;
+  if (a.sequence !== b.sequence) return a.sequence > b.sequence;
+  if (a.kind !== b.kind) return a.kind > b.kind;
+  return !bytesEqual(a.value, b.value) && compareBytes(a.value, b.value) > 0;
+}
+
+/**
+ * True for a record that only a wrong clock can have made: it was written, or its value ended, after
+ * `limitMs`, a time in the future.
+ */
+export function isAhead({ timeMs, kind, value }: StateEntry, limitMs: number): boolean {
+  return timeMs > limitMs || (kind === KIND.tombstone && expiryOf(value) > limitMs);
+}
+
+/**
+ * True when a new record replaces the stored one. A stored record from the future (this machine's clock was
+ * ahead) is replaced by any record that is not.
+ */
+export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): boolean {
+  const isHeldAhead = isAhead(held, limitMs);
+  return isHeldAhead === isAhead(entry, limitMs) ? supersedes(entry, held) : isHeldAhead;
+}
+
+/**
+ * The latest stamp that the writer of a record has seen for its key. That is the record's own, unless the
+ * time has gone back.
+ */
+export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
+  const base = decodeValue(value)?.base;
+  return base && compareStamps(base, { timeMs, counter }) > 0 ? base : { timeMs, counter };
+}
+
+/** True when two nodes have written a shared key, and the winner's had not seen the loser. */
+export function isConflict(winner: StateEntry, loser: StateEntry, { space }: RecordKey): boolean {
+  // Two deletions are no conflict.
+  if (space !== SPACE.shared || (winner.kind === KIND.tombstone && loser.kind === KIND.tombstone)) return false;
+  if (winner.writer === loser.writer) return false;
+  const base = decodeValue(winner.value)?.base;
+  return base === undefined || compareStamps(base, loser) < 0;
+}

@@ -1,0 +1,61 @@
+import { mixBits } from '../../util/hash.ts';
+import type { MessageReader, MessageWriter } from '../reconcile/codec.ts';
+
+/** Number of places for keys, as a power of two. */
+const PLACE_BITS = 14;
+const PLACES = 1 << PLACE_BITS;
+
+/**
+ * Remembers when keys were deleted whose tombstones no longer exist. This is our proof when we tell a member
+ * that its write has ended. Without proof, a member that lies about what others have seen could make us
+ * delete their records. To keep it small, all keys with the same place in a hash table share one number. That
+ * is enough, because it is only asked about writes that this node covers.
+ */
+export class Graves {
+  #deletedMs = new Float64Array(0);
+
+  /** A key was deleted at this time. `position` is its position in the hash index. */
+  note(position: number, timeMs: number): void {
+    if (this.#deletedMs.length === 0) this.#deletedMs = new Float64Array(PLACES);
+    const place = position >>> (32 - PLACE_BITS);
+    this.#deletedMs[place] = Math.max(this.#deletedMs[place] as number, timeMs);
+  }
+
+  /** True when this key, or another one with the same place, was deleted at this time or later. */
+  has(position: number, timeMs: number): boolean {
+    return timeMs <= (this.#deletedMs[position >>> (32 - PLACE_BITS)] ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Equal for equal graves, u32. */
+  get checksum(): number {
+    let sum = 0;
+    for (const [place, timeMs] of this) sum = mixBits(mixBits(sum ^ place) ^ timeMs);
+    return sum >>> 0;
+  }
+
+  /** The places with their times. */
+  *[Symbol.iterator](): IterableIterator<[place: number, timeMs: number]> {
+    for (const [place, timeMs] of this.#deletedMs.entries()) if (timeMs > 0) yield [place, timeMs];
+  }
+
+  /** Adds the graves of a snapshot or of another member. Invalid places are ignored. */
+  restore(graves: Iterable<readonly [place: number, timeMs: number]>): void {
+    for (const [place, timeMs] of graves) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
+  }
+}
+
+export function writeGraves(out: MessageWriter, graves: Iterable<readonly [place: number, timeMs: number]>): void {
+  const all = [...graves];
+  out.varint(all.length);
+  for (const [place, timeMs] of all) {
+    out.varint(place);
+    out.varint(timeMs);
+  }
+}
+
+export function readGraves(input: MessageReader): [place: number, timeMs: number][] {
+  const graves: [number, number][] = [];
+  for (let left = input.count(2); left > 0 && input.refused === undefined; left--)
+    graves.push([input.varint(), input.varint()]);
+  return graves;
+}

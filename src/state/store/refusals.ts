@@ -1,0 +1,48 @@
+import type { Cover, StateEntry } from '../reconcile/port.ts';
+import type { WriterLog } from '../reconcile/writer-log.ts';
+
+/**
+ * Most writers with refused records. A writer is forgotten this long after its last refusal, ms, because the
+ * refused record has been replaced by then.
+ */
+const REFUSALS_MAX = 4096;
+const REFUSAL_MS = 600_000;
+
+/**
+ * Remembers the lowest refused sequence of each writer (over a limit, or a clock too far ahead). We may
+ * accept such a record later, so nobody must believe that we have seen its end. Therefore coverage stops
+ * below it.
+ */
+export class Refusals {
+  readonly #bySequence = new Map<string, { readonly sequence: number; readonly atMs: number }>();
+
+  refused(nowMs: number, { writer, sequence }: StateEntry): void {
+    const known = this.#bySequence.get(writer)?.sequence ?? sequence;
+    this.#bySequence.delete(writer);
+    this.#bySequence.set(writer, { sequence: Math.min(known, sequence), atMs: nowMs });
+    if (this.#bySequence.size <= REFUSALS_MAX) return;
+    for (const oldest of this.#bySequence.keys()) {
+      this.#bySequence.delete(oldest);
+      break;
+    }
+  }
+
+  taken({ writer, sequence }: StateEntry): void {
+    if (this.#bySequence.get(writer)?.sequence === sequence) this.#bySequence.delete(writer);
+  }
+
+  forget(isGone: (writer: string) => boolean): void {
+    for (const writer of this.#bySequence.keys()) if (isGone(writer)) this.#bySequence.delete(writer);
+  }
+
+  /** Accepts the coverage that another member reports, up to the first refused record. */
+  cover(log: WriterLog, nowMs: number, { writer, from, to }: Cover): void {
+    const refusal = this.#bySequence.get(writer);
+    if (refusal && nowMs - refusal.atMs > REFUSAL_MS) this.#bySequence.delete(writer);
+    else if (refusal && to >= refusal.sequence) {
+      log.cover(writer, from, refusal.sequence - 1);
+      return;
+    }
+    log.cover(writer, from, to);
+  }
+}

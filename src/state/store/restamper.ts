@@ -1,0 +1,95 @@
+import type { StateEntry } from '../reconcile/port.ts';
+import { compareStamps, type Stamp } from './clock.ts';
+import type { MapStore } from './map-store.ts';
+import type { OwnWriters } from './own-writers.ts';
+import { decodeValue, mayWrite, nodeOf, parseKey, type RecordKey, type RecordValue } from './record.ts';
+import { KIND } from './record-table.ts';
+
+/**
+ * Keeps a node's writes when its time jumps. A stamp from a wrong time would be refused by the others, or
+ * lose against older writes, so such records are written again with the time at which they were made.
+ *
+ * The clock reports jumps whenever it is read. They are only noted then, and handled by repair().
+ */
+export class Restamper {
+  readonly #store: MapStore;
+  readonly #writers: OwnWriters;
+  /** The last sequence of each of our writers before the time came into doubt; undefined while it is not. */
+  #trusted: ReadonlyMap<string, number> | undefined = new Map();
+  /** Work for repair(): the jump, and the writes after `trusted` if they move forward with it. */
+  #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
+  /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
+  #hasRestoredAhead = false;
+
+  constructor(store: MapStore, writers: OwnWriters) {
+    this.#store = store;
+    this.#writers = writers;
+  }
+
+  /** The machine's clock has jumped. */
+  doubt(): void {
+    this.#trusted = this.#writers.sequences();
+  }
+
+  /** Our time has jumped. `isVoted`: the other members have shown that it was wrong before. */
+  step(byMs: number, isVoted: boolean): void {
+    const trusted = isVoted && byMs > 0 ? this.#trusted : undefined;
+    this.#pending = { byMs: byMs + (this.#pending?.byMs ?? 0), trusted };
+  }
+
+  /** A vote is over. */
+  settle(isConfirmed: boolean): void {
+    if (isConfirmed) this.#trusted = undefined;
+    if (this.#hasRestoredAhead) this.#pending ??= { byMs: 0, trusted: undefined };
+    this.#hasRestoredAhead = false;
+  }
+
+  noteRestoredAhead(): void {
+    if (this.#trusted === undefined) this.#pending ??= { byMs: 0, trusted: undefined };
+    else this.#hasRestoredAhead = true;
+  }
+
+  /** Writes our records with a wrong stamp again. Stamps after `limitMs` are in the future. */
+  repair(wallMs: number, limitMs: number): void {
+    const store = this.#store;
+    if (this.#pending === undefined && store.clock.timeMs <= limitMs) return;
+    const { byMs = 0, trusted } = this.#pending ?? {};
+    this.#pending = undefined;
+    if (store.clock.timeMs > limitMs) store.clock.reset();
+    const wrong: [slot: number, stamp: Stamp][] = [];
+    for (const slot of store.all()) {
+      const entry = store.read(slot);
+      const { writer, timeMs, counter } = entry;
+      const isOfThisLife = this.#writers.has(writer);
+      const isAhead = timeMs > limitMs;
+      if (!isAhead) store.clock.observe(entry);
+      const isBehind = trusted && isOfThisLife && entry.sequence > (trusted.get(writer) ?? 0) && !isDerived(entry);
+      const isDue = isAhead ? isOfThisLife || !this.#hasRestoredAhead : isBehind;
+      if (isDue && this.isOurs(entry)) wrong.push([slot, { timeMs: Math.min(wallMs, timeMs + byMs), counter }]);
+    }
+    for (const [slot, stamp] of wrong) if (store.table.has(slot)) store.rewrite(slot, stamp);
+  }
+
+  /** True when we wrote this record, in this life or an earlier one, and may write it again. */
+  isOurs({ key, writer, kind }: StateEntry): boolean {
+    const store = this.#store;
+    if (nodeOf(writer) !== store.node) return false;
+    const parsed = parseKey(key) as RecordKey;
+    return mayWrite(parsed, store.nextWrite(parsed.space).writer, kind === KIND.tombstone);
+  }
+
+  /**
+   * True when `entry` has a later stamp than our record `held`, although we wrote ours after we had seen it.
+   * It was made before the time went back.
+   */
+  isReplacedBy(entry: StateEntry, held: StateEntry): boolean {
+    if (nodeOf(held.writer) !== this.#store.node) return false;
+    const { base } = decodeValue(held.value) as RecordValue;
+    return compareStamps(base, entry) >= 0 && this.#store.table.log.isCovered(entry.writer, entry.sequence);
+  }
+}
+
+/** True for the tombstone of an expired value, or a dormant one that was awakened. Its stamp is not ours. */
+function isDerived({ kind, value }: StateEntry): boolean {
+  return kind === KIND.tombstone && decodeValue(value)?.base.timeMs === 0;
+}

@@ -1,0 +1,81 @@
+import type { StateEntry } from '../reconcile/port.ts';
+import type { Stamp } from './clock.ts';
+import type { MapLimits } from './limits.ts';
+import type { Space } from './record.ts';
+
+/** A change. Bytes are copies. */
+export interface StoreChange {
+  readonly space: Space;
+  readonly group: Uint8Array;
+  readonly rest: Uint8Array;
+  /** 'expire': its time to live is over, or its owner is gone. */
+  readonly type: 'set' | 'delete' | 'expire';
+  /** The new value; undefined unless `type` is 'set'. */
+  readonly payload: Uint8Array | undefined;
+  readonly previous: Uint8Array | undefined;
+  /** Name of the node that wrote it. */
+  readonly node: string;
+  readonly isLocal: boolean;
+}
+
+/** A conflict: the writer of the winning value had not seen the losing one. Bytes are copies. */
+export interface StoreConflict {
+  readonly key: Uint8Array;
+  readonly winner: { readonly payload: Uint8Array | undefined; readonly node: string };
+  readonly loser: { readonly payload: Uint8Array | undefined; readonly node: string };
+  /** True on the node whose write has lost. Only this node may write again. */
+  readonly isOurs: boolean;
+}
+
+/** A tombstone that everybody has seen and that is still kept. */
+export interface Dormant extends Stamp {
+  /** The writer decides when a value has the same stamp. */
+  readonly writer: string;
+  readonly keptMs: number;
+}
+
+export interface StoreOptions {
+  readonly node: string;
+  /** Larger than in all earlier lives of this node. */
+  readonly generation: number;
+  /** The machine's clock, ms since 1970. It may be wrong, and it may jump. */
+  readonly wallMs: () => number;
+  readonly hashKey: Uint32Array;
+  readonly limits: MapLimits;
+  /** How far another clock may be ahead of ours, ms. Records that are further ahead are refused. */
+  readonly driftMaxMs: number;
+  /** Most dormant tombstones. */
+  readonly dormantMax: number;
+  /**
+   * How long a member may be away, ms: the parts of counters are kept apart for so long. Default for ever.
+   */
+  readonly retentionMs?: number;
+  readonly changed?: (change: StoreChange) => void;
+  /** True when somebody listens for changes. Otherwise nothing is copied. */
+  readonly isWatched?: () => boolean;
+  readonly conflicted?: (conflict: StoreConflict) => void;
+  /** Called when a record was refused because its writer's clock is too far ahead. */
+  readonly clockRefused?: (node: string, aheadMs: number) => void;
+  /** Called when a record was accepted that may be news for others. */
+  readonly fresh?: (slot: number) => void;
+  /** The same with the record itself, for checkers. */
+  readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
+}
+
+/** Statistics of the records. */
+export interface StoreStats {
+  written: number;
+  applied: number;
+  stale: number;
+  /** Refused records: over a limit, from a clock too far ahead, or not allowed for their writer. */
+  refused: number;
+  /** Records from others whose end was already seen here. */
+  obsolete: number;
+  /** Records of ours whose end another member had seen. */
+  discarded: number;
+  expired: number;
+  conflicts: number;
+  tombstonesCollected: number;
+  /** Dormant tombstones that became active again because an old version arrived. */
+  awakened: number;
+}
