@@ -35,6 +35,7 @@ export {
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
+export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
 export type { LeafMap } from './cluster/leaf/map.ts';

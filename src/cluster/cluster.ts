@@ -8,7 +8,7 @@ import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { HearsayError } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
-import { BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
+import { AS_IS, BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventSlices } from './events/event-batcher.ts';
@@ -26,13 +26,13 @@ import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
 import { openRegistry } from './features/registry-host.ts';
 import { summaryOf } from './features/summary.ts';
+import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
 import { startInline } from './host/inline-link.ts';
 import { WorkerLink } from './host/worker-link.ts';
 import {
   booleanArgument,
-  dataArgument,
-  functionArgument,
+  framedArgument,
   msArgument,
   optionsArgument,
   seedsArgument,
@@ -259,11 +259,20 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async send(
     to: Member | string,
     data: Uint8Array | string,
-    options: { readonly reliable?: boolean } = {},
+    options: { readonly reliable?: boolean; readonly topic?: string } = {},
   ): Promise<void> {
-    const { reliable } = optionsArgument(options, { reliable: BOOLEAN });
+    const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
-    await this.#call('send', target, dataArgument('data', data), booleanArgument('reliable', reliable, false));
+    const isReliable = booleanArgument('reliable', reliable, false);
+    await this.#call('send', target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+  }
+
+  /**
+   * Calls `listener` with each message that send() or broadcast() sent with this `topic`. Such messages are
+   * no 'message' events. Returns a function that ends the subscription.
+   */
+  subscribe(topic: string, listener: TopicListener): () => void {
+    return this.#dispatch.subscriptions.add(topic, listener);
   }
 
   /**
@@ -275,7 +284,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   ask(
     members: readonly (Member | string)[],
     data: Uint8Array | string,
-    options?: { readonly timeoutMs?: number },
+    options?: { readonly timeoutMs?: number; readonly topic?: string },
   ): Promise<Answers>;
   /** Asks all members at once. They combine their answers on the way back, so this takes milliseconds. */
   ask<C extends Combine>(question: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
@@ -285,10 +294,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Answers questions of ask(): `cluster.answer(async ({ from, data }) => version)`. When the handler throws,
-   * the asking member gets the error. At most 1,024 questions wait. undefined: stop answering.
+   * the asking member gets the error. At most 1,024 questions wait. undefined: stop answering. Each `topic`
+   * has its own handler.
    */
-  answer(handler: QuestionHandler | undefined): void {
-    this.#questions.handler = functionArgument('handler', handler);
+  answer(handler: QuestionHandler | undefined, options: TopicOptions = {}): void {
+    this.#questions.setHandler(handler, options);
   }
 
   /**
@@ -296,7 +306,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * Resolves when all members have answered, with the number of members that have the message.
    */
   async broadcast(data: Uint8Array | string, options: BroadcastOptions = {}): Promise<Delivery> {
-    return this.#call('broadcast', dataArgument('data', data), broadcastArguments(options));
+    return this.#call('broadcast', ...broadcastArguments(data, options));
   }
 
   /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the news took too long. */

@@ -8,6 +8,7 @@ import { maps } from './maps.ts';
 import type { KeyAccess } from './messages/key-steps.ts';
 import { messages } from './messages/messages.ts';
 import { reports } from './reports/reports.ts';
+import { topics } from './topics/index.ts';
 import { zones } from './zones/index.ts';
 
 /** The layers of every node. To add one, add a line here. */
@@ -19,6 +20,7 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
   { kind: reports },
   { kind: broadcast },
   { kind: leaves },
+  { kind: topics },
 ];
 
 /**
@@ -34,7 +36,7 @@ export function layersOf(
   const access: KeyAccess = { keyring, verifyIncoming, verifyOutgoing };
   const layers = OWN_LAYERS.map((layer) => {
     if (layer.kind === messages) return { ...layer, options: access };
-    if (layer.kind === broadcast) return { ...layer, options: queue };
+    if (layer.kind === broadcast || layer.kind === topics) return { ...layer, options: queue };
     return layer.kind === leaves && secret ? { ...layer, options: { secret } } : layer;
   });
   return hasZone ? [...layers, { kind: zones }] : layers;

@@ -40,6 +40,7 @@ import { LETTER_IDS_MAX } from '../../src/layers/messages/envelope-ids.ts';
 import { ASKS_MAX, QUESTION_BYTES_MAX, QUESTIONS_PER_STEP, STEP_MS } from '../../src/layers/messages/questions.ts';
 import { HELD_BYTES_MAX, HELD_LETTERS_MAX, HELD_MS } from '../../src/layers/messages/senders.ts';
 import { RUMORS_KEPT } from '../../src/layers/reports/reports.ts';
+import { TOPIC_IDS_MAX } from '../../src/layers/topics/index.ts';
 import { LINES_MAX, zones } from '../../src/layers/zones/index.ts';
 import { PAYLOAD_BYTES_MAX } from '../../src/leaf/neighbours.ts';
 import { LISTS_PER_SECOND, REPLACED_PER_SECOND } from '../../src/leaf/overlay/hyparview.ts';
@@ -122,6 +123,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   JOINED_MAX,
   COORDINATES_MAX,
   RUMORS_KEPT,
+  TOPIC_IDS_MAX,
   GUESTS_MAX,
   LEASE_MS,
   GUEST_LETTER_BYTES_MAX,

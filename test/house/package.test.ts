@@ -13,7 +13,9 @@ const scratch = mkdtempSync(join(tmpdir(), 'hearsay-package-'));
 const app = join(scratch, 'app');
 /** The files that npm packed, and what an empty project contains after it has installed them. */
 let packed: { filename: string; files: { path: string; size: number }[] };
-/** What npm printed when it installed the tarball. It announces each script in a line that starts with `> `. */
+/**
+ * What npm printed when it installed the tarball. It announces each script in a line that starts with `> `.
+ */
 let installOutput: string;
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
   name: string;

@@ -1,7 +1,8 @@
 import type { EventEmitter } from 'node:events';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
-import { isDeathNotice } from '../features/questions.ts';
+import { isDeathNotice, type QuestionLayer } from '../features/questions.ts';
+import { Subscriptions, treeEventOf } from '../features/topics.ts';
 import { zoneEventOf } from '../features/zones.ts';
 import { toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
@@ -24,7 +25,7 @@ export interface Receivers {
   zone(zone: string, isLost: boolean): void;
   maps(from: string, data: Uint8Array): void;
   leaves(data: Uint8Array): void;
-  question(layer: 'messages' | 'broadcast', from: string, data: Uint8Array): void;
+  question(layer: QuestionLayer, from: string, data: Uint8Array): void;
 }
 
 type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
@@ -32,6 +33,7 @@ type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
 /** Turns the events of the engine into those of a Cluster: for its listeners, its iterators and its log. */
 export class Dispatch {
   readonly streams = new EventStreams();
+  readonly subscriptions = new Subscriptions();
   isReachable = true;
   readonly #cluster: Emitter;
   readonly #logger: Logger;
@@ -90,9 +92,12 @@ export class Dispatch {
 
   #deliverOfLayer({ layer, from, payload: data }: LayerEvent): void {
     const cluster = this.#cluster;
-    const progress = layer === 'broadcast' ? progressOf(from, data) : undefined;
-    if (progress) cluster.emit('progress', progress);
-    else if (layer === 'maps') this.#receivers.maps(from, data);
+    if (layer === 'broadcast') this.#deliverOfTree(layer, from, data);
+    else if (layer === 'topics') {
+      const ofTree = treeEventOf(data);
+      if (ofTree) this.#deliverOfTree(layer, from, ofTree);
+      else this.subscriptions.deliver(from, data);
+    } else if (layer === 'maps') this.#receivers.maps(from, data);
     else if (layer === 'leaves') this.#receivers.leaves(data);
     else if (layer === 'zones') {
       const event = zoneEventOf(data);
@@ -101,12 +106,18 @@ export class Dispatch {
       this.streams.publish(cluster.name, event);
       cluster.emit(event.type, event.zone);
     } else if (layer === 'messages' && isDeathNotice(data)) this.#rejoined();
-    else if (layer === 'messages' || layer === 'broadcast') this.#receivers.question(layer, from, data);
+    else if (layer === 'messages') this.#receivers.question(layer, from, data);
     else {
       const message = { layer, from, data };
       this.streams.publish(cluster.name, { type: 'layer', message });
       cluster.emit('layer', message);
     }
+  }
+
+  #deliverOfTree(layer: 'broadcast' | 'topics', from: string, data: Uint8Array): void {
+    const progress = progressOf(from, data);
+    if (!progress) this.#receivers.question(layer, from, data);
+    else if (layer === 'broadcast') this.#cluster.emit('progress', progress);
   }
 
   #rejoined(): void {

@@ -5,8 +5,9 @@ import type { Tally } from '../../layers/broadcast/tally.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
-import { msArgument, optionsArgument } from '../input/arguments.ts';
+import { framedArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { complaint } from '../input/describe.ts';
+import type { TopicOptions } from './topics.ts';
 
 const TIMEOUT_MS = 5000;
 const LIMIT_DEFAULT = 10;
@@ -14,7 +15,7 @@ const LIMIT_DEFAULT = 10;
 /** How the answers of all members become one. */
 export type Combine = keyof typeof COMBINE;
 
-export interface CombineOptions<C extends Combine = Combine> {
+export interface CombineOptions<C extends Combine = Combine> extends TopicOptions {
   /**
    * `count`: how many members have given each answer. `sum`: of numbers. `top`: the largest numbers. `first`:
    * the first answers that are not empty.
@@ -52,12 +53,14 @@ export interface Combined {
 }
 
 /** Checks the options of a question to all. Throws ERR_ARGUMENT_INVALID. */
-export function combineArguments(text: Uint8Array, options: CombineOptions): TreeAskRequest {
+export function combineArguments(question: unknown, options: CombineOptions): TreeAskRequest {
   const {
     combine,
     limit = LIMIT_DEFAULT,
     timeoutMs,
-  } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS });
+    topic,
+  } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS, topic: AS_IS });
+  const text = framedArgument('question', question, topic);
   const kind = COMBINE[combine as Combine];
   if (kind === undefined) throw invalid(complaint('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))

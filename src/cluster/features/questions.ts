@@ -10,10 +10,19 @@ import {
   OUTCOME,
   QUESTION_BYTES_MAX,
 } from '../../layers/messages/questions.ts';
+import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { MS } from '../../util/options.ts';
-import { dataArgument, msArgument, optionsArgument, targetsArgument } from '../input/arguments.ts';
+import { AS_IS, MS } from '../../util/options.ts';
+import {
+  dataArgument,
+  framedArgument,
+  functionArgument,
+  msArgument,
+  optionsArgument,
+  targetsArgument,
+  topicArgument,
+} from '../input/arguments.ts';
 import { dataProblem } from '../input/checks.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
 
@@ -36,6 +45,13 @@ export interface Question {
 export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
 type Answer = Uint8Array | string | number;
 
+/** An answer as the layers take it. */
+interface Reply {
+  /** Of OUTCOME. */
+  readonly outcome: number;
+  readonly data: Uint8Array;
+}
+
 /** The result of a question to several members. Each member is in exactly one of the four groups. */
 export interface Answers {
   /** Answers by the members' names. */
@@ -48,9 +64,12 @@ export interface Answers {
   readonly unable: readonly string[];
 }
 
+/** The layers that carry questions. `topics` carries those to all members that have a topic. */
+export type QuestionLayer = 'messages' | 'broadcast' | 'topics';
+
 /** Sends a command to a layer that carries questions. */
 type CallLayer = (
-  layer: 'messages' | 'broadcast',
+  layer: QuestionLayer,
   command: 'ask' | 'answer',
   args: AskRequest | AnswerRequest | TreeAskRequest | TreeAnswerRequest,
 ) => Promise<unknown>;
@@ -58,7 +77,8 @@ type CallLayer = (
 /** Questions and answers between programs, on the application's thread. */
 export class Questions {
   readonly #call: CallLayer;
-  handler: QuestionHandler | undefined;
+  /** By topic. Questions without a topic go to the handler of ''. */
+  readonly #handlers = new Map<string, QuestionHandler>();
   /** Describes the problem of an instance that runs on this node. */
   explainer: ((instance: string) => string) | undefined;
   /** Saves the keys after another member has changed them. */
@@ -72,22 +92,31 @@ export class Questions {
     this.#call = call;
   }
 
+  /** Checks the arguments of Cluster.answer(). */
+  setHandler(handler: QuestionHandler | undefined, options: unknown): void {
+    const { topic } = optionsArgument(options, { topic: AS_IS });
+    const key = topic === undefined ? '' : topicArgument(topic);
+    if (functionArgument('handler', handler)) this.#handlers.set(key, handler as QuestionHandler);
+    else this.#handlers.delete(key);
+  }
+
   /** Checks the arguments of Cluster.ask(), in either form. */
   async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
     if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);
-    const { timeoutMs } = optionsArgument(third, { timeoutMs: MS });
+    const { timeoutMs, topic } = optionsArgument(third, { timeoutMs: MS, topic: AS_IS });
     const waitMs = msArgument('timeoutMs', timeoutMs, ASK_TIMEOUT_MS);
-    return this.#ask(targetsArgument('members', first), dataArgument('data', second), waitMs);
+    const about = topic === undefined ? ABOUT.program : ABOUT.topic;
+    return this.#ask(targetsArgument('members', first), about, framedArgument('data', second, topic), waitMs);
   }
 
-  async #ask(to: readonly string[], data: Uint8Array, timeoutMs: number): Promise<Answers> {
+  async #ask(to: readonly string[], about: number, data: Uint8Array, timeoutMs: number): Promise<Answers> {
     if (data.length > QUESTION_BYTES_MAX) {
       throw new HearsayError(
         'ERR_MESSAGE_TOO_LARGE',
         `ask: expected a question of at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`,
       );
     }
-    const result = (await this.#call('messages', 'ask', { to, about: ABOUT.program, data, timeoutMs })) as AskResult;
+    const result = (await this.#call('messages', 'ask', { to, about, data, timeoutMs })) as AskResult;
     const answers = new Map<string, Uint8Array>();
     const errors = new Map<string, string>();
     const unable: string[] = [];
@@ -102,13 +131,15 @@ export class Questions {
   /** Asks all members, which combine their answers on the way back. */
   async #askAll(question: Uint8Array, options: CombineOptions): Promise<Combined[Combine]> {
     const request = combineArguments(question, options);
-    if (question.length > ASKED_ALL_BYTES_MAX) {
+    const { length } = request.text;
+    if (length > ASKED_ALL_BYTES_MAX) {
       throw new HearsayError(
         'ERR_MESSAGE_TOO_LARGE',
-        `ask: expected a question to all of at most ${ASKED_ALL_BYTES_MAX} bytes, got ${question.length}`,
+        `ask: expected a question to all of at most ${ASKED_ALL_BYTES_MAX} bytes, got ${length}`,
       );
     }
-    return combinedAnswer(options.combine, (await this.#call('broadcast', 'ask', request)) as Tally);
+    const layer = options.topic === undefined ? 'broadcast' : 'topics';
+    return combinedAnswer(options.combine, (await this.#call(layer, 'ask', request)) as Tally);
   }
 
   /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
@@ -129,22 +160,22 @@ export class Questions {
   }
 
   /** Receives a question for this thread: its id (f64), its subject (u8) and the data. */
-  async receive(layer: 'messages' | 'broadcast', from: string, event: Uint8Array): Promise<void> {
+  async receive(layer: QuestionLayer, from: string, event: Uint8Array): Promise<void> {
     const id = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
-    const asked = event.subarray(layer === 'messages' ? 9 : 8);
-    const { outcome, data } =
-      layer === 'broadcast' || event[8] === ABOUT.program
-        ? await this.#answer({ from, data: asked })
-        : event[8] === ABOUT.keys
-          ? await this.#saveKeys()
-          : event[8] === ABOUT.operator
-            ? await this.#answerOperator(asked)
-            : this.#explain(event[8], asked);
+    const { outcome, data } = await (layer === 'messages'
+      ? this.#reply(from, event[8], event.subarray(9))
+      : this.#answer(from, event.subarray(8), layer === 'topics'));
     // When the node stops, nobody waits for the answer.
     await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
   }
 
-  async #saveKeys(): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+  #reply(from: string, about: number | undefined, asked: Uint8Array): Reply | Promise<Reply> {
+    if (about === ABOUT.program || about === ABOUT.topic) return this.#answer(from, asked, about === ABOUT.topic);
+    if (about === ABOUT.keys) return this.#saveKeys();
+    return about === ABOUT.operator ? this.#answerOperator(asked) : this.#explain(about, asked);
+  }
+
+  async #saveKeys(): Promise<Reply> {
     try {
       await this.keySaver?.();
       return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
@@ -153,27 +184,29 @@ export class Questions {
     }
   }
 
-  #explain(about: number | undefined, instance: Uint8Array): { readonly outcome: number; readonly data: Uint8Array } {
+  #explain(about: number | undefined, instance: Uint8Array): Reply {
     if (about !== ABOUT.services || !this.explainer)
       return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
     return { outcome: OUTCOME.answer, data: bytesOf(this.explainer(textOf(instance))) };
   }
 
-  async #answerOperator(question: Uint8Array): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
+  async #answerOperator(question: Uint8Array): Promise<Reply> {
     const answer = await this.operator?.(jsonOf(question)).catch(() => undefined);
     if (answer === undefined) return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
     return { outcome: OUTCOME.answer, data: bytesOf(JSON.stringify(answer)) };
   }
 
-  async #answer(question: Question): Promise<{ readonly outcome: number; readonly data: Uint8Array }> {
-    if (!this.handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
+  async #answer(from: string, asked: Uint8Array, hasTopic: boolean): Promise<Reply> {
+    const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
+    const handler = frame && this.#handlers.get(frame.topic);
+    if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
     // The engine forgets questions for which nobody waits any more. With a handler that never answers, this
     // object would keep them all.
     if (this.#open >= QUESTIONS_OPEN_MAX)
       return failed(`${QUESTIONS_OPEN_MAX} questions wait for this member's program`);
     this.#open++;
     try {
-      const given = await this.handler(question);
+      const given = await handler({ from, data: frame.data });
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);
       if (problem !== undefined) return failed(problem);
@@ -201,6 +234,6 @@ function jsonOf(data: Uint8Array): unknown {
   }
 }
 
-function failed(why: string): { readonly outcome: number; readonly data: Uint8Array } {
+function failed(why: string): Reply {
   return { outcome: OUTCOME.error, data: bytesOf(why.slice(0, ERROR_CHARACTERS)) };
 }

@@ -2,6 +2,7 @@ import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../dri
 import type { BroadcastResult } from '../../layers/broadcast/index.ts';
 import type { LeafMail } from '../../layers/leaves/index.ts';
 import { isSealed } from '../../layers/messages/key-steps.ts';
+import type { TopicMail } from '../../layers/messages/messages.ts';
 import type { AskResult } from '../../layers/messages/questions.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
@@ -12,13 +13,13 @@ import { STATUS } from '../../wire/constants.ts';
 import { fingerprintOf, type Keyring } from '../../wire/keyring.ts';
 import { REFUSED, type SerfPool } from '../features/serf-pool.ts';
 import { stopped } from '../link/abort.ts';
-import { checkBroadcast, checkLeafMessage, deliveryOf } from '../link/delivery.ts';
+import { checkBroadcast, checkLeafMessage, checkTopicMessage, deliveryOf } from '../link/delivery.ts';
 import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from '../link/key-rotation.ts';
 import type { HostCommandName, HostCommands } from '../link/link.ts';
 import { callRoll } from '../link/roll-call.ts';
 import type { ClusterStats } from '../link/stats.ts';
 import { reportSuspicions, steadyEpoch } from '../link/suspicion-report.ts';
-import { joinFailed, targetAddress, unknownTarget } from './targets.ts';
+import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts';
 
 /** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
 const PING_TIMEOUT_MS = 5000;
@@ -166,18 +167,20 @@ export class CommandRunner {
       return (await this.#run((engine, now) => engine.leave(now), leftMs)).ok;
     },
     setMeta: async (meta, timeoutMs) => (await this.#run((engine, now) => engine.setMeta(now, meta), timeoutMs)).ok,
-    broadcast: async (data, options) => {
+    broadcast: async (data, { hasTopic, ...options }) => {
       const { engine } = this.#driver;
       const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };
       if (engine.config.extensions) {
         checkBroadcast(data);
-        const result = await this.call('layer', 'broadcast', 'send', { data, ...options });
+        const result = await this.call('layer', hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
         return deliveryOf(result as BroadcastResult | undefined) ?? unconfirmed;
       }
+      if (hasTopic) throw noTopics('this node has `extensions` off');
       this.#driver.turn((now) => engine.broadcast(now, data));
       return unconfirmed;
     },
-    send: async (to, data, reliable) => {
+    send: async (to, data, reliable, hasTopic) => {
+      if (hasTopic) return this.#sendWithTopic(to, data, reliable);
       const target = this.#driver.engine.member(to) ? to : targetAddress(to);
       if (target === undefined) return this.#sendToLeaf(to, data);
       const outcome = await this.#run((engine, now) => engine.send(now, target, data, reliable));
@@ -258,6 +261,19 @@ export class CommandRunner {
     surveyKeys: async () => surveyKeys(this.#keyPort()),
     stop: async () => void (await this.#driver.stop()),
   };
+
+  async #sendWithTopic(to: string, frame: Uint8Array, isReliable: boolean): Promise<undefined> {
+    const { engine } = this.#driver;
+    if (!engine.config.extensions) throw noTopics('this node has `extensions` off');
+    if ((engine.member(to)?.status ?? STATUS.dead) > STATUS.suspect)
+      throw new HearsayError('ERR_MEMBER_UNKNOWN', `send: no living member is named ${JSON.stringify(to)}`);
+    checkTopicMessage(frame, isReliable);
+    if (to !== engine.self.name && !(await this.call('layer', 'topics', 'has', to)))
+      throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
+    const mail: TopicMail = { to, frame, isReliable };
+    const problem = await this.call('layer', 'messages', 'sendTopic', mail);
+    if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${problem}`);
+  }
 
   async #sendToLeaf(to: string, data: Uint8Array): Promise<undefined> {
     if (!this.#driver.engine.config.extensions) throw unknownTarget(to);

@@ -17,6 +17,10 @@ export function unknownTarget(to: string): HearsayError {
   return new HearsayError('ERR_MEMBER_UNKNOWN', text);
 }
 
+export function noTopics(reason: string): HearsayError {
+  return new HearsayError('ERR_TOPIC_UNSUPPORTED', `topic: ${reason}`);
+}
+
 export function formatProblems(problems: readonly JoinProblem[]): string {
   return problems.map(({ at, why }) => (at ? `${at}: ${why}` : why)).join('; ');
 }

@@ -1,4 +1,5 @@
-import { bytesOf } from '../../util/bytes.ts';
+import { encodeFrame, TOPIC_BYTES_MAX } from '../../layers/topics/frame.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { unknownKeys } from '../../util/misspelling.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -21,6 +22,18 @@ export function dataArgument(field: string, data: unknown): Uint8Array {
   const problem = dataProblem(field, data);
   if (problem !== undefined) throw invalid(problem);
   return typeof data === 'string' ? bytesOf(data) : (data as Uint8Array);
+}
+
+export function topicArgument(topic: unknown): string {
+  const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
+  if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
+  throw invalid(complaint('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
+}
+
+/** The bytes of a message or question, preceded by its topic if it has one. */
+export function framedArgument(field: string, data: unknown, topic: unknown): Uint8Array {
+  const bytes = dataArgument(field, data);
+  return topic === undefined ? bytes : encodeFrame(topicArgument(topic), bytes);
 }
 
 /** Encodes tags as metadata. Throws ERR_META_TOO_LARGE. */

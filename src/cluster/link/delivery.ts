@@ -1,11 +1,12 @@
 import type { BroadcastRequest, BroadcastResult } from '../../layers/broadcast/index.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES } from '../../layers/broadcast/part.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { BOOLEAN, choice } from '../../util/options.ts';
-import { booleanArgument, optionsArgument } from '../input/arguments.ts';
+import { AS_IS, BOOLEAN, choice } from '../../util/options.ts';
+import type { TopicOptions } from '../features/topics.ts';
+import { booleanArgument, framedArgument, optionsArgument } from '../input/arguments.ts';
 import { complaint } from '../input/describe.ts';
 
-export interface BroadcastOptions {
+export interface BroadcastOptions extends TopicOptions {
   /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
   readonly ack?: boolean;
   /**
@@ -15,12 +16,24 @@ export interface BroadcastOptions {
   readonly order?: 'none' | 'sender';
 }
 
+/** How the engine sends a broadcast. With `hasTopic` the data is a frame of the layer `topics`. */
+export type BroadcastMode = Omit<BroadcastRequest, 'data'> & { readonly hasTopic?: boolean };
+
+/** Longest messages of send() with a topic, bytes. The rest of a datagram is for names, label and keys. */
+const TOPIC_PACKET_BYTES_MAX = 60 * 1024;
+const TOPIC_STREAM_BYTES_MAX = MESSAGE_BYTES_MAX;
+
 /** Throws ERR_ARGUMENT_INVALID. */
-export function broadcastArguments(options: BroadcastOptions): Omit<BroadcastRequest, 'data'> {
-  const { ack, order = 'none' } = optionsArgument(options, { ack: BOOLEAN, order: choice(['none', 'sender']) });
+export function broadcastArguments(data: unknown, options: BroadcastOptions): [Uint8Array, BroadcastMode] {
+  const forms = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };
+  const { ack, order = 'none', topic } = optionsArgument(options, forms);
   if (order !== 'none' && order !== 'sender')
     throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('order', order, 'none, sender'));
-  return { wantsReport: booleanArgument('ack', ack, true), isOrdered: order === 'sender' };
+  const wantsReport = booleanArgument('ack', ack, true);
+  return [
+    framedArgument('data', data, topic),
+    { wantsReport, isOrdered: order === 'sender', hasTopic: topic !== undefined },
+  ];
 }
 
 /** How many members have a broadcast. The sender is not counted. */
@@ -53,6 +66,14 @@ export function checkBroadcast({ length }: Uint8Array): void {
     'ERR_BROADCAST_TOO_LARGE',
     `broadcast: expected at most ${MESSAGE_BYTES_MAX} bytes, got ${length}`,
   );
+}
+
+/** Checks a message of send() that has a topic. Throws ERR_MESSAGE_TOO_LARGE. */
+export function checkTopicMessage({ length }: Uint8Array, isReliable: boolean): void {
+  const [limit, how] = isReliable ? [TOPIC_STREAM_BYTES_MAX, 'over a stream'] : [TOPIC_PACKET_BYTES_MAX, 'in a packet'];
+  if (length <= limit) return;
+  const text = `send: expected at most ${limit} bytes of data and topic ${how}, got ${length}`;
+  throw new HearsayError('ERR_MESSAGE_TOO_LARGE', text);
 }
 
 /** Checks a message to or from a leaf. Throws ERR_MESSAGE_TOO_LARGE. */

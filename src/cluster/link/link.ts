@@ -1,9 +1,8 @@
-import type { BroadcastRequest } from '../../layers/broadcast/index.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-table.ts';
-import type { Delivery } from './delivery.ts';
+import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
 import type { RollCall } from './roll-call.ts';
 import type { ClusterStats } from './stats.ts';
@@ -17,8 +16,9 @@ export interface HostCommands {
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
   /** Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. */
-  broadcast: { args: [data: Uint8Array, options: Omit<BroadcastRequest, 'data'>]; answer: Delivery };
-  send: { args: [to: string, data: Uint8Array, reliable: boolean]; answer: undefined };
+  broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery };
+  /** With `hasTopic` the data is a frame of the layer `topics`. */
+  send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
   /** Calls a command of a layer. */
   layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
   /** Announces that this node has replicated maps. */

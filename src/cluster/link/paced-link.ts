@@ -83,9 +83,9 @@ export class PacedLink implements HostLink {
     return this.#link.call(name, ...args);
   }
 
-  #send(to: string, data: Uint8Array, isReliable: boolean): Promise<unknown> {
+  #send(to: string, data: Uint8Array, isReliable: boolean, hasTopic = false): Promise<unknown> {
     const [key, openMax] = isReliable ? [`stream ${to}`, STREAMS_PER_MEMBER] : ['datagram', Number.POSITIVE_INFINITY];
-    return this.#queue('send', key, openMax, data, (copy) => [to, copy, isReliable]);
+    return this.#queue('send', key, openMax, data, (copy) => [to, copy, isReliable, hasTopic]);
   }
 
   #broadcast(data: Uint8Array, options: HostCommands['broadcast']['args'][1]): Promise<unknown> {

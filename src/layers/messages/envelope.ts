@@ -29,6 +29,8 @@ export const LETTER = {
   clockQuestion: 3,
   /** The answer; the time is in `sentMs`. */
   clockAnswer: 4,
+  /** A message of the program with a topic. The data is a frame of the layer `topics`. */
+  topicMessage: 5,
 } as const;
 
 export const LETTER_HEADER_BYTES = 21;
@@ -58,7 +60,7 @@ export function parseLetter(bytes: Uint8Array): Letter | undefined {
   const sentMs = view.getFloat64(9, true);
   const toEnd = LETTER_HEADER_BYTES + view.getUint16(17, true);
   const fromEnd = toEnd + view.getUint16(19, true);
-  if (kind > LETTER.clockAnswer || !Number.isSafeInteger(id) || !Number.isSafeInteger(sentMs)) return undefined;
+  if (kind > LETTER.topicMessage || !Number.isSafeInteger(id) || !Number.isSafeInteger(sentMs)) return undefined;
   if (fromEnd > bytes.length || fromEnd === toEnd) return undefined;
   const to = textOf(bytes.subarray(LETTER_HEADER_BYTES, toEnd));
   return { kind, id, sentMs, to, from: textOf(bytes.subarray(toEnd, fromEnd)), data: bytes.subarray(fromEnd) };

@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { TopicArrival } from '../topics/index.ts';
 import { Answerer } from './answers.ts';
 import { encodeLetter, LETTER, type Letter, parseLetter } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
@@ -17,6 +18,13 @@ interface SendOptions {
   readonly isReliable?: boolean;
 }
 
+/** Argument of the command `sendTopic`. The receiver is this member, or one with the layer `topics`. */
+export interface TopicMail {
+  readonly to: string;
+  readonly frame: Uint8Array;
+  readonly isReliable: boolean;
+}
+
 /** Argument of the command `answer`. */
 export interface AnswerRequest {
   readonly to: string;
@@ -27,8 +35,8 @@ export interface AnswerRequest {
 
 /**
  * Messages of programs to single members: those of send(), which an observer cannot repeat, and questions,
- * which each member answers. Its commands are `ask`, `answer`, `declaredDead` and `savesKeys`. A question of
- * another member comes as an event with its id (f64), its subject (u8) and the data.
+ * which each member answers. Its commands are `ask`, `answer`, `sendTopic`, `declaredDead` and `savesKeys`. A
+ * question of another member comes as an event with its id (f64), its subject (u8) and the data.
  */
 export const messages: LayerKind<KeyAccess | undefined> = {
   id: 3,
@@ -108,10 +116,12 @@ class Messages implements Layer {
 
   command(nowMs: number, name: string, args: unknown, answer: (result: unknown) => void): void {
     if (name === 'ask') this.#asker.ask(nowMs, args as AskRequest, answer);
+    else if (name === 'sendTopic') this.#sendTopic(nowMs, args as TopicMail, answer);
     else if (name === 'declaredDead') {
       const notice = { to: args as string[], about: ABOUT.declaredDead, data: NO_DATA, timeoutMs: NOTICE_MS };
       this.#asker.ask(nowMs, notice, answer);
-    } else if (name === 'savesKeys') {
+    } else if (name === 'written') this.written(nowMs, args as MemberRef, () => answer(undefined));
+    else if (name === 'savesKeys') {
       this.#keys.isSavedByProgram = args === true;
       answer(undefined);
     } else if (name === 'answer') {
@@ -134,8 +144,33 @@ class Messages implements Layer {
     if (letter.kind === LETTER.question) this.#answerer.question(nowMs, letter, isNew);
     else {
       const from = by.name === letter.from ? by : this.#port.find(letter.from);
-      if (from && isNew) this.#port.deliver(from, letter.data, isReliable);
-      else this.#port.refuse();
+      if (!from || !isNew) this.#port.refuse();
+      else if (letter.kind === LETTER.topicMessage) this.#deliverTopic({ from, frame: letter.data, isReliable });
+      else this.#port.deliver(from, letter.data, isReliable);
+    }
+  }
+
+  #deliverTopic(arrival: TopicArrival): void {
+    this.#port.callLayer('topics', 'deliver', arrival, (problem) => {
+      if (problem instanceof Error) this.#port.refuse();
+    });
+  }
+
+  /** The answer is the reason of a failure, or undefined. */
+  #sendTopic(nowMs: number, { to, frame, isReliable }: TopicMail, answer: (problem: string | undefined) => void): void {
+    const member = this.#port.find(to);
+    if (member === undefined) answer('it is no member any more');
+    else if (to === this.#port.self.name) {
+      this.#deliverTopic({ from: member, frame, isReliable });
+      answer(undefined);
+    } else {
+      const done = (problem: string | undefined): void => {
+        if (problem !== undefined || !isReliable) answer(problem);
+        // Through a command, so that the engine passes the present time and reads our timers afterwards.
+        else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
+      };
+      const letter = this.#letter(nowMs, LETTER.topicMessage, to, this.#randomId(), frame);
+      this.#port.send(member, encodeLetter(letter), { isReliable, done });
     }
   }
 

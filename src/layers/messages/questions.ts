@@ -4,7 +4,7 @@ import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
  * The subject of a question. The engine's thread answers questions about keys, and confirms the notice
  * that the asker had declared this member dead. All but those about keys go to the application's thread.
  */
-export const ABOUT = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4 } as const;
+export const ABOUT = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
 
 /** How a member has answered. */
 export const OUTCOME = {

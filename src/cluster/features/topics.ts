@@ -1,0 +1,56 @@
+import { parseFrame } from '../../layers/topics/frame.ts';
+import { TOPIC_EVENT } from '../../layers/topics/index.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { topicArgument } from '../input/arguments.ts';
+import { complaint } from '../input/describe.ts';
+
+export interface TopicOptions {
+  /** Keeps the traffic of one module apart from that of others. At most 255 bytes. */
+  readonly topic?: string;
+}
+
+/** A message that was sent with a topic. */
+export interface TopicMessage {
+  readonly topic: string;
+  /** Name of the sender. */
+  readonly from: string;
+  readonly data: Uint8Array;
+  /** 'packet' and 'stream' messages were sent to this node, a 'broadcast' to all members. */
+  readonly via: 'packet' | 'stream' | 'broadcast';
+}
+
+export type TopicListener = (message: TopicMessage) => void;
+
+/** The listeners of topics, on the application's thread. */
+export class Subscriptions {
+  /** A list is replaced and never changed, so a listener may unsubscribe while it is called. */
+  readonly #byTopic = new Map<string, readonly { readonly listener: TopicListener }[]>();
+
+  /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID. */
+  add(topic: string, listener: TopicListener): () => void {
+    topicArgument(topic);
+    if (typeof listener !== 'function')
+      throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('listener', listener, 'a function'));
+    const subscription = { listener };
+    this.#byTopic.set(topic, [...(this.#byTopic.get(topic) ?? []), subscription]);
+    return () => {
+      const others = this.#byTopic.get(topic)?.filter((one) => one !== subscription) ?? [];
+      if (others.length > 0) this.#byTopic.set(topic, others);
+      else this.#byTopic.delete(topic);
+    };
+  }
+
+  /** Takes an event of the layer `topics` that carries a message. */
+  deliver(from: string, event: Uint8Array): void {
+    const via = event[0] !== 0 ? 'broadcast' : event[1] === TOPIC_EVENT.stream ? 'stream' : 'packet';
+    const frame = parseFrame(via === 'broadcast' ? event : event.subarray(2));
+    if (frame === undefined) return;
+    const message: TopicMessage = { topic: frame.topic, from, data: frame.data, via };
+    for (const { listener } of this.#byTopic.get(frame.topic) ?? []) listener(message);
+  }
+}
+
+/** The question or progress in an event of the layer `topics`; undefined when it carries a message. */
+export function treeEventOf(event: Uint8Array): Uint8Array | undefined {
+  return event[0] === 0 && event[1] === TOPIC_EVENT.tree ? event.subarray(2) : undefined;
+}

@@ -1,0 +1,116 @@
+import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { concatBytes } from '../../util/bytes.ts';
+import { Fifo } from '../../util/fifo.ts';
+import { broadcast } from '../broadcast/index.ts';
+import type { ProgramQueue } from '../broadcast/receiver.ts';
+import { isFrame } from './frame.ts';
+
+/** Ids of delivered broadcasts that are remembered, in case the tree has forgotten one that is repeated. */
+export const TOPIC_IDS_MAX = 16_384;
+/** Ten entries of a digest. The rest of an ack is left to the layers of programs. */
+const DIGEST_BYTES = 100;
+
+/**
+ * An event of this layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
+ * of `tree` is a question or a progress event, as in the layer `broadcast`. The other two carry a frame.
+ */
+export const TOPIC_EVENT = { tree: 0, packet: 1, stream: 2 } as const;
+
+/** Argument of the command `deliver`: a message that the layer `messages` has received. */
+export interface TopicArrival {
+  readonly from: MemberRef;
+  readonly frame: Uint8Array;
+  readonly isReliable: boolean;
+}
+
+/**
+ * Broadcasts, and questions to all members, that have a topic (docs/internals/wire.md §20). It runs the
+ * protocol of the layer `broadcast` under its own id. The tree therefore routes around members without
+ * topics, and they never see this traffic. The command `has` tells whether a member knows topics.
+ */
+export const topics: LayerKind<ProgramQueue | undefined> = {
+  id: 10,
+  name: 'topics',
+  limits: { ...broadcast.limits, ackBytes: DIGEST_BYTES },
+  create: (port, queue) => new Topics(port, queue),
+};
+
+class Topics implements Layer {
+  readonly #port: LayerPort;
+  readonly #queue: ProgramQueue | undefined;
+  /** Created on first use, because most members never see a topic. */
+  #tree: Layer | undefined;
+
+  constructor(port: LayerPort, queue: ProgramQueue | undefined) {
+    this.#port = port;
+    this.#queue = queue;
+  }
+
+  get dueMs(): number | undefined {
+    return this.#tree?.dueMs;
+  }
+
+  receive(nowMs: number, from: MemberRef, body: Uint8Array, isReliable: boolean): void {
+    this.#open().receive?.(nowMs, from, body, isReliable);
+  }
+
+  ackPayload(nowMs: number): Uint8Array | undefined {
+    return this.#tree?.ackPayload?.(nowMs)?.subarray(-DIGEST_BYTES);
+  }
+
+  acked(nowMs: number, member: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void {
+    if (!isPlain) this.#open().acked?.(nowMs, member, roundTripUs, payload, isPlain);
+  }
+
+  tick(nowMs: number): void {
+    this.#tree?.tick?.(nowMs);
+  }
+
+  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+    if (name === 'has') {
+      const member = this.#port.find(args as string);
+      answer(member !== undefined && this.#port.has(member));
+    } else if (name === 'deliver') {
+      const { from, frame, isReliable } = args as TopicArrival;
+      if (isFrame(frame)) this.#port.emit(eventOf(isReliable ? TOPIC_EVENT.stream : TOPIC_EVENT.packet, frame), from);
+      else this.#port.refuse();
+      answer(undefined);
+    } else this.#open().command?.(nowMs, name, args, answer);
+  }
+
+  #open(): Layer {
+    this.#tree ??= broadcast.create(treePortOf(this.#port), this.#queue);
+    return this.#tree;
+  }
+}
+
+/** The port of the tree. It passes broadcasts to the program as events of this layer, and to nobody else. */
+function treePortOf(port: LayerPort): LayerPort {
+  const seen = new Set<string>();
+  const oldestFirst = new Fifo<string>();
+  return {
+    ...port,
+    get self(): MemberRef {
+      return port.self;
+    },
+    emit: (body, from) => port.emit(eventOf(TOPIC_EVENT.tree, body), from),
+    sendPlainBroadcast: () => {},
+    deliverBroadcast: (id, origin, frame) => {
+      if (seen.has(id) || origin === port.self.name) return false;
+      if (!isFrame(frame)) {
+        port.refuse();
+        return false;
+      }
+      seen.add(id);
+      oldestFirst.push(id);
+      if (seen.size > TOPIC_IDS_MAX) seen.delete(oldestFirst.shift() as string);
+      // The origin may have joined a moment ago, so it need not be in our table. Events carry only its name.
+      port.emit(frame, { name: origin, address: port.self.address });
+      return true;
+    },
+  };
+}
+
+function eventOf(kind: number, body: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(0, kind), body]);
+}
