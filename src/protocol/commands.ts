@@ -5,6 +5,7 @@ import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
 import type { Dissemination } from './gossip/dissemination.ts';
 import type { Layers } from './layer-host/layers.ts';
+import { type Cause, OWN } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectNews } from './packets/direct-updates.ts';
 import type { Mail } from './packets/mail.ts';
@@ -84,7 +85,9 @@ export class Commands {
       return request;
     }
     const slot = roster.selfSlot;
-    this.#announced(request, () => this.#parts.membership.accuse(nowMs, slot, MESSAGE.dead, roster.incarnation(slot)));
+    this.#announced(request, (cause) =>
+      this.#parts.membership.accuse(nowMs, slot, MESSAGE.dead, roster.incarnation(slot), cause),
+    );
     this.#parts.direct.sayGoodbye(nowMs, roster.incarnation(slot));
     return request;
   }
@@ -102,7 +105,7 @@ export class Commands {
       return request;
     }
     this.#context.self.meta = meta.slice();
-    this.#announced(request, () => this.#parts.membership.announce(nowMs));
+    this.#announced(request, (cause) => this.#parts.membership.announce(nowMs, cause));
     return request;
   }
 
@@ -221,9 +224,9 @@ export class Commands {
    * Runs a step that broadcasts something about us. The request is done when that broadcast is finished, or
    * at once when there are no other members.
    */
-  #announced(request: number, step: () => void): void {
+  #announced(request: number, step: (cause: Cause) => void): void {
     const token = this.tokenFor(() => this.#done(request, true, 'told'));
-    this.#parts.membership.withToken(token, step);
+    step({ ...OWN, token });
     if (this.#context.roster.hasTargets) return;
     this.#awaited.delete(token);
     this.#done(request, true, 'nobody else is there');

@@ -83,7 +83,8 @@ export class GossipEngine {
     this.#parts.ring.wake(nowMs);
     this.#parts.ticks.wake();
     this.#parts.ring.findNeighbours();
-    this.#parts.slices.findLeader();
+    this.#parts.fast?.leaders.forget();
+    this.#parts.fast?.leaders.update();
     this.#parts.pushPull.scheduleRegularly(nowMs);
   }
 
@@ -316,7 +317,7 @@ export class GossipEngine {
 
   /** True when other members wait for us to pass on urgent news (protocol §24.4). */
   get isLeader(): boolean {
-    return this.#parts.slices.wasLeader;
+    return this.#parts.fast?.leaders.isLeader ?? false;
   }
 
   /** The next event. */
@@ -492,7 +493,7 @@ export class GossipEngine {
         if (this.config.phiThreshold > 0) this.#parts.phi.tick(nowMs, lateMs);
         else this.#parts.prober.tick(nowMs, lateMs);
         this.#parts.ring.beginPeriod(nowMs);
-        this.#parts.slices.findFollowers();
+        this.#parts.fast?.beginPeriod();
         break;
       case TIMER.gossipTick:
         this.#parts.ticks.tick(nowMs, lateMs);
@@ -513,7 +514,7 @@ export class GossipEngine {
         this.#parts.ring.probeNext(nowMs);
         break;
       case TIMER.urgentNews:
-        this.#parts.slices.tick(nowMs, lateMs);
+        this.#parts.fast?.tick(nowMs, lateMs);
         break;
       case TIMER.remind:
         this.#parts.membership.remind(nowMs, timer);
@@ -570,7 +571,7 @@ export class GossipEngine {
         this.#parts.zoneNews?.tick(nowMs);
         break;
       case TIMER.crowdRound:
-        this.#parts.rounds.tick(nowMs);
+        this.#parts.fast?.lists.tick(nowMs);
         break;
       case TIMER.streamEnd:
         this.#parts.streams.finish(nowMs, timer.subject, undefined, 'timed out');

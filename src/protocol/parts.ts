@@ -17,14 +17,15 @@ import { createStats } from './base/stats.ts';
 import { Timers } from './base/timers.ts';
 import type { GossipEvent } from './base/types.ts';
 import { Commands } from './commands.ts';
-import { CrowdRounds } from './fast/crowd-rounds.ts';
+import { FastPath } from './fast/fast-path.ts';
 import { RingProber } from './fast/ring-prober.ts';
-import { Slices } from './fast/slices.ts';
 import { Dissemination } from './gossip/dissemination.ts';
 import { GossipTicks } from './gossip/gossip-ticks.ts';
 import { Rumors } from './gossip/rumors.ts';
+import { GOSSIP_ONLY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layer-host/layers.ts';
+import { MemberEvents } from './membership/member-events.ts';
 import { Membership } from './membership/membership.ts';
 import { Pauses } from './membership/pauses.ts';
 import { DirectNews } from './packets/direct-updates.ts';
@@ -47,6 +48,7 @@ import { Moves } from './sync/moves.ts';
 import { PushPull } from './sync/push-pull.ts';
 import { Reconnect } from './sync/reconnect.ts';
 import type { Context } from './table/context.ts';
+import { JoinBurst } from './table/join-burst.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
 import { Roster } from './table/table-view.ts';
@@ -85,6 +87,14 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const zones = zoneLayer && new Zones(kernels, roster, strangers, prng, zoneLayer.kind.id);
   const scope = zones ?? new Everybody(kernels, roster, strangers);
   const zoneTraffic = zones && new ZoneTraffic(roster, zones, stats.zoneBytes);
+  const joinBurst = new JoinBurst(roster, {
+    onListMerged: (nowMs, slots) => {
+      ring.wake(nowMs);
+      pushPull.planAfterList(nowMs);
+      fast?.lists.passOn(nowMs, slots);
+    },
+    onListLost: (nowMs) => pushPull.planWithoutList(nowMs),
+  });
   const context: Context = {
     config,
     kernels,
@@ -92,6 +102,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     self,
     strangers,
     scope,
+    joinBurst,
     timers,
     prng,
     awareness,
@@ -113,24 +124,28 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const sequences = new Sequences(context.prng);
   const queue = new NewsQueue(context, (token) => commands.onFinished(token));
   const outbox = new Outbox(context, packetSeal, queue);
-  const slices = new Slices(context, outbox);
-  const ticks = new GossipTicks(context, queue, outbox, slices, (nowMs) => news.repeatDeaths(nowMs));
-  const rounds = new CrowdRounds(
-    context,
-    slices,
-    (crowd) => pushPull.teller(crowd),
-    (nowMs) => {
-      ring.wake(nowMs);
-      pushPull.planAfterList(nowMs);
-    },
-  );
-  const zoneNews = zones && new ZoneNews(context, outbox, zones);
-  const news = new Dissemination(context, queue, ticks, slices, rounds, zoneNews, (...exchange) =>
-    pushPull.planCrowdExchanges(...exchange),
-  );
-  const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
   const direct = new DirectNews(context, outbox);
-  const membership = new Membership(context, queue, news, direct);
+  const events = new MemberEvents(context);
+  const fast: FastPath | undefined =
+    self.isFast || config.urgentNews
+      ? new FastPath({
+          context,
+          outbox,
+          direct,
+          queue,
+          events,
+          onQueued: (isSent) => ticks.onNewsQueued(isSent),
+          announceDeath: (slot) => news.announceAccusation(MESSAGE.dead, slot, roster.incarnation(slot), self.name),
+          planExchanges: (nowMs, delayMs) => pushPull.planCrowdExchanges(nowMs, delayMs),
+          listSender: (slots) => pushPull.listSender(slots),
+        })
+      : undefined;
+  const urgent = fast ?? GOSSIP_ONLY;
+  const ticks = new GossipTicks(context, queue, outbox, urgent);
+  const zoneNews = zones && new ZoneNews(context, outbox, zones);
+  const news = new Dissemination(context, queue, ticks, urgent, zoneNews?.pass.bind(zoneNews));
+  const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
+  const membership = new Membership(context, queue, news, direct, urgent, events);
   const streams = new Streams(context, streamSeal);
   const mail = new Mail(context, outbox, streams, overheadBytes);
   const carrier: LayerCarrier = {
@@ -163,8 +178,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   const layers = new Layers(context, carrier, zones);
   const gate = new Gate(context, direct);
-  const sync = new DeltaSync(context, membership, streams, gate, rounds);
-  const pushPull = new PushPull(context, membership, streams, gate, sync, rounds);
+  const sync = new DeltaSync(context, membership, streams, gate);
+  const pushPull = new PushPull(context, membership, streams, gate, sync);
   pushPull.onExchanged((...exchange) => {
     direct.askAbroad();
     layers.onExchanged(...exchange);
@@ -184,8 +199,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       message: () => ping,
       finish: (__, reply) => report(reply !== undefined && ackSeqNo(reply) === seqNo),
     });
-  const pace = new ProbePace(context, rounds);
-  const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct, rounds };
+  const pace = new ProbePace(context);
+  const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct };
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));
   const moves = new Moves(context, membership, pings, pushPull);
@@ -199,20 +214,20 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     ring.onMemberChange(nowMs, slot);
     pace.disturb(nowMs);
     ticks.wake();
-    slices.onMemberChange(nowMs, slot);
+    fast?.onMemberChange(nowMs, slot);
     commands.onMemberChange();
   });
-  membership.onCrowd(() => {
+  membership.onBulkChange(() => {
     ring.forgetNeighbours();
-    slices.forgetLeaders();
+    fast?.leaders.forget();
   });
   strangers.onWary(() => {
     ring.forgetNeighbours();
-    slices.forgetLeaders();
+    fast?.leaders.forget();
     // Invented members may have filled the table. Ask for the real ones that we missed.
     if (strangers.isWary && stats.refusedByMembersMax > 0) pushPull.planCrowdExchanges(timers.nowMs, MISSED_MS);
   });
-  const newcomers = new Newcomers(context, membership, outbox, sequences, rounds);
+  const newcomers = new Newcomers(context, membership, outbox, sequences);
   const inbox = new Inbox({
     context,
     newcomers,
@@ -255,6 +270,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     awareness,
     commands,
     context,
+    fast,
     gate,
     kernels,
     membership,
@@ -267,11 +283,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     responder,
     ring,
     roster,
-    rounds,
     rumors,
     scope,
     self,
-    slices,
     stats,
     streamSeal,
     ticks,

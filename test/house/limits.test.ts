@@ -52,7 +52,7 @@ import {
   MISSING_MAX,
 } from '../../src/leaf/overlay/plumtree.ts';
 import { lan } from '../../src/protocol/base/config.ts';
-import { REPEAT_MS } from '../../src/protocol/fast/crowd-rounds.ts';
+import { REPEAT_MS } from '../../src/protocol/fast/join-lists.ts';
 import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
 import { ANSWER_RATIO, ANSWERS_MAX } from '../../src/protocol/packets/gate.ts';
 import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
@@ -62,9 +62,9 @@ import { WAITING_BYTES_MAX } from '../../src/protocol/sync/merger.ts';
 import { MOVE_CHECKS_MAX } from '../../src/protocol/sync/moves.ts';
 import { RECALL_MS } from '../../src/protocol/sync/reconnect.ts';
 import { STATE_BYTES_MAX } from '../../src/protocol/sync/state-draft.ts';
+import { ZONES_MAX } from '../../src/protocol/table/scope.ts';
 import { SUSPICIONS_KEPT } from '../../src/protocol/table/suspicion-log.ts';
 import { NEWS_KEPT } from '../../src/protocol/table/update-memory.ts';
-import { ZONES_MAX } from '../../src/protocol/zones/zones.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';

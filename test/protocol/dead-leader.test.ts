@@ -1,7 +1,7 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
-import { sliceRank } from '../../src/protocol/fast/slices.ts';
-import { TOLD_DEATHS_MAX } from '../../src/protocol/gossip/dissemination.ts';
+import { GOSSIPED_DEATHS_MAX } from '../../src/protocol/fast/deaths.ts';
+import { sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { ringPosition } from '../../src/protocol/table/ring.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -59,5 +59,5 @@ it('members gossip only some of hundreds of deaths, and all hear of all although
     return isKnownToAll(sim);
   };
   expect(sim.until(isOver, 20_000)).toBeLessThan(8000);
-  expect(queued).toBeLessThan(1.5 * TOLD_DEATHS_MAX);
+  expect(queued).toBeLessThan(1.5 * GOSSIPED_DEATHS_MAX);
 });

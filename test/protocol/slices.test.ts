@@ -2,7 +2,7 @@
 // Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import type { EngineStats } from '../../src/protocol/base/stats.ts';
-import { sliceBits, sliceRank } from '../../src/protocol/fast/slices.ts';
+import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { ringPosition } from '../../src/protocol/table/ring.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';

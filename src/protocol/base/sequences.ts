@@ -1,5 +1,8 @@
 import type { Prng } from '../../util/prng.ts';
 
+/** The sequence number of a heartbeat: a ping that nobody answers (protocol §24.2). */
+export const BEAT = 0;
+
 /** Waits for the answer to a ping. */
 export interface Waiting {
   /** An ack came. `ext` is its extension word, 0 = none. `payload` is a view of its payload. */

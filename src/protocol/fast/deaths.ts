@@ -1,66 +1,110 @@
 import { CHANGE_FLAG, CHANGE_KIND, type PacketCodec } from '../../kernels/contract.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import type { Dissemination } from '../gossip/dissemination.ts';
+import type { DeathReport } from '../gossip/urgent-path.ts';
+import type { MemberEvents } from '../membership/member-events.ts';
+import type { NewsQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import { RecordView } from '../table/record-view.ts';
+import { COUNTED_MS } from './recent-count.ts';
+import type { SliceLeaders } from './slice-leaders.ts';
 
+/**
+ * Deaths that came from a leader are gossiped only while fewer updates than this are queued. To gossip
+ * thousands, each member would need a thousand packets. A state exchange finds the same gaps with one stream.
+ */
+export const GOSSIPED_DEATHS_MAX = 120;
 const OTHER_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.suspicionEnded;
 
 /** All engines of a thread use these views, each only during one call. */
 const change = new ChangeView();
 const record = new RecordView();
 
+export interface DeathGossip {
+  readonly queue: NewsQueue;
+  readonly events: MemberEvents;
+  /** Updates were queued. `isSent`: leaders have sent them to everybody. */
+  onQueued(isSent: boolean): void;
+  announceDeath(slot: number): void;
+  /** Plans several state exchanges, the first after one to two times `delayMs`. */
+  planExchanges(nowMs: number, delayMs: number): void;
+}
+
 /**
- * Learns of several deaths at once. When a rack fails in the fast profile, each member hears of each death
- * from a leader, without a suspicion before. What these deaths have in common is decided once for all.
+ * Handles many deaths at once. When a rack fails, each member gets each death from a leader, without a
+ * suspicion before. What these deaths have in common is decided once for all.
  */
 export class Deaths {
   readonly #context: Context;
-  readonly #news: Dissemination;
-  readonly #isListened: boolean;
+  readonly #leaders: SliceLeaders;
+  readonly #gossip: DeathGossip;
+  /** Until this time the state exchanges for the present mass failure are already planned. */
+  #plannedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, news: Dissemination) {
+  constructor(context: Context, leaders: SliceLeaders, gossip: DeathGossip) {
     this.#context = context;
-    this.#news = news;
-    this.#isListened = context.config.memberEvents.includes('dead');
+    this.#leaders = leaders;
+    this.#gossip = gossip;
   }
 
-  /**
-   * Acts on the changes [first, end) of the table's list, up to the first one that is not such a death.
-   * Returns its index. `report` is called for each member, with the number of the datagram.
-   */
-  take(
-    nowMs: number,
-    codec: PacketCodec,
-    first: number,
-    end: number,
-    report: (nowMs: number, slot: number, packet: number) => void,
-  ): number {
-    const { emit, kernels, newsMemory, noteMemberChange, roster, stats, suspicionLog } = this.#context;
-    const { table } = kernels;
+  /** The first of the table's changes [first, end) that is not such a death. */
+  endOfRun(codec: PacketCodec, first: number, end: number): number {
     let next = first;
-    while (next < end && this.#isToldDeath(codec, change.of(table, next))) next++;
-    if (next === first) return first;
-    this.#news.relayDeaths(nowMs, first, next);
-    stats.memberEvents.dead += next - first;
-    for (let i = first; i < next; i++) {
-      const { slot } = change.of(table, i);
-      const { bytes, fromAt, fromLength, packet } = record.of(codec, change.record);
-      this.#news.onGone(nowMs, slot);
-      const name = roster.name(slot);
-      suspicionLog.failed(nowMs, name, roster.textAt(bytes, fromAt, fromLength));
-      newsMemory.noteChange(nowMs, 'dead', name, -1);
-      noteMemberChange(slot, 'dead');
-      if (this.#isListened) emit({ type: 'dead', member: roster.info(slot, name) });
-      report(nowMs, slot, packet);
-    }
+    while (next < end && this.#isPlainDeath(codec, change.of(this.#context.kernels.table, next))) next++;
     return next;
   }
 
-  #isToldDeath(codec: PacketCodec, { flags, kind, prevStatus, record: index, slot, status }: ChangeView): boolean {
+  /** Queues a run of deaths for gossip, with this many transmits counted as made. */
+  gossip(nowMs: number, first: number, end: number, transmits: number): void {
+    const { queue } = this.#gossip;
+    this.#leaders.update();
+    const room = this.#leaders.isMixed ? end - first : Math.max(0, GOSSIPED_DEATHS_MAX - queue.size);
+    if (room < end - first) this.#planExchanges(nowMs);
+    if (room === 0) return;
+    for (let i = first; i < Math.min(end, first + room); i++)
+      queue.mark(change.of(this.#context.kernels.table, i), transmits);
+    this.#gossip.onQueued(transmits > 0);
+  }
+
+  apply(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): void {
+    const { joinBurst, kernels, roster, suspicionLog } = this.#context;
+    for (let i = first; i < end; i++) {
+      const { slot } = change.of(kernels.table, i);
+      const { bytes, fromAt, fromLength, packet } = record.of(codec, change.record);
+      joinBurst.onGone(nowMs, slot);
+      const name = roster.name(slot);
+      suspicionLog.failed(nowMs, name, roster.textAt(bytes, fromAt, fromLength));
+      this.#gossip.events.onDead(nowMs, slot, name);
+      report(nowMs, slot, packet);
+    }
+  }
+
+  /** Gossips recent deaths again: they were left to leaders, and leaders may be among the dead. */
+  repeat(nowMs: number): void {
+    const { roster } = this.#context;
+    // Half of the cluster gossips while it learns which members are gone. This reaches nearly all members,
+    // and state exchanges find the rest. Several are planned, because the first may be with a dead member.
+    this.#planExchanges(nowMs);
+    this.#leaders.update();
+    let left = this.#leaders.isMixed ? roster.count : GOSSIPED_DEATHS_MAX;
+    for (let slot = 0; slot < roster.slotsEnd && left > 0; slot++) {
+      if (!roster.isUsed(slot) || roster.status(slot) !== STATUS.dead) continue;
+      if (nowMs - roster.statusSinceMs(slot) > COUNTED_MS) continue;
+      this.#gossip.announceDeath(slot);
+      left--;
+    }
+  }
+
+  #planExchanges(nowMs: number): void {
+    if (nowMs < this.#plannedUntilMs) return;
+    this.#plannedUntilMs = nowMs + COUNTED_MS / 2;
+    this.#gossip.planExchanges(nowMs, COUNTED_MS / 2);
+  }
+
+  #isPlainDeath(codec: PacketCodec, { flags, kind, prevStatus, record: index, slot, status }: ChangeView): boolean {
     if (kind !== CHANGE_KIND.dead || status !== STATUS.dead || prevStatus !== STATUS.alive) return false;
     if ((flags & OTHER_EFFECTS) !== 0 || index < 0 || record.of(codec, index).kind !== MESSAGE.dead) return false;
-    return (this.#context.roster.ext(slot) & EXT.fast) !== 0 && !this.#news.isOurLeader(slot);
+    // After the death of our leader we may lead ourselves.
+    return (this.#context.roster.ext(slot) & EXT.fast) !== 0 && slot !== this.#leaders.leaderSlot;
   }
 }

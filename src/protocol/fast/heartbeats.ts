@@ -2,12 +2,11 @@ import { bytesEqual } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import type { BeatKeeper } from '../base/heartbeat-keeper.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
+import { BEAT } from '../base/sequences.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { PING_BYTES_MAX } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 
-/** Sequence number of a ping that needs no answer. */
-export const BEAT = 0;
 /**
  * Upper limit for the additional time that we wait for a beat, in ring timeouts, however late beats usually
  * come.

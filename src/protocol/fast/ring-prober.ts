@@ -5,6 +5,7 @@ import { encodeIndirectPing } from '../../wire/messages.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
+import { OWN, WITNESSED } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
 import { doubtMs } from '../membership/suspicions.ts';
 import type { DirectNews } from '../packets/direct-updates.ts';
@@ -13,8 +14,8 @@ import type { ProbePace } from '../probe/probe-pace.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
 import { ringDistance, ringPosition } from '../table/ring.ts';
-import type { CrowdRounds } from './crowd-rounds.ts';
 import { Beats } from './heartbeats.ts';
 import { RingProbe } from './ring-probe.ts';
 
@@ -67,7 +68,6 @@ export class RingProber {
   readonly #sequences: Sequences;
   readonly #pace: ProbePace;
   readonly #streamPing: StreamPing;
-  readonly #rounds: CrowdRounds;
   /** Round trips of our probes, and when the last one was measured. */
   #trips = new RoundTrips();
   #measuredMs = 0;
@@ -91,8 +91,7 @@ export class RingProber {
   #tickToken = 0;
   #watchToken = 0;
 
-  constructor({ context, membership, outbox, pace, sequences, direct, rounds }: ProbeParts, streamPing: StreamPing) {
-    this.#rounds = rounds;
+  constructor({ context, membership, outbox, pace, sequences, direct }: ProbeParts, streamPing: StreamPing) {
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
@@ -145,7 +144,7 @@ export class RingProber {
   }
 
   #hasWork(nowMs: number): boolean {
-    return this.#context.roster.count > 1 && !this.#rounds.isAwaited(nowMs);
+    return this.#context.roster.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
   }
 
   /** Starts the timers again if there is work for them. */
@@ -212,7 +211,8 @@ export class RingProber {
     this.#beatMs = nowMs;
     const { slot, generation } = this.#successor;
     if (slot < 0 || from !== slot || roster.generation(slot) !== generation) return;
-    if (this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(this.#successor)) this.#watchAt(nowMs, 0);
+    if (this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.#beats.hasHeard(this.#successor))
+      this.#watchAt(nowMs, 0);
     this.#beats.onBeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
     awareness.apply(-1);
@@ -292,7 +292,11 @@ export class RingProber {
     this.#endProbe(probe);
     this.#watchAgain(nowMs, probe.slot);
     // It sends us no beats, because it waits for the list of a crowd. Its first beat ends this pause.
-    if (probe.slot === this.#successor.slot && this.#rounds.isExpected(nowMs) && !this.#beats.hasHeard(probe))
+    if (
+      probe.slot === this.#successor.slot &&
+      this.#context.joinBurst.phase(nowMs) >= BURST.listExpected &&
+      !this.#beats.hasHeard(probe)
+    )
       this.#watchAt(nowMs + UNTOLD_MS, 0);
   }
 
@@ -449,7 +453,7 @@ export class RingProber {
     this.#context.stats.ringProbesFailed++;
     const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
     if (!isWitnessed) this.#direct.tellSuspect(probe.slot, probe.incarnation, this.#context.self.name);
-    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed);
+    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed ? WITNESSED : OWN);
   }
 
   #probeSuccessor(nowMs: number): void {

@@ -1,15 +1,15 @@
 import { PICK } from '../../kernels/contract.ts';
 import { TIMER } from '../base/timers.ts';
-import type { Slices } from '../fast/slices.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import type { NewsQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
+import type { UrgentPath } from './urgent-path.ts';
 
 /** News older than this many gossip ticks no longer depends on gossip. */
-const UNTOLD_TICKS = 16;
-/** Gossip is this many times faster while the leaders, who spread urgent news, may be dead. */
-const HURRY = 4;
+const UNSENT_TICKS = 16;
+/** Gossip is this many times faster during a mass failure, when the urgent path is unreliable. */
+const MASS_FAILURE_SPEEDUP = 4;
 /** While timers are late, at most this many ticks in a row are skipped. */
 const SHED_TICKS_MAX = 20;
 /**
@@ -26,27 +26,24 @@ export class GossipTicks {
   readonly #context: Context;
   readonly #queue: NewsQueue;
   readonly #outbox: Outbox;
-  readonly #slices: Slices;
-  readonly #onHeadless: (nowMs: number) => void;
+  readonly #urgent: UrgentPath;
   readonly #shedding: Shedding;
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
   /** True when the ticks have stopped because we know nobody. News may still wait. */
   #isAlone = false;
-  #wasHurried = false;
+  #wasMassFailure = false;
   /** Until this time there may be news that depends on gossip. */
-  #untoldUntilMs = Number.NEGATIVE_INFINITY;
+  #unsentUntilMs = Number.NEGATIVE_INFINITY;
   /** Until this time there may be refutations that others wait for. */
   #defendedUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `onHeadless` is called when so many members die that leaders may be among them. */
-  constructor(context: Context, queue: NewsQueue, outbox: Outbox, slices: Slices, onHeadless: (nowMs: number) => void) {
+  constructor(context: Context, queue: NewsQueue, outbox: Outbox, urgent: UrgentPath) {
     this.#context = context;
     this.#queue = queue;
     this.#outbox = outbox;
-    this.#slices = slices;
-    this.#onHeadless = onHeadless;
+    this.#urgent = urgent;
     this.#shedding = new Shedding(context, SHED_TICKS_MAX);
   }
 
@@ -63,17 +60,18 @@ export class GossipTicks {
       this.#schedule(nowMs + config.gossipIntervalMs);
       return;
     }
-    const isHurried = this.#slices.isHeadless(nowMs);
-    if (isHurried && !this.#wasHurried) this.#onHeadless(nowMs);
-    this.#wasHurried = isHurried;
-    this.#tickMs = nowMs + (isHurried ? Math.ceil(config.gossipIntervalMs / HURRY) : config.gossipIntervalMs);
+    const isMassFailure = this.#urgent.isMassFailure(nowMs);
+    if (isMassFailure && !this.#wasMassFailure) this.#urgent.onMassFailure(nowMs);
+    this.#wasMassFailure = isMassFailure;
+    this.#tickMs =
+      nowMs + (isMassFailure ? Math.ceil(config.gossipIntervalMs / MASS_FAILURE_SPEEDUP) : config.gossipIntervalMs);
     this.#isAlone = roster.count === 1;
     this.#isScheduled = !this.#isAlone && !this.#queue.isEmpty;
     if (!this.#isScheduled) return;
     this.#schedule(this.#tickMs);
     // Half of the members may be dead, so do not waste packets on dead ones.
-    const mask = PICK.alive | PICK.suspect | (isHurried ? 0 : PICK.dead) | strangers.pick;
-    // Leaders have already sent this news to everybody, so a little gossip is enough.
+    const mask = PICK.alive | PICK.suspect | (isMassFailure ? 0 : PICK.dead) | strangers.pick;
+    // The urgent path has sent these updates to everybody, so a little gossip is enough.
     const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
     const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
     for (let i = 0; i < picked; i++) {
@@ -83,18 +81,18 @@ export class GossipTicks {
   }
 
   /**
-   * True when only deaths wait that leaders have already spread, or are spreading in great numbers. A member
+   * True when only deaths wait that the urgent path has spread, or those of a mass failure. A member
    * that missed one can learn of it later. A refutation cannot wait: a member that misses it declares
    * somebody dead.
    */
   #canWait(nowMs: number): boolean {
-    return (this.#isRepair(nowMs) || this.#slices.isHeadless(nowMs)) && nowMs >= this.#defendedUntilMs;
+    return (this.#isRepair(nowMs) || this.#urgent.isMassFailure(nowMs)) && nowMs >= this.#defendedUntilMs;
   }
 
-  /** Call this when news was queued. `isTold`: leaders send it to everybody, and gossip only fills gaps. */
-  onNewsQueued(isTold: boolean): void {
+  /** Call this when news was queued. `isSent`: the urgent path sends it to everybody, and gossip only fills gaps. */
+  onNewsQueued(isSent: boolean): void {
     const { config, timers } = this.#context;
-    if (!isTold) this.#untoldUntilMs = timers.nowMs + UNTOLD_TICKS * config.gossipIntervalMs;
+    if (!isSent) this.#unsentUntilMs = timers.nowMs + UNSENT_TICKS * config.gossipIntervalMs;
     this.#resume();
   }
 
@@ -119,11 +117,11 @@ export class GossipTicks {
   }
 
   /**
-   * True when leaders have sent all waiting news to everybody. Gossip is then only for members that missed
+   * True when the urgent path has sent all queued updates to everybody. Gossip is then only for members that missed
    * it.
    */
   #isRepair(nowMs: number): boolean {
-    return nowMs >= this.#untoldUntilMs;
+    return nowMs >= this.#unsentUntilMs;
   }
 
   #schedule(tickMs: number): void {

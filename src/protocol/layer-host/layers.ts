@@ -6,7 +6,7 @@ import { EXT, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
-import type { Zones } from '../zones/zones.ts';
+import type { ZoneScope } from '../table/scope.ts';
 import { GossipRounds } from './layer-gossip.ts';
 import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
@@ -104,7 +104,7 @@ export class Layers {
   readonly #views: LayerViews;
   readonly #zones: ZoneView | undefined;
 
-  constructor(context: Context, carrier: LayerCarrier, zones: Zones | undefined) {
+  constructor(context: Context, carrier: LayerCarrier, zones: ZoneScope | undefined) {
     this.#context = context;
     this.#carrier = carrier;
     this.#refs = new MemberRefs(context.roster);

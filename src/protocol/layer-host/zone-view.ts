@@ -2,8 +2,8 @@ import { mixBits } from '../../util/hash.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
 import type { ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
+import type { ZoneScope } from '../table/scope.ts';
 import type { Roster } from '../table/table-view.ts';
-import type { Zones } from '../zones/zones.ts';
 import type { MemberRefs } from './member-refs.ts';
 
 /** It makes the second sum independent of the first. */
@@ -18,7 +18,7 @@ export interface ZoneActions {
 }
 
 /** Shows the zones to the layers. */
-export function zoneViewOf(zones: Zones, context: Context, refs: MemberRefs, actions: ZoneActions): ZoneView {
+export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs, actions: ZoneActions): ZoneView {
   const { roster, stats } = context;
   let changeCount = -1;
   let digest: readonly [number, number] = [0, 0];

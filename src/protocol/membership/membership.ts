@@ -1,16 +1,14 @@
 import { raiseHome } from '../../kernels/arenas/member-table.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../../kernels/contract.ts';
-import { CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
+import { CHANGE, CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
-import { EXT, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
+import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeDead } from '../../wire/messages.ts';
-import { MEMBER_EVENTS, type MemberEventName } from '../base/events.ts';
 import { countReject } from '../base/stats.ts';
 import type { Timer } from '../base/timers.ts';
-import { Deaths } from '../fast/deaths.ts';
-import { URGENCY } from '../fast/slices.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
+import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { DirectNews } from '../packets/direct-updates.ts';
 import type { NewsQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
@@ -19,10 +17,12 @@ import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
 import { growTable } from '../table/table-growth.ts';
 import { NEWS_KEPT } from '../table/update-memory.ts';
-import { Arrivals } from './arrivals.ts';
+import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, Namesakes } from './name-conflicts.ts';
-import { JOIN_URGENCY, SOURCE } from './sources.ts';
 import { Suspicions } from './suspicions.ts';
+
+const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
 /**
  * Passes records to the member table and acts on the changes: events, news to pass on, suspicions, our own
@@ -31,6 +31,8 @@ import { Suspicions } from './suspicions.ts';
  */
 export class Membership {
   readonly namesakes: Namesakes;
+  /** Slots of the members that the last merge() took from a list, and that nobody needs to hear of from us. */
+  readonly listed: number[] = [];
   readonly #context: Context;
   readonly #queue: NewsQueue;
   readonly #news: Dissemination;
@@ -38,40 +40,34 @@ export class Membership {
   readonly #changes = new ChangeView();
   readonly #records = new RecordView();
   readonly #suspicions: Suspicions;
-  readonly #arrivals: Arrivals;
-  readonly #deaths: Deaths;
+  readonly #urgent: UrgentPath;
+  readonly #events: MemberEvents;
   readonly #afterDeath = (nowMs: number, slot: number, packet: number): void => {
     this.#onToldDead?.(slot, packet);
     this.#watch(nowMs, slot);
   };
-  /** Events that the driver wants. Others are only counted. */
-  readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
   #watch: (nowMs: number, slot: number) => void = () => {};
-  #onCrowd: () => void = () => {};
+  #onBulkChange: () => void = () => {};
   #onToldDead: ((slot: number, packet: number) => void) | undefined;
-  /** Token for the next broadcast about ourselves, see withToken(). */
-  #token = 0;
-  #isWitnessed = false;
-  /** About how many changes come next in the same list. */
-  #following = 0;
-  /** True while a change is applied that is followed by more than we remember. */
-  #isOneOfMany = false;
   /** True between endEarlierLife() and reappear(). */
   #isReturning = false;
-  #source: number = SOURCE.packets;
 
-  constructor(context: Context, queue: NewsQueue, news: Dissemination, direct: DirectNews) {
+  constructor(
+    context: Context,
+    queue: NewsQueue,
+    news: Dissemination,
+    direct: DirectNews,
+    urgent: UrgentPath,
+    events: MemberEvents,
+  ) {
     this.#direct = direct;
     this.namesakes = new Namesakes(context, news);
     this.#suspicions = new Suspicions(context, direct);
-    this.#arrivals = new Arrivals(context, news);
-    this.#deaths = new Deaths(context, news);
+    this.#urgent = urgent;
+    this.#events = events;
     this.#context = context;
     this.#queue = queue;
     this.#news = news;
-    const { memberEvents } = context.config;
-    const wanted = MEMBER_EVENTS.map((name) => [name, memberEvents.includes(name)]);
-    this.#wanted = Object.fromEntries(wanted) as Record<MemberEventName, boolean>;
   }
 
   /** `watch` is called for every change of a row. */
@@ -80,8 +76,8 @@ export class Membership {
   }
 
   /** `report` is called before so many rows change that it is cheaper to search all members afterwards. */
-  onCrowd(report: () => void): void {
-    this.#onCrowd = report;
+  onBulkChange(report: () => void): void {
+    this.#onBulkChange = report;
   }
 
   /**
@@ -92,23 +88,8 @@ export class Membership {
     this.#onToldDead = report;
   }
 
-  /** Slots of the members that the last merge() has learned of without consequences of their own. */
-  get arrived(): readonly number[] {
-    return this.#arrivals.slots;
-  }
-
   suspicion(slot: number): Suspicion | undefined {
     return this.#suspicions.get(slot);
-  }
-
-  /**
-   * Runs `step`. The broadcast about ourselves that it causes gets this token, which is reported when it is
-   * finished.
-   */
-  withToken(token: number, step: () => void): void {
-    this.#token = token;
-    step();
-    this.#token = 0;
   }
 
   /** A list with so many node states will be merged. Prepares the queue for the news about new members. */
@@ -131,11 +112,22 @@ export class Membership {
     source: number = SOURCE.packets,
     following = 0,
   ): number {
+    return this.#merge(nowMs, codec, first, count, flags, RECEIVED[source] as Cause, following);
+  }
+
+  #merge(
+    nowMs: number,
+    codec: PacketCodec,
+    first: number,
+    count: number,
+    flags: number,
+    cause: Cause,
+    following: number,
+  ): number {
     const { config, kernels, strangers } = this.#context;
     const { table } = kernels;
     if (!config.extensions) forgetExtensions(codec, first, count);
-    this.#source = source;
-    this.#arrivals.slots.length = 0;
+    this.listed.length = 0;
     let at = first;
     let changes = 0;
     const end = first + count;
@@ -145,8 +137,7 @@ export class Membership {
       const used = table.merge(nowMs, codec, at, end - at, flags);
       at += used;
       const density = used === 0 ? 0 : (table.u32[TABLE.outCount >>> 2] as number) / used;
-      this.#following = density * (end - at + following);
-      changes += this.#applyChanges(nowMs, codec);
+      changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
       const need = table.u32[TABLE.need >>> 2] as number;
       // When only the list of changes was full, it is empty again by now. Everything else must grow first.
@@ -157,13 +148,12 @@ export class Membership {
         continue;
       }
       // Not for packets: they can bring thousands of invented members at once.
-      if (need === NEED.rows && source !== SOURCE.packets && strangers.mayEvict(nowMs) && this.#evict(nowMs)) continue;
+      if (need === NEED.rows && cause.source !== SOURCE.packets && strangers.mayEvict(nowMs) && this.#evict(nowMs))
+        continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
       else this.#context.stats.refusedByMembersMax++;
     }
-    this.#source = SOURCE.packets;
-    this.#following = 0;
     return changes;
   }
 
@@ -171,11 +161,11 @@ export class Membership {
    * Announces ourselves with the next incarnation. Our own alive message goes through the table like any
    * other.
    */
-  announce(nowMs: number): void {
+  announce(nowMs: number, cause = OWN): void {
     const { kernels, roster, self } = this.#context;
     const { codec, table } = kernels;
     const incarnation = Math.min((table.u32[TABLE.incarnation >>> 2] as number) + 1, INCARNATION_MAX);
-    this.#mergeOne(nowMs, self.encodeAlive(codec.u8, codec.inboxOffset, incarnation), MERGE_FLAG.bootstrap);
+    this.#mergeOne(nowMs, self.encodeAlive(codec.u8, codec.inboxOffset, incarnation), MERGE_FLAG.bootstrap, cause);
     assert(roster.selfSlot >= 0, 'our own alive message made us a member');
   }
 
@@ -209,7 +199,7 @@ export class Membership {
   }
 
   /** Applies the message that is in the codec's inbox and ends at `end`. */
-  #mergeOne(nowMs: number, end: number, flags: number): void {
+  #mergeOne(nowMs: number, end: number, flags: number, cause = OWN): void {
     const { codec } = this.#context.kernels;
     const at = codec.packetsOffset >>> 2;
     codec.u32[at + (PACKET.offset >>> 2)] = codec.inboxOffset;
@@ -217,7 +207,7 @@ export class Membership {
     codec.u32[CODEC.inboxTop >>> 2] = end - codec.inboxOffset;
     const records = codec.index(1);
     assert(records === 1, 'the message is valid');
-    this.merge(nowMs, codec, 0, records, flags);
+    this.#merge(nowMs, codec, 0, records, flags, cause, 0);
   }
 
   /**
@@ -252,16 +242,11 @@ export class Membership {
 
   /**
    * Applies our own verdict on a member: MESSAGE.suspect or MESSAGE.dead at an incarnation. Dead about
-   * ourselves means that we leave. With `isWitnessed`, others have confirmed that they do not hear the member
-   * either. Then only the suspect is told, and everybody else hears of it only when the member is declared
-   * dead (protocol §24.3).
+   * ourselves means that we leave.
    */
-  accuse(nowMs: number, slot: number, kind: number, incarnation: number, isWitnessed = false): void {
+  accuse(nowMs: number, slot: number, kind: number, incarnation: number, cause = OWN): void {
     this.#queue.relay();
-    if (this.#context.kernels.table.accuse(nowMs, slot, kind, incarnation) === 0) return;
-    this.#isWitnessed = isWitnessed;
-    this.#applyChanges(nowMs, undefined);
-    this.#isWitnessed = false;
+    if (this.#context.kernels.table.accuse(nowMs, slot, kind, incarnation) > 0) this.#applyChanges(nowMs, cause);
   }
 
   /** The timer for a reminder to a suspect fired. */
@@ -285,7 +270,7 @@ export class Membership {
   /** Notes an extension word that came from the member itself. */
   noteExt(nowMs: number, slot: number, ext: number): void {
     if (ext === 0 || ext === this.#context.roster.ext(slot) || !this.#context.config.extensions) return;
-    if (this.#context.kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, undefined);
+    if (this.#context.kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, OWN);
   }
 
   /**
@@ -300,7 +285,7 @@ export class Membership {
     for (let left = isSparse ? roster.count + 1 : steps; left > 0; left--) {
       left -= strangers.skipDoubtful();
       const slot = this.#walk(nowMs);
-      if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, undefined);
+      if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, OWN);
       if (slot >= 0 && !strangers.isDoubtful(slot) && scope.has(slot) && !isProbed(slot)) return slot;
     }
     return -1;
@@ -319,45 +304,70 @@ export class Membership {
       this.accuse(nowMs, slot, MESSAGE.dead, this.#context.roster.incarnation(slot));
   }
 
-  /** Returns the number of changes, without those that the arrivals have dealt with together. */
-  #applyChanges(nowMs: number, codec: PacketCodec | undefined): number {
+  /**
+   * Acts on the table's list of changes. About `following` more come next from the same source. Returns the
+   * number of changes, without the listed members.
+   */
+  #applyChanges(nowMs: number, cause: Cause, codec?: PacketCodec, following = 0): number {
     const { kernels, scope } = this.#context;
     const { table } = kernels;
     const count = table.u32[TABLE.outCount >>> 2] as number;
     this.#queue.beginChanges(codec);
-    const isCrowd = this.#following >= NEWS_KEPT;
-    const arrivalsEnd = this.#source !== SOURCE.bulk ? 0 : isCrowd ? count : count - NEWS_KEPT;
-    if (isCrowd && this.#following > this.#context.roster.count) this.#onCrowd();
-    let arrived = 0;
+    const isBulk = following >= NEWS_KEPT;
+    const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - NEWS_KEPT;
+    if (isBulk && following > this.#context.roster.count) this.#onBulkChange();
+    let listed = 0;
     for (let i = 0; i < count; i++) {
-      if (i < arrivalsEnd) {
-        const next = this.#arrivals.take(nowMs, i, arrivalsEnd, this.#watch);
-        arrived += next - i;
+      if (i < listedEnd) {
+        const next = this.#applyListed(nowMs, i, listedEnd);
+        listed += next - i;
         i = next;
         if (i === count) break;
       }
-      if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined && this.#news.onlyGossips) {
-        i = this.#deaths.take(nowMs, codec, i, count, this.#afterDeath);
+      if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined) {
+        i = this.#urgent.applyDeaths(nowMs, codec, i, count, this.#afterDeath);
         if (i === count) break;
       }
       const change = this.#changes.of(table, i);
       const { slot } = change;
       scope.onMemberChange(slot);
       const record = codec !== undefined && change.record >= 0 ? this.#records.of(codec, change.record) : undefined;
-      this.#isOneOfMany = count - i > NEWS_KEPT || isCrowd;
-      this.#applyChange(nowMs, record, change, this.#urgency(record, change));
+      this.#applyChange(nowMs, cause, record, change, count - i > NEWS_KEPT || isBulk);
       this.#watch(nowMs, slot);
     }
     this.#queue.relay();
     this.namesakes.flush(nowMs);
-    return count - arrived;
+    return count - listed;
+  }
+
+  /**
+   * Acts on the changes [first, end) up to the first that is more than a join, and returns its index. Others
+   * have announced these members, so each costs only its event.
+   */
+  #applyListed(nowMs: number, first: number, end: number): number {
+    const { kernels, scope } = this.#context;
+    const { outOffset, u8, u32 } = kernels.table;
+    let at = first;
+    for (; at < end; at++) {
+      const change = outOffset + at * CHANGE.stride;
+      if (u8[change + CHANGE.kind] !== CHANGE_KIND.alive || (u8[change + CHANGE.prevStatus] as number) < STATUS.dead)
+        break;
+      if (((u8[change + CHANGE.flags] as number) & MORE_THAN_JOIN) !== 0) break;
+      const slot = u32[(change + CHANGE.slot) >>> 2] as number;
+      scope.onMemberChange(slot);
+      this.#events.onListed(nowMs, slot);
+      this.#watch(nowMs, slot);
+      this.listed.push(slot);
+    }
+    if (at > first) this.#urgent.noteJoins(nowMs, at - first);
+    return at;
   }
 
   /**
    * In the fast profile accusations, deaths and refutations are sent to everybody at once, because others
    * wait for them.
    */
-  #urgency(record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
+  #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
     if (!areBothFast(this.#context, slot)) return URGENCY.none;
     const isAccusation = kind === CHANGE_KIND.suspect || kind === CHANGE_KIND.dead;
     const isRevival = kind === CHANGE_KIND.alive && prevStatus !== STATUS.alive;
@@ -368,8 +378,8 @@ export class Membership {
     const isUrgent = isAccusation || isRevival || isNewer || kind === CHANGE_KIND.refute;
     if (!isUrgent) return URGENCY.none;
     const { scope } = this.#context;
-    const isEntry = this.#source === SOURCE.packets && scope.isRelay && !scope.has(slot);
-    if (isRevival && isGone(prevStatus)) return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[this.#source] as number);
+    const isEntry = source === SOURCE.packets && scope.isRelay && !scope.has(slot);
+    if (isRevival && isGone(prevStatus)) return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
     // A suspicion that we have only heard of ends for many members at once. They must not all tell everybody.
     const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
     if (isOwn || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
@@ -377,30 +387,36 @@ export class Membership {
   }
 
   /** Acts on one change. `record` caused it; without a record it is our own verdict. */
-  #applyChange(nowMs: number, record: RecordView | undefined, change: ChangeView, urgency: number): void {
+  #applyChange(
+    nowMs: number,
+    cause: Cause,
+    record: RecordView | undefined,
+    change: ChangeView,
+    isOneOfMany: boolean,
+  ): void {
+    const urgency = this.#urgency(cause.source, record, change);
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { roster, stats, strangers, suspicionLog } = this.#context;
     const news = this.#news;
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.#suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:
-        if ((flags & CHANGE_FLAG.self) !== 0) news.announceSelf(urgency, this.#token);
-        else if (this.#source === SOURCE.bulk && isGone(prevStatus)) news.onMembersLearned(nowMs, 1);
+        if ((flags & CHANGE_FLAG.self) !== 0) news.announceSelf(urgency, cause.token);
+        else if (cause.source === SOURCE.bulk && isGone(prevStatus)) this.#urgent.noteJoins(nowMs, 1);
         else if (record !== undefined) news.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isNewLife(flags) ? 'failed' : 'answered');
-        this.#aliveEvents(nowMs, slot, prevStatus, flags);
+        this.#events.onAlive(nowMs, change, isOneOfMany);
         break;
       case CHANGE_KIND.suspect: {
-        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, this.#isWitnessed);
+        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
         // This member may not exist, or may be alive. So tell only the suspect and nobody else.
         if (strangers.isDoubtful(slot)) {
           if (record === undefined) this.#direct.tellSuspect(slot, incarnation, this.#accuser(record, slot));
-        } else if (!this.#isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
-        if (urgency === URGENCY.suspicion && roster.hasAddress(slot) && news.isHerald)
-          this.#direct.tellSuspect(slot, incarnation, this.#accuser(record, slot));
-        stats.memberEvents.suspect++;
-        this.#emitMember('suspect', slot, this.#wanted.suspect);
+        } else if (!cause.isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
+        if (urgency === URGENCY.suspicion && roster.hasAddress(slot))
+          this.#urgent.forwardSuspicion(slot, incarnation, this.#accuser(record, slot));
+        this.#events.onSuspect(slot);
         break;
       }
       case CHANGE_KIND.confirm:
@@ -408,12 +424,12 @@ export class Membership {
           this.#passOn(MESSAGE.suspect, record, change, URGENCY.none);
         break;
       case CHANGE_KIND.dead: {
-        news.onGone(nowMs, slot);
-        this.#passOn(MESSAGE.dead, record, change, urgency, (flags & CHANGE_FLAG.self) !== 0 ? this.#token : 0);
+        this.#context.joinBurst.onGone(nowMs, slot);
+        this.#passOn(MESSAGE.dead, record, change, urgency, (flags & CHANGE_FLAG.self) !== 0 ? cause.token : 0);
         if (status === prevStatus) break;
         const outcome = status === STATUS.left ? 'left' : 'failed';
         suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot));
-        this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1);
+        this.#events.onGone(nowMs, change, isOneOfMany);
         if (record?.kind === MESSAGE.dead && !isGone(prevStatus)) this.#onToldDead?.(slot, record.packet);
         break;
       }
@@ -440,55 +456,10 @@ export class Membership {
       case CHANGE_KIND.ext:
         if ((flags & CHANGE_FLAG.rebroadcast) !== 0 && record !== undefined)
           news.relayAlive(record, slot, incarnation, urgency, change);
-        this.#stallEvents(slot, flags);
+        this.#events.onExtension(slot, flags);
         break;
       default:
     }
-  }
-
-  #aliveEvents(nowMs: number, slot: number, prevStatus: number, flags: number): void {
-    if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1);
-    else if (isNewLife(flags)) this.#replaceLife(nowMs, slot);
-    else {
-      if (prevStatus === STATUS.suspect) {
-        this.#context.stats.memberEvents.alive++;
-        this.#emitMember('alive', slot, this.#wanted.alive);
-      }
-      if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0);
-    }
-    this.#stallEvents(slot, flags);
-  }
-
-  /** A process has restarted before its failure was detected. The program learns of both. */
-  #replaceLife(nowMs: number, slot: number): void {
-    const { emit, roster, stats } = this.#context;
-    stats.memberEvents.dead++;
-    if (this.#wanted.dead) emit({ type: 'dead', member: { ...roster.info(slot), status: STATUS.dead, startedMs: 0 } });
-    this.#remember(nowMs, 'join', slot, 0);
-  }
-
-  #stallEvents(slot: number, flags: number): void {
-    if ((flags & CHANGE_FLAG.stallChanged) === 0) return;
-    const { roster, stats } = this.#context;
-    const type = (roster.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
-    stats.memberEvents[type]++;
-    this.#emitMember(type, slot);
-  }
-
-  /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
-  #emitMember(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
-    const { emit, noteMemberChange, roster } = this.#context;
-    noteMemberChange(slot, type);
-    if (isWanted) emit({ type, member: roster.info(slot) });
-  }
-
-  /** Emits an event that others may ask about later. `more` is the change in the number of living members. */
-  #remember(nowMs: number, type: 'join' | 'update' | 'dead' | 'leave', slot: number, more: number): void {
-    const { newsMemory, roster, stats } = this.#context;
-    stats.memberEvents[type]++;
-    this.#emitMember(type, slot);
-    if (this.#isOneOfMany) newsMemory.noteOneOfMany(nowMs, more);
-    else newsMemory.noteChange(nowMs, type, roster.name(slot), more);
   }
 
   /**
@@ -536,16 +507,7 @@ export class Membership {
       strangers.forget(slot);
     }
     this.#walk(nowMs);
-    this.#applyChanges(nowMs, undefined);
+    this.#applyChanges(nowMs, OWN);
     return roster.count < before;
   }
-}
-
-/** True for a status that means "not in the cluster". */
-function isGone(status: number): boolean {
-  return status === STATUS.dead || status === STATUS.left;
-}
-
-function isNewLife(flags: number): boolean {
-  return (flags & CHANGE_FLAG.newLife) !== 0;
 }

@@ -4,11 +4,11 @@ import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import { encodeAliveAgain } from '../../wire/messages.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
 import type { Membership } from '../membership/membership.ts';
 import { ANSWERS_MAX } from '../packets/gate.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
 import { PING_BYTES_MAX } from './prober.ts';
 
@@ -57,7 +57,6 @@ export class Newcomers {
   readonly #membership: Membership;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
-  readonly #rounds: CrowdRounds;
   readonly #record = new RecordView();
   readonly #engine = ++engines;
   /** Newcomers by the number of our ping, and their addresses. */
@@ -66,12 +65,11 @@ export class Newcomers {
   /** Datagrams by unknown senders since the last search for one. */
   #unsearched = 0;
 
-  constructor(context: Context, membership: Membership, outbox: Outbox, sequences: Sequences, rounds: CrowdRounds) {
+  constructor(context: Context, membership: Membership, outbox: Outbox, sequences: Sequences) {
     this.#context = context;
     this.#membership = membership;
     this.#outbox = outbox;
     this.#sequences = sequences;
-    this.#rounds = rounds;
   }
 
   /**
@@ -88,7 +86,7 @@ export class Newcomers {
       from.changeCount = roster.changeCount;
       return;
     }
-    const isCrowded = this.#rounds.isCrowded(nowMs);
+    const isCrowded = this.#context.joinBurst.phase(nowMs) >= BURST.batched || this.#context.joinBurst.STAGE1(nowMs);
     let left = ANSWERS_MAX;
     for (let i = first, isStranger = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);

@@ -1,7 +1,7 @@
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
 import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
 
 /** A member rests after this many periods without news of a member and without a late answer. */
 const CALM_PERIODS = 5;
@@ -14,15 +14,13 @@ export const REST_PERIODS = 4;
  */
 export class ProbePace {
   readonly #context: Context;
-  readonly #rounds: CrowdRounds;
   #token = 0;
   /** When the last period began, and when something last happened. */
   #beganMs = 0;
   #disturbedMs = LONG_AGO_MS;
   #isResting = false;
 
-  constructor(context: Context, rounds: CrowdRounds) {
-    this.#rounds = rounds;
+  constructor(context: Context) {
     this.#context = context;
   }
 
@@ -44,7 +42,8 @@ export class ProbePace {
       awareness.score === 0 &&
       !strangers.isWary &&
       roster.hasTargets &&
-      (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs || this.#rounds.isAwaited(nowMs));
+      (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs ||
+        this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;
     // All members have heard the last news together. A first rest of random length spreads their work again.
     if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);

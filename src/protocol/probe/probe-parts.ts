@@ -1,5 +1,4 @@
 import type { Sequences } from '../base/sequences.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { DirectNews } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
@@ -14,5 +13,4 @@ export interface ProbeParts {
   readonly sequences: Sequences;
   readonly direct: DirectNews;
   readonly pace: ProbePace;
-  readonly rounds: CrowdRounds;
 }

@@ -9,7 +9,6 @@ import { scaledProbeIntervalMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { countRoundTrip } from '../base/stats.ts';
 import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
@@ -131,7 +130,6 @@ export class Prober {
   readonly #streamPing: StreamPing;
   readonly #readers: AckReaders;
   readonly #pace: ProbePace;
-  readonly #rounds: CrowdRounds;
   readonly #predecessor: () => number;
   /** Number of periods at rest, and of others. */
   #rests = 0;
@@ -145,7 +143,7 @@ export class Prober {
   readonly #shedding: Shedding;
 
   constructor(
-    { context, membership, outbox, pace, rounds, sequences }: ProbeParts,
+    { context, membership, outbox, pace, sequences }: ProbeParts,
     streamPing: StreamPing,
     readers: AckReaders,
     predecessor: () => number,
@@ -157,7 +155,6 @@ export class Prober {
     this.#streamPing = streamPing;
     this.#readers = readers;
     this.#pace = pace;
-    this.#rounds = rounds;
     this.#predecessor = predecessor;
     this.#shedding = new Shedding(context, SHED_PERIODS_MAX);
   }
@@ -173,7 +170,7 @@ export class Prober {
     this.#notePackets(nowMs);
     strangers.tick();
     // Only the member through which we have joined knows us, and we wait for its list.
-    const awaited = this.#rounds.awaitedSlot(nowMs);
+    const awaited = this.#context.joinBurst.awaitedSlot(nowMs);
     if (awaited >= 0) {
       if (!this.#isProbed(awaited) && !this.#shedding.sheds(lateMs)) this.probe(nowMs, awaited, 0);
       return;

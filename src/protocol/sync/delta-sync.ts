@@ -13,7 +13,6 @@ import {
   type SyncMessage,
 } from '../../wire/sync-message.ts';
 import { countReject } from '../base/stats.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Gate } from '../packets/gate.ts';
 import type { ReplyStep, Streams } from '../packets/streams.ts';
@@ -98,7 +97,6 @@ export class DeltaSync {
   readonly #context: Context;
   readonly #streams: Streams;
   readonly #rows: SyncRows;
-  readonly #rounds: CrowdRounds;
   /**
    * The smallest key that we have heard of. So all members end up with the same key and can keep their
    * hashes. It never leaves the cluster.
@@ -108,12 +106,11 @@ export class DeltaSync {
   #estimate = 0;
   readonly #distrusted = new Set<string>();
 
-  constructor(context: Context, membership: Membership, streams: Streams, gate: Gate, rounds: CrowdRounds) {
+  constructor(context: Context, membership: Membership, streams: Streams, gate: Gate) {
     const { config, prng } = context;
     this.#context = context;
     this.#streams = streams;
-    this.#rounds = rounds;
-    this.#rows = new SyncRows(context, membership, gate, rounds);
+    this.#rows = new SyncRows(context, membership, gate);
     this.#key = config.syncKey?.slice() ?? new Uint32Array(0);
     // Draw random numbers only when they are needed. Then engines without delta push-pull behave as before.
     if (config.deltaSync && this.#key.length !== 4) this.#key = Uint32Array.from({ length: 4 }, () => prng.next());
@@ -217,7 +214,8 @@ export class DeltaSync {
     // Steps 1 and 3 contain the key of the conversation, step 2 the key of the acceptor.
     this.#adoptKey(message.key);
     const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
-    if (step === 1 && message.blocks.length > 0) this.#rounds.onList(timers.nowMs, rowsIn(message.blocks));
+    if (step === 1 && message.blocks.length > 0)
+      this.#context.joinBurst.expectLists(timers.nowMs, rowsIn(message.blocks));
     const merged = yield* this.#rows.merge(message.blocks, conversation.with);
     if (merged.problem !== undefined) return failed(merged.problem);
     const answer = yield* step === 1
@@ -225,7 +223,7 @@ export class DeltaSync {
       : this.#answer(message, conversation, merged);
     if (step === 1) {
       stats.pushPullsMerged++;
-      if (merged.heard.length > 0) this.#rounds.onTold(timers.nowMs, merged.heard);
+      if (merged.heard.length > 0) this.#context.joinBurst.onListMerged(timers.nowMs, merged.heard);
     }
     if (message.userState.length > 0) config.mergeRemoteState?.(message.userState, false);
     if (answer === undefined || (own !== undefined && answer.parts === 0))

@@ -8,13 +8,13 @@ import { pushPullScaleMs } from '../base/math.ts';
 import { countReject } from '../base/stats.ts';
 import { TIMER } from '../base/timers.ts';
 import type { WantedState } from '../base/types.ts';
-import { type CrowdRounds, EXPECTED_MS, type Teller } from '../fast/crowd-rounds.ts';
+import { SOURCE } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
-import { SOURCE } from '../membership/sources.ts';
 import type { Gate } from '../packets/gate.ts';
 import { Shedding } from '../packets/shedding.ts';
 import type { Streams } from '../packets/streams.ts';
 import type { Context } from '../table/context.ts';
+import { BURST, EXPECTED_MS } from '../table/join-burst.ts';
 import type { Announcement, DeltaSync } from './delta-sync.ts';
 import { type MergeReport, Merger } from './merger.ts';
 import { StateDraft } from './state-draft.ts';
@@ -36,6 +36,8 @@ const RETRIES = 10;
 const SHED_MAX = 10;
 /** While we wait for the list of a crowd, an exchange is postponed by one to two times this, ms. */
 const AWAITED_MS = 5000;
+/** The first exchange after the loss of such a list comes after one to two times this, ms. */
+const LIST_LOST_MS = 2000;
 /** Members with these bits in their extension word wait for the list of a crowd. */
 const READS_LISTS = EXT.fast | EXT.deltaSync;
 
@@ -49,7 +51,6 @@ export class PushPull {
   readonly #streams: Streams;
   readonly #sync: DeltaSync;
   readonly #merger: Merger;
-  readonly #rounds: CrowdRounds;
   readonly #shedding: Shedding;
   /** True once a join of ours has worked. */
   hasJoined = false;
@@ -67,19 +68,11 @@ export class PushPull {
   #retriesLeft = 0;
   #onExchanged: ((nowMs: number, slot: number, isJoin: boolean) => void) | undefined;
 
-  constructor(
-    context: Context,
-    membership: Membership,
-    streams: Streams,
-    gate: Gate,
-    sync: DeltaSync,
-    rounds: CrowdRounds,
-  ) {
+  constructor(context: Context, membership: Membership, streams: Streams, gate: Gate, sync: DeltaSync) {
     this.#context = context;
     this.#membership = membership;
     this.#sync = sync;
     this.#streams = streams;
-    this.#rounds = rounds;
     this.#shedding = new Shedding(context, SHED_MAX);
     this.#merger = new Merger(context, membership, gate);
   }
@@ -113,7 +106,7 @@ export class PushPull {
   tick(nowMs: number): void {
     this.#tickToken = this.#context.timers.schedule(nowMs + this.#intervalMs(), TIMER.pushPullTick, 0);
     // An exchange is planned for the time after the crowd.
-    if (this.#earlyToken !== 0 && this.#rounds.isExpected(nowMs)) return;
+    if (this.#earlyToken !== 0 && this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#exchangeWithAnyone(nowMs, () => {});
   }
 
@@ -122,12 +115,12 @@ export class PushPull {
     this.hasJoined = true;
     this.#earlyStep = 0;
     // Otherwise an exchange is planned already.
-    if (!this.#rounds.isExpected(nowMs) || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
+    if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
   /** An exchange after a join or a crowd. `lateMs` is how late the timer fired. */
   earlyTick(nowMs: number, lateMs: number): void {
-    if (this.#rounds.isAwaited(nowMs)) {
+    if (this.#context.joinBurst.phase(nowMs) === BURST.listAwaited) {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
       return;
     }
@@ -196,10 +189,15 @@ export class PushPull {
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
 
+  /** The list that we awaited will not come, so ask others soon. */
+  planWithoutList(nowMs: number): void {
+    this.planCrowdExchanges(nowMs, LIST_LOST_MS);
+  }
+
   /** Plans one exchange for the time after a crowd of which a list has told us. */
   planAfterList(nowMs: number): void {
     // It must come before the regular one, which is skipped meanwhile.
-    const delayMs = Math.min(this.#rounds.expectedMs - nowMs, this.#intervalMs() / 2);
+    const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
     this.planCrowdExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
   }
 
@@ -231,7 +229,7 @@ export class PushPull {
    * Returns a function that exchanges state with a member. It begins with the rows of this crowd, which the
    * member probably lacks. They are written only once.
    */
-  teller(crowd: Uint32Array): Teller {
+  listSender(crowd: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
     const announcement = this.#sync.announcement(crowd);
     return (nowMs, slot, done) => this.exchangeWith(nowMs, slot, done, announcement);
   }
@@ -286,7 +284,12 @@ export class PushPull {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
           // The list will tell everybody all that we have to say about ourselves.
-          if (problem === undefined && isUnchanged && source === SOURCE.bulk && this.#rounds.isAwaited(endMs))
+          if (
+            problem === undefined &&
+            isUnchanged &&
+            source === SOURCE.bulk &&
+            this.#context.joinBurst.phase(endMs) === BURST.listAwaited
+          )
             this.#membership.dropOwnNews();
           report(endMs, problem, aliveBefore);
         };
@@ -318,7 +321,7 @@ export class PushPull {
    */
   #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
     if (!head.join) return 'exchange';
-    if (head.nodes !== 1 || this.#rounds.gathering === undefined) return 'join';
+    if (head.nodes !== 1 || this.#context.joinBurst.batch === undefined) return 'join';
     const record = this.#merger.peek(message, head);
     const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
     return readsLists && this.#context.roster.find(record.name) < 0 ? 'crowd' : 'join';
@@ -329,7 +332,7 @@ export class PushPull {
     const { config, kernels, strangers } = this.#context;
     const join = state !== 'exchange';
     const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
-    const crowd = state === 'crowd' ? this.#rounds.gathering : undefined;
+    const crowd = state === 'crowd' ? this.#context.joinBurst.batch : undefined;
     return new StateDraft(kernels.table, strangers, userState, join, undefined, crowd);
   }
 
@@ -350,7 +353,7 @@ export class PushPull {
       report(nowMs, `push/pull answer of ${message.length} bytes cannot be read`);
       return;
     }
-    if (head.crowd > 0) this.#rounds.await(nowMs, from, head.crowd);
+    if (head.crowd > 0) this.#context.joinBurst.awaitList(nowMs, from, head.crowd);
     this.#merger.start(nowMs, message, head, join, source, true, report);
   }
 

@@ -2,7 +2,7 @@ import type { MemberTable } from '../../kernels/contract.ts';
 import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
 import { bytesEqual, COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
 import { encodePushPullHeader } from '../../wire/messages.ts';
-import type { Gathering } from '../fast/crowd-rounds.ts';
+import type { JoinBatch } from '../table/join-burst.ts';
 import type { Strangers } from '../table/unverified-members.ts';
 
 /** Members per turn: 1 to 4 ms of work. */
@@ -29,7 +29,7 @@ export class StateDraft {
   readonly #isWary: boolean;
   readonly #userState: () => Uint8Array;
   readonly #join: boolean;
-  readonly #crowd: Gathering | undefined;
+  readonly #crowd: JoinBatch | undefined;
   readonly #changeCount: number;
   readonly #ownUserState: Uint8Array;
   /** Limit without the user state. */
@@ -49,7 +49,7 @@ export class StateDraft {
     userState: () => Uint8Array,
     join: boolean,
     bytesMax = STATE_BYTES_MAX,
-    crowd?: Gathering,
+    crowd?: JoinBatch,
   ) {
     this.#table = table;
     this.#strangers = strangers;

@@ -3,11 +3,11 @@ import type { Turns } from '../../util/turns.ts';
 import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
 import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../../wire/sync-message.ts';
 import { countReject } from '../base/stats.ts';
-import type { CrowdRounds } from '../fast/crowd-rounds.ts';
+import { SOURCE } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
-import { SOURCE } from '../membership/sources.ts';
 import type { Gate } from '../packets/gate.ts';
 import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
 import { KeySet } from './key-set.ts';
 import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
@@ -49,13 +49,11 @@ export class SyncRows {
   readonly #record = new RecordView();
   readonly #membership: Membership;
   readonly #gate: Gate;
-  readonly #rounds: CrowdRounds;
 
-  constructor(context: Context, membership: Membership, gate: Gate, rounds: CrowdRounds) {
+  constructor(context: Context, membership: Membership, gate: Gate) {
     this.#context = context;
     this.#membership = membership;
     this.#gate = gate;
-    this.#rounds = rounds;
   }
 
   /**
@@ -95,8 +93,10 @@ export class SyncRows {
     const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
     if (problem === undefined) {
       // A relay passes on all rows, because our zone may have no other source of news about other zones.
+      const { joinBurst, scope, timers } = this.#context;
       const isBulk =
-        (rows > FEW_ROWS || this.#rounds.isCrowded(this.#context.timers.nowMs)) && !this.#context.scope.isRelay;
+        (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched || joinBurst.STAGE1(timers.nowMs)) &&
+        !scope.isRelay;
       const source = isBulk ? SOURCE.bulk : SOURCE.exchange;
       for (const [i, block] of blocks.entries()) {
         if (i > 0) yield;
@@ -152,10 +152,10 @@ export class SyncRows {
       this.#gate.filter(codec, first, count);
       const following = total - heard.length - count;
       changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;
-      const { arrived } = this.#membership;
-      if (arrived.length === count) {
+      const { listed } = this.#membership;
+      if (listed.length === count) {
         // We knew none of them, so we know nothing better.
-        for (const slot of arrived) heard.push(slot);
+        for (const slot of listed) heard.push(slot);
         continue;
       }
       for (let i = first; i < first + count; i++) {

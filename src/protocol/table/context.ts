@@ -10,6 +10,7 @@ import type { Self } from '../base/self.ts';
 import type { EngineStats } from '../base/stats.ts';
 import type { Timers } from '../base/timers.ts';
 import type { GossipEvent } from '../base/types.ts';
+import type { JoinBurst } from './join-burst.ts';
 import type { Scope } from './scope.ts';
 import type { SuspicionLog } from './suspicion-log.ts';
 import type { Roster } from './table-view.ts';
@@ -28,6 +29,7 @@ export interface Context {
   readonly self: Self;
   readonly strangers: Strangers;
   readonly scope: Scope;
+  readonly joinBurst: JoinBurst;
   readonly timers: Timers;
   readonly prng: Prng;
   readonly awareness: Awareness;

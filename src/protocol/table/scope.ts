@@ -35,6 +35,23 @@ export interface Scope {
   reset(): void;
 }
 
+/** Most other zones that we tell of news. Anybody can invent zones. */
+export const ZONES_MAX = 64;
+
+/** The scope of a member that has a zone. */
+export interface ZoneScope extends Scope {
+  /** Name of our zone; '' when our metadata no longer contains one. */
+  readonly own: string;
+  /** The other zones with the slots of their relays. */
+  others(): Map<string, readonly number[]>;
+  /** Slots of the relays of a zone, the oldest first. */
+  relays(name: string): readonly number[];
+  /** Slots of the members of a zone, of any status. */
+  slotsOf(name: string): readonly number[];
+  /** The name of a member's zone; '' if it has none. */
+  zoneAt(slot: number): string;
+}
+
 /** The scope of a cluster without zones. */
 export class Everybody implements Scope {
   readonly isPart = false;

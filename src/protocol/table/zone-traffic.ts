@@ -1,6 +1,6 @@
 import type { Address } from '../../util/address.ts';
 import type { ZoneBytes } from '../base/stats.ts';
-import { ZONES_MAX, type Zones } from '../zones/zones.ts';
+import { ZONES_MAX, type ZoneScope } from './scope.ts';
 import type { Roster } from './table-view.ts';
 
 /**
@@ -9,11 +9,11 @@ import type { Roster } from './table-view.ts';
  */
 export class ZoneTraffic {
   readonly #roster: Roster;
-  readonly #zones: Zones;
+  readonly #zones: ZoneScope;
   readonly #byZone: Record<string, ZoneBytes>;
 
   /** Writes to `byZone`. */
-  constructor(roster: Roster, zones: Zones, byZone: Record<string, ZoneBytes>) {
+  constructor(roster: Roster, zones: ZoneScope, byZone: Record<string, ZoneBytes>) {
     this.#roster = roster;
     this.#zones = zones;
     this.#byZone = byZone;

@@ -2,14 +2,12 @@ import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import type { Prng } from '../../util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
-import type { Scope } from '../table/scope.ts';
+import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
 import type { Roster } from '../table/table-view.ts';
 import type { Strangers } from '../table/unverified-members.ts';
 
 /** So many members of each zone pass on news to the other zones. */
 export const RELAYS = 3;
-/** Most other zones that we tell of news. Anybody can invent zones. */
-export const ZONES_MAX = 64;
 
 /** The members of one zone. */
 interface Zone {
@@ -38,7 +36,7 @@ interface Place {
  * the other zones what happens at home. There is no election: each member reads the relays from its own
  * table.
  */
-export class Zones implements Scope {
+export class Zones implements ZoneScope {
   readonly isPart = true;
   readonly #kernels: EngineKernels;
   readonly #roster: Roster;
@@ -62,7 +60,6 @@ export class Zones implements Scope {
     this.#layerBit = 1 << layerId;
   }
 
-  /** Name of our zone; '' when our metadata no longer contains one. */
   get own(): string {
     return this.#own?.name ?? '';
   }
@@ -122,7 +119,6 @@ export class Zones implements Scope {
     return this.#own !== undefined && this.#relaysOf(this.#own).includes(this.#roster.selfSlot);
   }
 
-  /** The other zones with their relays. */
   others(): Map<string, readonly number[]> {
     const all = new Map<string, readonly number[]>();
     for (const zone of this.#zones.values()) {
@@ -133,17 +129,14 @@ export class Zones implements Scope {
     return all;
   }
 
-  /** Slots of the members of a zone, of any status. */
   slotsOf(name: string): readonly number[] {
     return [...(this.#zones.get(name)?.slots ?? [])];
   }
 
-  /** The name of a member's zone; '' if it has none. */
   zoneAt(slot: number): string {
     return this.#places[slot]?.zone?.name ?? '';
   }
 
-  /** Slots of the relays of a zone, the oldest first. */
   relays(name: string): readonly number[] {
     const zone = this.#zones.get(name);
     return zone === undefined ? [] : this.#relaysOf(zone);

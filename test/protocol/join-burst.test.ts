@@ -2,7 +2,7 @@
 // Many members that join through one (protocol §24.5), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import type { EngineStats } from '../../src/protocol/base/stats.ts';
-import { EXPECTED_MS } from '../../src/protocol/fast/crowd-rounds.ts';
+import { EXPECTED_MS } from '../../src/protocol/table/join-burst.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 
 const JOINING = 300;

@@ -1,0 +1,253 @@
+import { mixBits } from '../../util/hash.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { Context } from '../table/context.ts';
+import { ringPosition } from '../table/ring.ts';
+import { FEW_SHARE } from './recent-count.ts';
+
+/** Up to this many members there are no leaders: the sender of an urgent update sends it to all itself. */
+const DIRECT_MEMBERS = 32;
+
+/** The leader of a slice. Slot -1 = none. */
+interface Leader {
+  slot: number;
+  generation: number;
+  rank: number;
+}
+
+/**
+ * Divides the members into about sqrt(n) slices by a hash of their names (protocol §24.4). The first living
+ * member of each slice is its leader. There is no election: each member reads the leaders from its own table.
+ */
+export class SliceLeaders {
+  /** True when we led our slice at the last update(). */
+  isLeader = false;
+  readonly #context: Context;
+  readonly #ownRank: number;
+  /** The leader of our slice. Slot -1: it has to be searched for. */
+  readonly #leader: Leader = nobody();
+  /** Number of bits that select a slice, at the last search. */
+  #bits = -1;
+  /** When we lead: the slots of our slice, of any status. undefined until they are needed. */
+  #followers: number[] | undefined;
+  /** Number of members at the last search, and how many of them run another profile. */
+  #searchedCount = 0;
+  #plainCount = 0;
+  /** Leaders by slice, once we have had an update of our own. Slot -1: the slice is empty. */
+  #all: Leader[] | undefined;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#ownRank = sliceRank(ringPosition(context.self.name));
+  }
+
+  /** The leader of our slice at the last update(). */
+  get leaderSlot(): number {
+    return this.#leader.slot;
+  }
+
+  /** True when more than a few members run another profile. They get only what is gossiped. */
+  get isMixed(): boolean {
+    return this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
+  }
+
+  /** Searches for our leader if it is gone or the cluster has grown. */
+  update(): void {
+    const { roster, scope } = this.#context;
+    const bits = sliceBits(scope.memberCount);
+    if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
+      this.#search(bits);
+    this.isLeader = this.#leader.slot === roster.selfSlot && scope.memberCount > DIRECT_MEMBERS;
+  }
+
+  /** Forgets all leaders, so that they are searched for again. */
+  forget(): void {
+    this.#leader.slot = -1;
+    this.#all = undefined;
+  }
+
+  /** The leader of the next slice that has members, -1 = none. */
+  nextLeader(): number {
+    const all = this.#allLeaders();
+    const own = sliceOf(this.#ownRank, 31 - Math.clz32(all.length));
+    for (let i = 1; i < all.length; i++) {
+      const { slot } = all[(own + i) % all.length] as Leader;
+      if (slot >= 0) return slot;
+    }
+    return -1;
+  }
+
+  /**
+   * Living members that learn of a join burst from us: the leaders if the batch is our own, and all members of our
+   * slice if we lead it, whatever their profile.
+   */
+  audience(isOwn: boolean): number[] {
+    const { roster, scope } = this.#context;
+    const slots = isOwn ? this.firstHop() : [];
+    this.update();
+    if (!this.isLeader) return slots;
+    const isIn = new Set(slots);
+    const own = sliceOf(this.#ownRank, this.#bits);
+    for (let slot = 0; slot < roster.slotsEnd; slot++) {
+      if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect || isIn.has(slot)) continue;
+      if (roster.isSelf(slot) || !roster.hasAddress(slot) || !scope.has(slot)) continue;
+      if (sliceOf(sliceRank(roster.ringPosition(slot)), this.#bits) === own) slots.push(slot);
+    }
+    return slots;
+  }
+
+  /** Something about this member has changed. Returns true when another member led our slice and is gone. */
+  onMemberChange(slot: number): boolean {
+    const { roster } = this.#context;
+    if (this.#all !== undefined && roster.isUsed(slot))
+      this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
+    if (this.#leader.slot < 0) return false;
+    // The slot will be reused for another member.
+    if (this.#followers !== undefined && !roster.isUsed(slot)) this.#followers = undefined;
+    if (slot === this.#leader.slot) {
+      if (isEligible(this.#context, slot) && roster.generation(slot) === this.#leader.generation) return false;
+      this.#leader.slot = -1;
+      return !roster.isSelf(slot);
+    }
+    if (roster.status(slot) > STATUS.suspect || !roster.isUsed(slot)) return false;
+    const rank = sliceRank(roster.ringPosition(slot));
+    if (sliceOf(rank, this.#bits) !== sliceOf(this.#ownRank, this.#bits) || !isEligible(this.#context, slot))
+      return false;
+    if (this.#followers?.includes(slot) === false) this.#followers.push(slot);
+    if (rank < this.#leader.rank) this.#setLeader(this.#leader, slot, rank);
+    return false;
+  }
+
+  /**
+   * Searches all members for the leader of our slice. Needed when the leader is gone or the number of slices
+   * changes.
+   */
+  #search(bits: number): void {
+    const { roster, scope } = this.#context;
+    this.#bits = bits;
+    this.#followers = undefined;
+    this.#searchedCount = scope.memberCount;
+    this.#plainCount = scope.isPart ? scope.memberCount : roster.count;
+    const own = sliceOf(this.#ownRank, bits);
+    this.#setLeader(this.#leader, roster.selfSlot, this.#ownRank);
+    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1)) {
+      if (scope.has(slot)) this.#plainCount--;
+      if (roster.status(slot) > STATUS.suspect) continue;
+      const rank = sliceRank(roster.ringPosition(slot));
+      if (rank < this.#leader.rank && sliceOf(rank, bits) === own && isEligible(this.#context, slot))
+        this.#setLeader(this.#leader, slot, rank);
+    }
+  }
+
+  #setLeader(leader: Leader, slot: number, rank: number): void {
+    leader.slot = slot;
+    leader.generation = this.#context.roster.generation(slot);
+    leader.rank = rank;
+  }
+
+  /**
+   * Slots of the members to which we send our own news: the leaders, and our own slice if we lead it. In
+   * small clusters all members.
+   */
+  firstHop(): number[] {
+    const { roster, scope } = this.#context;
+    const slots: number[] = [];
+    if (scope.memberCount <= DIRECT_MEMBERS) {
+      for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
+        if (isEligible(this.#context, slot)) slots.push(slot);
+      return slots;
+    }
+    for (const { slot } of this.#allLeaders()) {
+      if (slot < 0) continue;
+      if (slot === roster.selfSlot) slots.push(...this.followers());
+      else slots.push(slot);
+    }
+    return slots;
+  }
+
+  #allLeaders(): readonly Leader[] {
+    const bits = sliceBits(this.#context.scope.memberCount);
+    if (this.#all?.length !== 1 << bits || !this.#isStillLed(this.#all)) this.#all = this.#searchAll(bits);
+    return this.#all;
+  }
+
+  /** True when no leader is gone. New leaders are noticed by onMemberChange(). */
+  #isStillLed(all: readonly Leader[]): boolean {
+    const { roster } = this.#context;
+    for (const { slot, generation } of all) {
+      if (slot < 0 || slot === roster.selfSlot) continue;
+      if (roster.generation(slot) !== generation || !isEligible(this.#context, slot)) return false;
+    }
+    return true;
+  }
+
+  /** Searches all members for the leaders of all slices. */
+  #searchAll(bits: number): Leader[] {
+    const { roster } = this.#context;
+    const all = Array.from({ length: 1 << bits }, nobody);
+    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
+      this.#updateLeaders(all, bits, slot);
+    return all;
+  }
+
+  /** Makes a member the leader of its slice if it comes before the present one. */
+  #updateLeaders(all: readonly Leader[], bits: number, slot: number): void {
+    const { roster } = this.#context;
+    if (roster.status(slot) > STATUS.suspect) return;
+    const rank = sliceRank(roster.ringPosition(slot));
+    const leader = all[sliceOf(rank, bits)] as Leader;
+    if (leader.slot >= 0 && leader.rank <= rank) return;
+    if (!roster.isSelf(slot) && !isEligible(this.#context, slot)) return;
+    this.#setLeader(leader, slot, rank);
+  }
+
+  /** Slots of the other members of our slice. */
+  followers(): number[] {
+    return this.findFollowers().filter((slot) => isEligible(this.#context, slot));
+  }
+
+  /** The slots of our slice, of any status. They are searched for once. */
+  findFollowers(): readonly number[] {
+    if (this.#followers === undefined) {
+      const { roster, scope } = this.#context;
+      const bits = sliceBits(scope.memberCount);
+      const own = sliceOf(this.#ownRank, bits);
+      this.#followers = [];
+      // onMemberChange() adds members that announce the profile later.
+      for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
+        if (sliceOf(sliceRank(roster.ringPosition(slot)), bits) === own) this.#followers.push(slot);
+    }
+    return this.#followers;
+  }
+}
+
+function nobody(): Leader {
+  return { slot: -1, generation: 0, rank: 0 };
+}
+
+/** True for members that can lead and that get urgent news. */
+function isEligible({ roster, scope }: Context, slot: number): boolean {
+  return roster.status(slot) <= STATUS.suspect && roster.isFastPeer(slot) && scope.has(slot);
+}
+
+/**
+ * Order of the members for the slices, calculated from the position on the ring. The highest bits are the
+ * slice, and the lowest member of a slice leads it. It is independent of the order on the ring, so a ring
+ * probe usually takes news to another slice.
+ */
+export function sliceRank(position: number): number {
+  return mixBits(position ^ 0x9e3779b9);
+}
+
+/**
+ * The number of slices is a power of two near the square root of the members. So members with slightly
+ * different counts agree on it.
+ */
+export function sliceBits(members: number): number {
+  let bits = 0;
+  for (let some = 2; some < members; some *= 4) bits++;
+  return bits;
+}
+
+function sliceOf(rank: number, bits: number): number {
+  return bits === 0 ? 0 : rank >>> (32 - bits);
+}

@@ -1,0 +1,115 @@
+import { TIMER } from '../base/timers.ts';
+import type { Outbox } from '../packets/outbox.ts';
+import { NewsBatch } from '../packets/update-batch.ts';
+import type { Context } from '../table/context.ts';
+import { CatchUp } from './catch-up.ts';
+import type { SliceLeaders } from './slice-leaders.ts';
+
+/** Pause between two packets of a leader to its slice, ms. Failures in the meantime are sent together. */
+const PAUSE_MS = 20;
+/** While updates keep coming, the pause doubles up to this limit, ms. */
+const PAUSE_MAX_MS = 40;
+/** The limit while many members join, so that packets get full, ms. */
+const BURST_PAUSE_MAX_MS = 160;
+/** On a busy machine the pause is this many times as long as its timer was late, so packets get fuller. */
+const BUSY_FACTOR = 6;
+const BUSY_PAUSE_MAX_MS = 200;
+
+/**
+ * Sends urgent updates to everybody in two hops (protocol §24.4; after Gupta, Liskov, Rodrigues 2004,
+ * "Efficient Routing for Peer-to-Peer Overlays"). A member sends its own updates to the slice leaders. A
+ * leader sends each update that is new to it to its slice, and to the leader of the next slice.
+ *
+ * An update that is sent to a dead leader is lost. So a leader repeats the recent deaths when the next slice
+ * has a new leader, and a new leader repeats them to its slice. One living leader is enough for all slices.
+ *
+ * Gossip continues in parallel and fills the gaps after a lost packet, so a disagreement about a leader costs
+ * only some ms. The packets are normal gossip packets; nothing on the wire says who leads.
+ */
+export class TwoHop {
+  readonly #context: Context;
+  readonly #outbox: Outbox;
+  readonly #leaders: SliceLeaders;
+  readonly #forLeaders = new NewsBatch();
+  readonly #forSlice = new NewsBatch();
+  #isWaiting = false;
+  #isPaused = false;
+  #pauseMs = PAUSE_MS;
+  /** When we lead: the leader of the next slice that we last sent to, -1 = none. */
+  #nextLeader = -1;
+  /** Deaths that we still have to repeat to our slice, and to that leader. */
+  #sliceCatchUp: CatchUp | undefined;
+  #nextCatchUp: CatchUp | undefined;
+
+  constructor(context: Context, outbox: Outbox, leaders: SliceLeaders) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#leaders = leaders;
+  }
+
+  /** Queues an update for the leaders if it is our own, else for our slice. Returns false without room. */
+  add(isOwn: boolean, bytes: Uint8Array, start: number, end: number): boolean {
+    return (isOwn ? this.#forLeaders : this.#forSlice).add(bytes, start, end);
+  }
+
+  /** Schedules the queued updates. */
+  flush(nowMs: number): void {
+    if (!(this.#forLeaders.isEmpty && this.#forSlice.isEmpty)) this.#plan(nowMs);
+  }
+
+  /** Sends the queued updates. `lateMs` is how late the timer fired. */
+  tick(nowMs: number, lateMs: number, isJoinRateHigh: boolean): void {
+    this.#isPaused = false;
+    if (!this.#isWaiting) {
+      this.#pauseMs = PAUSE_MS;
+      return;
+    }
+    this.#isWaiting = false;
+    this.#isPaused = true;
+    const { stats, timers } = this.#context;
+    const busyMs = Math.min(BUSY_PAUSE_MAX_MS, BUSY_FACTOR * lateMs);
+    timers.schedule(nowMs + Math.max(this.#pauseMs, busyMs), TIMER.urgentNews, 0);
+    this.#pauseMs = Math.min(2 * this.#pauseMs, isJoinRateHigh ? BURST_PAUSE_MAX_MS : PAUSE_MAX_MS);
+    if (!this.#forLeaders.isEmpty) stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#leaders.firstHop());
+    if (!this.#forSlice.isEmpty) stats.urgentPackets += this.#forSlice.send(this.#outbox, this.#listeners());
+    this.#leaders.update();
+    if (this.#leaders.isLeader) this.#catchUp(nowMs);
+  }
+
+  /** As a leader, searches for our receivers in advance, so that an urgent update need not wait for it. */
+  prepare(): void {
+    this.#leaders.findFollowers();
+    // Without queued updates, the next slice has a new leader only because members have joined.
+    if (!this.#isWaiting) this.#nextLeader = this.#leaders.nextLeader();
+  }
+
+  /** We have replaced a leader that is gone. */
+  takeOver(nowMs: number): void {
+    this.#sliceCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#plan(nowMs);
+  }
+
+  #plan(nowMs: number): void {
+    if (this.#isWaiting) return;
+    this.#isWaiting = true;
+    if (!this.#isPaused) this.#context.timers.schedule(nowMs, TIMER.urgentNews, 0);
+  }
+
+  /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */
+  #catchUp(nowMs: number): void {
+    const next = this.#leaders.nextLeader();
+    if (next !== this.#nextLeader && this.#nextLeader >= 0)
+      this.#nextCatchUp = new CatchUp(this.#context, this.#outbox);
+    this.#nextLeader = next;
+    if (this.#sliceCatchUp?.send(nowMs, this.#leaders.followers())) this.#sliceCatchUp = undefined;
+    if (this.#nextCatchUp?.send(nowMs, next < 0 ? [] : [next])) this.#nextCatchUp = undefined;
+    if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
+  }
+
+  /** Slots of those to whom we pass on news as a leader. */
+  #listeners(): number[] {
+    const next = this.#leaders.nextLeader();
+    return next < 0 ? this.#leaders.followers() : [...this.#leaders.followers(), next];
+  }
+}

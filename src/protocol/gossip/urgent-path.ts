@@ -1,0 +1,49 @@
+import type { PacketCodec } from '../../kernels/contract.ts';
+
+/** Whether a membership update is sent to everybody at once (protocol §24.4) or only gossiped. */
+export const URGENCY = {
+  none: 0,
+  /** We pass on an update that others have too. */
+  passedOn: 1,
+  /** Nobody else has this update yet. */
+  own: 2,
+  /** The same two for members that are new to us. */
+  joinPassedOn: 3,
+  joinOwn: 4,
+  /** A suspicion from another member. It is sent to the suspect, not to everybody. */
+  suspicion: 5,
+} as const;
+
+/** Gets the slot of a member that an update declared dead, and the number of its datagram in the codec. */
+export type DeathReport = (nowMs: number, slot: number, packet: number) => void;
+
+/** A way to spread updates faster than gossip. SWIM has none; the fast profile plugs in here. */
+export interface UrgentPath {
+  /** Sends the update bytes[start, end). Returns how many gossip transmits this replaces. */
+  send(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number;
+  /** Like send() for an update that is not encoded yet. Returns -1, and does nothing, if it needs the bytes. */
+  trySkip(nowMs: number, urgency: number): number;
+  /** Takes over the announcement of a new member. Returns false when it must be gossiped. */
+  takeJoin(nowMs: number, slot: number, urgency: number): boolean;
+  /** We learned of this many members from a list. Others announce them. */
+  noteJoins(nowMs: number, count: number): void;
+  /** Applies a run of deaths among the table's changes [first, end). Returns the first change that is left. */
+  applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number;
+  /** Another member suspects the member in this slot. */
+  forwardSuspicion(slot: number, incarnation: number, accuser: Uint8Array): void;
+  /** True while so many members fail that this path is unreliable, and gossip must be faster. */
+  isMassFailure(nowMs: number): boolean;
+  /** Gossip has noticed that a mass failure began. */
+  onMassFailure(nowMs: number): void;
+}
+
+export const GOSSIP_ONLY: UrgentPath = {
+  send: () => 0,
+  trySkip: () => 0,
+  takeJoin: () => false,
+  noteJoins: () => {},
+  applyDeaths: (_nowMs, _codec, first) => first,
+  forwardSuspicion: () => {},
+  isMassFailure: () => false,
+  onMassFailure: () => {},
+};

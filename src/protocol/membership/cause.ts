@@ -1,0 +1,45 @@
+import { URGENCY } from '../gossip/urgent-path.ts';
+
+/** Where records come from. This decides who announces the members that we learn from them. */
+export const SOURCE = {
+  /** Packets. Others got them too, so we pass on what is news to us, unless leaders do it. */
+  packets: 0,
+  /** An exchange in which a few rows differed. We pass them on by gossip. */
+  exchange: 1,
+  /**
+   * A join that connects two clusters, or a new member with ours. Nobody else knows these members, so we
+   * announce them.
+   */
+  join: 2,
+  /**
+   * Many rows at once from a member that got them from others. The others hear of them from that member's
+   * sources.
+   */
+  bulk: 3,
+} as const;
+
+/** Urgency of the news that a member has joined, by SOURCE. */
+export const JOIN_URGENCY = [URGENCY.joinPassedOn, URGENCY.none, URGENCY.joinOwn, URGENCY.none] as const;
+
+/** Why rows of the table change. */
+export interface Cause {
+  /** A value of SOURCE. */
+  readonly source: number;
+  /** Reported when the resulting broadcast about ourselves is finished. 0 = none. */
+  readonly token: number;
+  /**
+   * Others have confirmed that they do not hear the member either. Then only the suspect is informed, and
+   * everybody else hears of it when the member is declared dead (protocol §24.3).
+   */
+  readonly isWitnessed: boolean;
+}
+
+/** The causes of records from others, by SOURCE. */
+export const RECEIVED: readonly Cause[] = Object.values(SOURCE).map((source) => ({
+  source,
+  token: 0,
+  isWitnessed: false,
+}));
+/** Our own decision. */
+export const OWN: Cause = { source: SOURCE.packets, token: 0, isWitnessed: false };
+export const WITNESSED: Cause = { ...OWN, isWitnessed: true };

@@ -1,0 +1,103 @@
+import { CHANGE_FLAG } from '../../kernels/contract.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
+import { MEMBER_EVENTS, type MemberEventName } from '../base/events.ts';
+import type { ChangeView } from '../table/change-view.ts';
+import type { Context } from '../table/context.ts';
+
+/**
+ * Reports changes of members: to the driver, the layers, the statistics and the memory of recent updates.
+ * `isOneOfMany` says that more changes follow than that memory holds.
+ */
+export class MemberEvents {
+  readonly #context: Context;
+  /** Events that the driver wants. Others are only counted. */
+  readonly #wanted: Readonly<Record<MemberEventName, boolean>>;
+
+  constructor(context: Context) {
+    this.#context = context;
+    const wanted = MEMBER_EVENTS.map((name) => [name, context.config.memberEvents.includes(name)]);
+    this.#wanted = Object.fromEntries(wanted) as Record<MemberEventName, boolean>;
+  }
+
+  onAlive(nowMs: number, { flags, prevStatus, slot }: ChangeView, isOneOfMany: boolean): void {
+    const { emit, roster, stats } = this.#context;
+    if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1, isOneOfMany);
+    else if (isNewLife(flags)) {
+      // The process has restarted before its failure was detected. The program learns of both.
+      stats.memberEvents.dead++;
+      if (this.#wanted.dead)
+        emit({ type: 'dead', member: { ...roster.info(slot), status: STATUS.dead, startedMs: 0 } });
+      this.#remember(nowMs, 'join', slot, 0, isOneOfMany);
+    } else {
+      if (prevStatus === STATUS.suspect) {
+        stats.memberEvents.alive++;
+        this.#emit('alive', slot, this.#wanted.alive);
+      }
+      if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0, isOneOfMany);
+    }
+    this.onExtension(slot, flags);
+  }
+
+  /** One of many members that a list has brought. */
+  onListed(nowMs: number, slot: number): void {
+    this.#context.stats.memberEvents.join++;
+    this.#emit('join', slot, this.#wanted.join);
+    this.#context.newsMemory.noteOneOfMany(nowMs, 1);
+  }
+
+  onSuspect(slot: number): void {
+    this.#context.stats.memberEvents.suspect++;
+    this.#emit('suspect', slot, this.#wanted.suspect);
+  }
+
+  onGone(nowMs: number, { prevStatus, slot, status }: ChangeView, isOneOfMany: boolean): void {
+    this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1, isOneOfMany);
+  }
+
+  /** A living member, whose name is at hand, was declared dead. */
+  onDead(nowMs: number, slot: number, name: string): void {
+    this.#context.stats.memberEvents.dead++;
+    this.#emit('dead', slot, this.#wanted.dead);
+    this.#context.newsMemory.noteChange(nowMs, 'dead', name, -1);
+  }
+
+  /** The extension word of a member may have changed. */
+  onExtension(slot: number, flags: number): void {
+    if ((flags & CHANGE_FLAG.stallChanged) === 0) return;
+    const { roster, stats } = this.#context;
+    const type = (roster.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
+    stats.memberEvents[type]++;
+    this.#emit(type, slot);
+  }
+
+  /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
+  #emit(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
+    const { emit, noteMemberChange, roster } = this.#context;
+    noteMemberChange(slot, type);
+    if (isWanted) emit({ type, member: roster.info(slot) });
+  }
+
+  /** Emits an event that others may ask about later. `more` is the change in the number of living members. */
+  #remember(
+    nowMs: number,
+    type: 'join' | 'update' | 'dead' | 'leave',
+    slot: number,
+    more: number,
+    isOneOfMany: boolean,
+  ): void {
+    const { newsMemory, roster, stats } = this.#context;
+    stats.memberEvents[type]++;
+    this.#emit(type, slot);
+    if (isOneOfMany) newsMemory.noteOneOfMany(nowMs, more);
+    else newsMemory.noteChange(nowMs, type, roster.name(slot), more);
+  }
+}
+
+/** True for a status that means "not in the cluster". */
+export function isGone(status: number): boolean {
+  return status === STATUS.dead || status === STATUS.left;
+}
+
+export function isNewLife(flags: number): boolean {
+  return (flags & CHANGE_FLAG.newLife) !== 0;
+}

@@ -1,0 +1,102 @@
+import { type Address, sameEndpoint } from '../../util/address.ts';
+import type { Roster } from './table-view.ts';
+
+/** The phases of a join burst (protocol §24.5). Each phase implies the effects of those before it. */
+export const BURST = {
+  none: 0,
+  /** Many members join, or just did. Slice leaders and state exchanges spread joins instead of gossip. */
+  settling: 1,
+  /** Joins are collected and sent as lists. */
+  batched: 2,
+  /** Other members send us these lists, so we need not ask. */
+  listExpected: 3,
+  /** We joined in the burst, and only the member that we joined through knows us. */
+  listAwaited: 4,
+} as const;
+
+/** How long members keep discovering the last joiners after a burst, ms. */
+const SETTLING_MS = 10_000;
+/** A member that expects a list does not ask for this long, ms: the longest batching delay plus a margin. */
+export const EXPECTED_MS = 40_000;
+/**
+ * Added to that time for each member that is served first, ms, for up to MEMBERS_MAX of them. Otherwise a
+ * host with thousands of members would get all their requests while it is still sending lists.
+ */
+const MEMBER_MS = 20;
+const MEMBERS_MAX = 10_000;
+
+/** Members that have joined through us and that nobody else knows yet. */
+export interface JoinBatch {
+  readonly size: number;
+  /** All members that we knew when the batch began have slots below this one. */
+  readonly slotsBefore: number;
+}
+
+export interface JoinBurstListener {
+  /** A list with the members in these slots was merged. */
+  onListMerged(nowMs: number, slots: readonly number[]): void;
+  /** The member whose list we awaited has failed or left. */
+  onListLost(nowMs: number): void;
+}
+
+/** The state of a join burst. Members of every profile have it, because they all receive lists. */
+export class JoinBurst {
+  /** Until this time others send us lists. */
+  expectedMs = Number.NEGATIVE_INFINITY;
+  /** What our next list will contain. The fast profile sets it. */
+  batch: JoinBatch | undefined;
+  readonly #roster: Roster;
+  readonly #listener: JoinBurstListener;
+  #settledMs = Number.NEGATIVE_INFINITY;
+  #isBatched = false;
+  /** The member that we joined through; undefined once a list has come. */
+  #from: Address | undefined;
+  STAGE1: (nowMs: number) => boolean = () => false; //STAGE1
+
+  constructor(roster: Roster, listener: JoinBurstListener) {
+    this.#roster = roster;
+    this.#listener = listener;
+  }
+
+  /** A value of BURST. */
+  phase(nowMs: number): number {
+    if (nowMs < this.expectedMs) return this.#from === undefined ? BURST.listExpected : BURST.listAwaited;
+    if (nowMs >= this.#settledMs) return BURST.none;
+    return this.#isBatched ? BURST.batched : BURST.settling;
+  }
+
+  /** The slot of the member whose list we await, -1 = none. */
+  awaitedSlot(nowMs: number): number {
+    return this.#from !== undefined && nowMs < this.expectedMs ? this.#roster.slotAt(this.#from) : -1;
+  }
+
+  /** Members are joining at a high rate. `isBatched`: this cluster spreads them as lists. */
+  extend(nowMs: number, isBatched: boolean): void {
+    this.#settledMs = nowMs + SETTLING_MS;
+    this.#isBatched = isBatched;
+  }
+
+  /** We have joined through the member at this address, after `before` others of its batch. */
+  awaitList(nowMs: number, from: Address, before: number): void {
+    this.#from = from;
+    this.expectLists(nowMs, before);
+  }
+
+  /** A list with this many members has arrived. Other members may get theirs much later. */
+  expectLists(nowMs: number, members: number): void {
+    this.expectedMs = nowMs + EXPECTED_MS + MEMBER_MS * Math.min(members, MEMBERS_MAX);
+  }
+
+  onListMerged(nowMs: number, slots: readonly number[]): void {
+    this.#from = undefined;
+    this.#listener.onListMerged(nowMs, slots);
+  }
+
+  /** A member has failed or left. */
+  onGone(nowMs: number, slot: number): void {
+    if (this.#from === undefined || nowMs >= this.expectedMs) return;
+    if (!sameEndpoint(this.#roster.address(slot), this.#from)) return;
+    this.expectedMs = nowMs;
+    this.#listener.onListLost(nowMs);
+  }
+}
