@@ -1,26 +1,10 @@
-import type { Cluster, Delivery, Logger } from '../index.ts';
+import type { Cluster, Delivery } from '../index.ts';
 import type { Metric } from '../metrics/text.ts';
+import type { AgentLog } from './log.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
 import type { LocalServices } from './services/local-services.ts';
 import type { SavedFiles } from './system/saved-files.ts';
-
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
-
-export interface LogLine {
-  /** Milliseconds since 1970. */
-  readonly time: number;
-  readonly level: LogLevel;
-  readonly msg: string;
-  readonly [field: string]: unknown;
-}
-
-/** What the agent wrote to its log. The last 512 lines are kept at level debug, whatever the agent prints. */
-export interface AgentLog extends Logger {
-  recent(level: LogLevel): readonly LogLine[];
-  /** Calls `listener` for each new line; returns a function that ends this. */
-  follow(level: LogLevel, listener: (line: LogLine) => void): () => void;
-}
 
 /** What a part of the agent counts. It is asked whenever somebody reads the metrics. */
 export type MetricSource = () => readonly Metric[];

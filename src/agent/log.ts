@@ -1,7 +1,6 @@
 import { inspect } from 'node:util';
 import type { Logger } from '../index.ts';
 import { printable } from '../util/printable.ts';
-import type { AgentLog, LogLevel, LogLine } from './context.ts';
 import type { Settings } from './settings/table.ts';
 
 const LINES_MAX = 512;
@@ -127,4 +126,21 @@ export function readableLine({ time, level, msg, ...fields }: LogLine): string {
 function readableValue(value: unknown): string {
   if (typeof value === 'string') return /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
   return inspect(value, { breakLength: Number.POSITIVE_INFINITY });
+}
+
+export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+
+export interface LogLine {
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  readonly level: LogLevel;
+  readonly msg: string;
+  readonly [field: string]: unknown;
+}
+
+/** What the agent wrote to its log. The last 512 lines are kept at level debug, whatever the agent prints. */
+export interface AgentLog extends Logger {
+  recent(level: LogLevel): readonly LogLine[];
+  /** Calls `listener` for each new line; returns a function that ends this. */
+  follow(level: LogLevel, listener: (line: LogLine) => void): () => void;
 }

@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import type { Command } from 'commander';
 import { createTar } from 'nanotar';
 import { type AgentClient, AgentRefused } from '../agent/client.ts';
-import type { LogLine } from '../agent/context.ts';
+import type { LogLine } from '../agent/log.ts';
 import { readableLine } from '../agent/log.ts';
 import { time } from '../agent/settings/kinds.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { LogLine } from '../agent/context.ts';
+import type { LogLine } from '../agent/log.ts';
 import { readableLine } from '../agent/log.ts';
 import { type ClientFlags, clientCommand, connect, untilInterrupted } from './client-command.ts';
 import { printJsonText, printLines } from './output.ts';

@@ -1,6 +1,7 @@
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
-import { runTrial, type TrialReport } from '../sim/trial/trial.ts';
+import type { TrialReport } from '../sim/trial/play.ts';
+import { runTrial } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
 import type { SwarmInput } from './swarm.ts';
 

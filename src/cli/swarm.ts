@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import type { BackendName } from '../kernels/contract.ts';
 import { openPiscina } from '../pool/piscina.ts';
 import { WORKER_FILE } from '../pool/worker-file.ts';
-import type { TrialReport } from '../sim/trial/trial.ts';
+import type { TrialReport } from '../sim/trial/play.ts';
 
 /** What a trial tests. */
 export type TrialSubject = 'membership' | 'maps' | 'zones' | 'chaos';

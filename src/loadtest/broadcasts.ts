@@ -1,21 +1,11 @@
 import type { Tally } from '../layers/broadcast/tally.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
-import { LATENCY_BUCKETS } from './types.ts';
+import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 
 /** Bytes that cannot be compressed, so they can be found in a packet. */
 const TEXT = Buffer.from(Uint8Array.from({ length: 1000 }, (_, i) => (i * i * 7919) >> 3));
 /** Copies are told by the end of the text. There may be news of members in the same packet. */
 const END = TEXT.subarray(-16);
-
-export interface BroadcastCounts {
-  /** Deliveries, and reports to senders, by ms since the message was sent. */
-  readonly arrivals: Uint32Array;
-  readonly reports: Uint32Array;
-  /** Packets with a message. */
-  readonly copies: number;
-  /** Sum of the members that the reports counted. */
-  readonly counted: number;
-}
 
 /**
  * A message for a load test. It begins with the time at which it was sent, ms of the clock that all nodes

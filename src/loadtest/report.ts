@@ -1,5 +1,5 @@
 import type { ProfileName } from '../protocol/base/config.ts';
-import type { BroadcastCounts } from './broadcasts.ts';
+import type { BroadcastCounts } from './types.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 
 export interface Quantiles {

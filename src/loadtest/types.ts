@@ -1,6 +1,5 @@
 import type { BackendName } from '../kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
-import type { BroadcastCounts } from './broadcasts.ts';
 
 /** Latencies are counted per millisecond, up to a minute. Longer ones are in the last group. */
 export const LATENCY_BUCKETS = 60_001;
@@ -93,4 +92,14 @@ export interface Sample {
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
   /** How late the engines' timers fired, ms: mean and maximum. */
   readonly lateness: { readonly mean: number; readonly max: number };
+}
+
+export interface BroadcastCounts {
+  /** Deliveries, and reports to senders, by ms since the message was sent. */
+  readonly arrivals: Uint32Array;
+  readonly reports: Uint32Array;
+  /** Packets with a message. */
+  readonly copies: number;
+  /** Sum of the members that the reports counted. */
+  readonly counted: number;
 }

@@ -3,7 +3,7 @@ import { HearsayError } from '../util/errors.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { AS_IS, asIs, type Forms, readOptions } from '../util/options.ts';
 import { NETWORK_DEFAULTS } from './network/network.ts';
-import type { NodeOptions, SimulationOptions } from './simulation.ts';
+import type { NodeOptions, SimulationOptions } from './options.ts';
 
 /** All options. The compiler checks that none is missing. */
 const OPTIONS: Record<keyof SimulationOptions, true> = {

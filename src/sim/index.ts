@@ -25,9 +25,11 @@ export {
 } from './network/network.ts';
 export type { SimLeaf } from './node/sim-leaf.ts';
 export type { SimNode } from './node/sim-node.ts';
-export { type Checker, type NodeOptions, Simulation, type SimulationOptions } from './simulation.ts';
+export type { NodeOptions, SimulationOptions } from './options.ts';
+export { type Checker, Simulation } from './simulation.ts';
 export { runChaosTrial } from './trial/chaos-trial.ts';
 export { type MapTrialOptions, runMapTrial } from './trial/map-trial.ts';
 export { describeTrial, drawTrial, type Fault, type FaultKind, type TrialParameters } from './trial/parameters.ts';
-export { runTrial, type TrialOptions, type TrialReport } from './trial/trial.ts';
+export type { TrialOptions, TrialReport } from './trial/play.ts';
+export { runTrial } from './trial/trial.ts';
 export { runZoneTrial } from './trial/zone-trial.ts';

@@ -4,23 +4,20 @@ import { NodeDriver } from '../driver/node-driver.ts';
 import { Rejoiner } from '../driver/rejoiner.ts';
 import type { Seeds } from '../driver/seed-watch.ts';
 import { acquaint } from '../kernels/arenas/acquaint.ts';
-import type { BackendName } from '../kernels/contract.ts';
 import { TABLE } from '../kernels/layout.ts';
-import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { LayerSetup } from '../protocol/layer.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { HASH_START, hash32 } from '../util/hash.ts';
 import { Prng } from '../util/prng.ts';
-import { encodeTags, type Tags } from '../wire/tags.ts';
+import { encodeTags } from '../wire/tags.ts';
 import { zoneTags } from '../wire/zone.ts';
 import { Agreement } from './agreement.ts';
 import { checkMs, checkNodeOptions, checkOptions } from './check-options.ts';
-import { NETWORK_DEFAULTS, Network, type NetworkOptions, partition, type Rule } from './network/network.ts';
+import { NETWORK_DEFAULTS, Network, partition, type Rule } from './network/network.ts';
 import { PacketCourier } from './network/packet-courier.ts';
 import { StreamCourier } from './network/streams.ts';
 import { EngineMaker } from './node/engine-maker.ts';
@@ -31,68 +28,9 @@ import { SimNode } from './node/sim-node.ts';
 import { resolveSeeds } from './node/sim-seeds.ts';
 import { type Outside, SimWorld } from './node/sim-world.ts';
 import { clockOf, type Surroundings } from './node/surroundings.ts';
+import type { NodeOptions, SimulationOptions } from './options.ts';
 import { Flow } from './time/flow.ts';
 import { Timeline } from './time/timeline.ts';
-
-export interface SimulationOptions {
-  /**
-   * Determines everything: network, nodes and order. Two runs with the same seed and the same calls do the
-   * same, with either backend. Default 1.
-   */
-  readonly seed?: number;
-  /** Settings of all nodes. The default is that of a Cluster. */
-  readonly profile?: ProfileName;
-  /** Changes of the profile for all nodes. */
-  readonly tuning?: Partial<EngineConfig>;
-  /**
-   * More layers for all nodes: your own (docs/layers.md) as `[{ kind, options }]`, and
-   * `[{ kind: coordinates }]` for rtt() and nearest().
-   */
-  readonly layers?: readonly LayerSetup[];
-  /**
-   * Which kernels to use: C++ for all nodes, TypeScript for all, or alternating. Default: HEARSAY_BACKEND.
-   */
-  readonly backend?: BackendName | 'mixed';
-  readonly network?: Partial<NetworkOptions>;
-  /**
-   * Number of events that are kept per node, for `events`, story() and messages(). The oldest are dropped.
-   * Default 10,000. Use 0 for clusters of thousands.
-   */
-  readonly history?: number;
-  /**
-   * True, the default: all nodes keep names and metadata in one place, so that 10,000 of them fit into
-   * memory. False: each has its own, and reuses the ids of forgotten members as a real process does.
-   */
-  readonly shareKernels?: boolean;
-  /**
-   * How often a node looks for failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
-   * 30,000.
-   */
-  readonly rejoinIntervalMs?: number;
-  /** Called with one line per event of a node, in fixed columns: time, node, event, member. */
-  readonly trace?: (line: string) => void;
-  /**
-   * Called for each ms that passes, to drive the fake timers of a test: `tick: (ms) => mock.timers.tick(ms)`
-   * with node:test, `tick: (ms) => vi.advanceTimersByTime(ms)` with vitest. Default none.
-   */
-  readonly tick?: (ms: number) => void;
-}
-
-export interface NodeOptions {
-  /** Changes for this node only. */
-  readonly tuning?: Partial<EngineConfig>;
-  readonly meta?: Uint8Array;
-  /** Instead of `meta`, as in the options of a Cluster. */
-  readonly tags?: Tags;
-  /** Its zone, as in the options of a Cluster. */
-  readonly zone?: string;
-  /** Names or addresses of nodes. Each of its lives joins through them, as a Cluster does. Default none. */
-  readonly seeds?: readonly string[];
-  /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
-  readonly lacks?: readonly string[];
-  /** Speed of its clock; 1.01 runs 1 % fast. Default 1. */
-  readonly clockRate?: number;
-}
 
 /**
  * Watches a simulation. It gets every event and is called at the end of each run. It throws when it finds a

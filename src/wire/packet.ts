@@ -13,7 +13,6 @@ import type { Keyring } from './keyring.ts';
 import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
 import { lzwCompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
-import type { DecompressFunction } from './stream-job.ts';
 
 /** LZW-encodes `source` into `out`; returns the length, or -1 when it does not fit. */
 export type CompressFunction = (source: Uint8Array, out: Uint8Array) => number;
@@ -184,3 +183,6 @@ function withCrc(out: Uint8Array, at: number, inner: Uint8Array, crc: boolean): 
   out[at + 4] = sum & 255;
   out.set(inner, at + CRC_HEADER_BYTES);
 }
+
+/** LZW-decodes `source` into `out`; returns the length, or -REJECT.lzwCorrupt or -REJECT.oversized. */
+export type DecompressFunction = (source: Uint8Array, out: Uint8Array) => number;

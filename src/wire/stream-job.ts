@@ -5,7 +5,7 @@ import { readCompress } from './decode.ts';
 import { lzwBound, lzwCompress, lzwDecompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
 import { MsgpackReader } from './msgpack.ts';
-import type { CompressFunction } from './packet.ts';
+import type { CompressFunction, DecompressFunction } from './packet.ts';
 import { BodyScan, isStreamType, type StreamLimits } from './stream-body.ts';
 
 /**
@@ -44,9 +44,6 @@ export type StreamJob = OpenJob | PackJob;
 export type OpenOutcome =
   | { readonly message: Uint8Array }
   | { readonly code: number; readonly text: string; readonly answered: boolean };
-
-/** LZW-decodes `source` into `out`; returns the length, or -REJECT.lzwCorrupt or -REJECT.oversized. */
-export type DecompressFunction = (source: Uint8Array, out: Uint8Array) => number;
 
 /** The LZW functions that a job uses; by default those of lzw.ts. */
 export interface Coders {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { LogLine } from '../../src/agent/context.ts';
+import type { LogLine } from '../../src/agent/log.ts';
 import { AgentLogbook, readableLine } from '../../src/agent/log.ts';
 
 let printed: LogLine[];

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { QUESTIONS_KEPT } from '../../src/agent/api/blocking.ts';
-import { OUTPUT_BYTES } from '../../src/agent/checks/run.ts';
+import { OUTPUT_BYTES } from '../../src/agent/checks/result.ts';
 import { DATAGRAM_BYTES, QUERY_BYTES_MAX } from '../../src/agent/dns/format.ts';
 import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
@@ -54,7 +54,8 @@ import {
 import { lan } from '../../src/protocol/base/config.ts';
 import { REPEAT_MS } from '../../src/protocol/fast/join-lists.ts';
 import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
-import { ANSWER_RATIO, ANSWERS_MAX } from '../../src/protocol/packets/gate.ts';
+import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
+import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
 import { NEWCOMER_PINGS, NEWCOMERS_MAX } from '../../src/protocol/probe/address-validation.ts';
 import { RELAYS_MAX } from '../../src/protocol/probe/responder.ts';

@@ -1,6 +1,7 @@
 // What strangers and lying members can make a node send to others (protocol §5.5).
 import { describe, expect, it, vi } from 'vitest';
-import { ANSWER_RATIO, ANSWERS_MAX } from '../../src/protocol/packets/gate.ts';
+import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
+import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { Roster } from '../../src/protocol/table/table-view.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';

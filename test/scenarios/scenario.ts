@@ -1,7 +1,7 @@
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { type EngineConfig, PROFILES, type ProfileName } from '../../src/protocol/base/config.ts';
-import { isMemberEvent, type MemberEventName } from '../../src/protocol/base/events.ts';
-import type { GossipEvent } from '../../src/protocol/base/types.ts';
+import { isMemberEvent } from '../../src/protocol/base/events.ts';
+import type { GossipEvent, MemberEventName } from '../../src/protocol/base/types.ts';
 import { type Address, formatAddress, parseAddress } from '../../src/util/address.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Group, type Observer, type TestNode } from '../helpers/pair.ts';

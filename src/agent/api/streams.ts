@@ -1,10 +1,11 @@
 import type { ClusterEvent } from '../../index.ts';
 import { formatHostPort } from '../../util/address.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
-import type { AgentContext, LogLevel, LogLine } from '../context.ts';
+import type { AgentContext } from '../context.ts';
 import { jsonLines } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { choiceOf, isOn } from '../http/query.ts';
+import type { LogLevel, LogLine } from '../log.ts';
 import { LOG_LEVELS, readableLine } from '../log.ts';
 import type { LiveEventKind } from '../view/messages.ts';
 import { instanceText } from '../view/text.ts';

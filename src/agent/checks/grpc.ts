@@ -1,7 +1,7 @@
 import { connect, constants } from 'node:http2';
 import { formatHostPort } from '../../util/address.ts';
 import type { CheckWay } from '../services/definition.ts';
-import type { CheckResult } from './run.ts';
+import type { CheckResult } from './result.ts';
 import { targetOf, tlsOptions } from './target.ts';
 
 /** Answers of the health protocol of gRPC (grpc/health/v1/health.proto). */

@@ -1,7 +1,7 @@
 import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import type { CheckWay } from '../services/definition.ts';
-import { type CheckResult, OUTPUT_BYTES } from './run.ts';
+import { type CheckResult, OUTPUT_BYTES } from './result.ts';
 import { tlsOptions } from './target.ts';
 
 type HttpWay = Extract<CheckWay, { readonly type: 'http' }>;

@@ -1,18 +1,11 @@
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { runScript } from '../handlers/run-script.ts';
-import type { CheckStatus, CheckWay } from '../services/definition.ts';
+import type { CheckWay } from '../services/definition.ts';
 import { checkGrpc } from './grpc.ts';
 import { checkHttp } from './http.ts';
+import { type CheckResult, OUTPUT_BYTES } from './result.ts';
 import { targetOf, tlsOptions } from './target.ts';
-
-/** What is kept of the output of a check. */
-export const OUTPUT_BYTES = 4096;
-
-export interface CheckResult {
-  readonly status: CheckStatus;
-  readonly output: string;
-}
 
 /** Ways that the agent goes by itself. */
 export type ActiveWay = Exclude<CheckWay, { readonly type: 'ttl' | 'alias' | 'fixed' }>;

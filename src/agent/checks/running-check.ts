@@ -1,6 +1,7 @@
 import type { Clock } from '../../util/clock.ts';
 import type { CheckDefinition, CheckStatus, CheckWay } from '../services/definition.ts';
-import { type CheckResult, OUTPUT_BYTES, runCheck } from './run.ts';
+import { type CheckResult, OUTPUT_BYTES } from './result.ts';
+import { runCheck } from './run.ts';
 import { Slots } from './slots.ts';
 
 /** Checks that run at the same time. A script is a process, a connection only a socket. */

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterMap, HearsayError } from '../../index.ts';
-import type { AgentLog } from '../context.ts';
+import type { AgentLog } from '../log.ts';
 import type { SavedFile, SavedFiles } from '../system/saved-files.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { writeWhole } from '../../cluster/features/whole-file.ts';
 import type { Cluster } from '../../index.ts';
-import type { AgentLog } from '../context.ts';
+import type { AgentLog } from '../log.ts';
 import type { SavedFiles } from '../system/saved-files.ts';
 
 /** With these errors the file is the operator's to change, as a mounted secret is. */

@@ -1,6 +1,6 @@
 import { copyFile } from 'node:fs/promises';
 import { basename } from 'node:path';
-import type { AgentLog } from '../context.ts';
+import type { AgentLog } from '../log.ts';
 
 /** A change that nobody waits for is saved after this time, ms. Many changes then share one write. */
 const DELAY_MS = 1000;

@@ -1,7 +1,6 @@
 import { channel } from 'node:diagnostics_channel';
 import { PROGRESS_EVENT } from '../../layers/broadcast/receiver.ts';
-import type { MemberEventName } from '../../protocol/base/events.ts';
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { GossipEvent, MemberEventName } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
 import type { Member } from '../members/member.ts';
 import type { MemberHandle } from '../members/member-reader.ts';

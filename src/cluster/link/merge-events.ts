@@ -1,5 +1,5 @@
-import { isMemberEvent, type MemberEvent, type MemberEventName } from '../../protocol/base/events.ts';
-import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import { isMemberEvent } from '../../protocol/base/events.ts';
+import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
 
 /** The events of one member, reduced to the necessary ones. */
 interface Story {

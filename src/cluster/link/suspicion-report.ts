@@ -1,4 +1,5 @@
-import type { SuspicionRecord, SuspicionStep } from '../../protocol/table/suspicion-log.ts';
+import type { SuspicionStep } from '../../protocol/table/suspicion.ts';
+import type { SuspicionRecord } from '../../protocol/table/suspicion-log.ts';
 
 /** The history of a suspicion: why a member was declared dead, or why not. */
 export interface SuspicionReport extends Pick<SuspicionRecord, 'name' | 'longestMs' | 'shortestMs' | 'outcome'> {

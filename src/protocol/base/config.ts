@@ -6,10 +6,10 @@ import type { NonceSource } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import type { LayerSetup } from '../layer.ts';
 import { parseCidr } from './cidr.ts';
-import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
 import type { BeatKeeper } from './heartbeat-keeper.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
+import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
 
 export type { ProfileName };
 

@@ -1,12 +1,4 @@
-import type { GossipEvent, MemberInfo } from './types.ts';
-
-/** Everything that can happen to a member. */
-export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'leave', 'stall', 'resume'] as const;
-export type MemberEventName = (typeof MEMBER_EVENTS)[number];
-export interface MemberEvent {
-  readonly type: MemberEventName;
-  readonly member: MemberInfo;
-}
+import { type GossipEvent, MEMBER_EVENTS, type MemberEvent } from './types.ts';
 
 const NAMES: ReadonlySet<string> = new Set(MEMBER_EVENTS);
 

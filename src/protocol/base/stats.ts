@@ -1,5 +1,5 @@
 import { REJECT } from '../../wire/constants.ts';
-import { MEMBER_EVENTS, type MemberEventName } from './events.ts';
+import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
 
 /** Names of REJECT, by code. */
 export const REJECT_NAMES: readonly string[] = Object.keys(REJECT);

@@ -1,7 +1,6 @@
 import type { Address } from '../../util/address.ts';
 import type { Status } from '../../wire/constants.ts';
 import type { PackJob } from '../../wire/stream-job.ts';
-import type { MemberEvent } from './events.ts';
 
 /** A member at one moment. A plain value: later changes do not appear in it. */
 export interface MemberInfo {
@@ -131,3 +130,13 @@ export type AliveFilter = (member: {
 export type MergeFilter = (
   members: readonly { name: string; address: Address; meta: Uint8Array; status: number }[],
 ) => boolean;
+
+/** Everything that can happen to a member. */
+export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'leave', 'stall', 'resume'] as const;
+
+export type MemberEventName = (typeof MEMBER_EVENTS)[number];
+
+export interface MemberEvent {
+  readonly type: MemberEventName;
+  readonly member: MemberInfo;
+}

@@ -77,8 +77,8 @@ export class SliceLeaders {
   }
 
   /**
-   * Living members that learn of a join burst from us: the leaders if the batch is our own, and all members of our
-   * slice if we lead it, whatever their profile.
+   * Living members that learn of a join burst from us: the leaders if the batch is our own, and all members
+   * of our slice if we lead it, whatever their profile.
    */
   audience(isOwn: boolean): number[] {
     const { roster, scope } = this.#context;

@@ -89,7 +89,10 @@ export class GossipTicks {
     return (this.#isRepair(nowMs) || this.#urgent.isMassFailure(nowMs)) && nowMs >= this.#defendedUntilMs;
   }
 
-  /** Call this when news was queued. `isSent`: the urgent path sends it to everybody, and gossip only fills gaps. */
+  /**
+   * Call this when news was queued. `isSent`: the urgent path sends it to everybody, and gossip only fills
+   * gaps.
+   */
   onNewsQueued(isSent: boolean): void {
     const { config, timers } = this.#context;
     if (!isSent) this.#unsentUntilMs = timers.nowMs + UNSENT_TICKS * config.gossipIntervalMs;
@@ -117,8 +120,8 @@ export class GossipTicks {
   }
 
   /**
-   * True when the urgent path has sent all queued updates to everybody. Gossip is then only for members that missed
-   * it.
+   * True when the urgent path has sent all queued updates to everybody. Gossip is then only for members that
+   * missed it.
    */
   #isRepair(nowMs: number): boolean {
     return nowMs >= this.#unsentUntilMs;

@@ -21,13 +21,17 @@ export type DeathReport = (nowMs: number, slot: number, packet: number) => void;
 export interface UrgentPath {
   /** Sends the update bytes[start, end). Returns how many gossip transmits this replaces. */
   send(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number;
-  /** Like send() for an update that is not encoded yet. Returns -1, and does nothing, if it needs the bytes. */
+  /**
+   * Like send() for an update that is not encoded yet. Returns -1, and does nothing, if it needs the bytes.
+   */
   trySkip(nowMs: number, urgency: number): number;
   /** Takes over the announcement of a new member. Returns false when it must be gossiped. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
   /** We learned of this many members from a list. Others announce them. */
   noteJoins(nowMs: number, count: number): void;
-  /** Applies a run of deaths among the table's changes [first, end). Returns the first change that is left. */
+  /**
+   * Applies a run of deaths among the table's changes [first, end). Returns the first change that is left.
+   */
   applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number;
   /** Another member suspects the member in this slot. */
   forwardSuspicion(slot: number, incarnation: number, accuser: Uint8Array): void;

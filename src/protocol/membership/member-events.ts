@@ -1,6 +1,6 @@
 import { CHANGE_FLAG } from '../../kernels/contract.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
-import { MEMBER_EVENTS, type MemberEventName } from '../base/events.ts';
+import { MEMBER_EVENTS, type MemberEventName } from '../base/types.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 

@@ -31,7 +31,9 @@ const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG
  */
 export class Membership {
   readonly namesakes: Namesakes;
-  /** Slots of the members that the last merge() took from a list, and that nobody needs to hear of from us. */
+  /**
+   * Slots of the members that the last merge() took from a list, and that nobody needs to hear of from us.
+   */
   readonly listed: number[] = [];
   readonly #context: Context;
   readonly #queue: NewsQueue;

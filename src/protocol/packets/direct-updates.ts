@@ -1,7 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import { encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import type { Context } from '../table/context.ts';
-import { ANSWERS_MAX } from './gate.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
 /** Most bytes of one piece of membership news: two names and the metadata, 512 bytes each, and the rest. */
@@ -92,3 +91,9 @@ export class DirectNews {
     );
   }
 }
+
+/**
+ * Most packets in answer to one datagram. An honest datagram asks one question and gets an ack, or from a
+ * relay a nack and a late ack.
+ */
+export const ANSWERS_MAX = 3;

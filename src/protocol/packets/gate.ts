@@ -5,14 +5,9 @@ import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import { isAllowed, type Network, parseCidr } from '../base/cidr.ts';
 import type { Context } from '../table/context.ts';
 import { RecordView } from '../table/record-view.ts';
-import type { DirectNews } from './direct-updates.ts';
+import { ANSWERS_MAX, type DirectNews } from './direct-updates.ts';
 
 const VSN_BYTES = 6;
-/**
- * Most packets in answer to one datagram. An honest datagram asks one question and gets an ack, or from a
- * relay a nack and a late ack.
- */
-export const ANSWERS_MAX = 3;
 /**
  * An address without a member gets at most this many bytes per received byte. So nobody can use a node to
  * flood a third party.

@@ -5,7 +5,7 @@ import { encodeAliveAgain } from '../../wire/messages.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Membership } from '../membership/membership.ts';
-import { ANSWERS_MAX } from '../packets/gate.ts';
+import { ANSWERS_MAX } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';

@@ -1,30 +1,33 @@
-import type { Roster } from './table-view.ts';
-
 /**
  * Up to this many members the summary is updated at every change of the table; above, at most once a second.
  */
 const SMALL_TABLE = 2000;
 const REMAKE_MS = 1000;
 
+interface Table {
+  readonly count: number;
+  readonly changeCount: number;
+}
+
 /**
  * Keeps a result that is calculated from the whole member table. Strangers can make us need it with every
  * message, so it must not be calculated each time.
  */
 export class Summary<T> {
-  readonly #roster: Roster;
+  readonly #table: Table;
   readonly #make: () => T;
   #made: T | undefined;
   #changeCount = -1;
   #madeMs = Number.NEGATIVE_INFINITY;
 
-  constructor(roster: Roster, make: () => T) {
-    this.#roster = roster;
+  constructor(table: Table, make: () => T) {
+    this.#table = table;
     this.#make = make;
   }
 
   /** For a large table the result may be a second old. */
   read(nowMs: number): T {
-    const { changeCount, count } = this.#roster;
+    const { changeCount, count } = this.#table;
     const isDue = count <= SMALL_TABLE || nowMs - this.#madeMs >= REMAKE_MS;
     if (this.#made === undefined || (changeCount !== this.#changeCount && isDue)) {
       this.#changeCount = changeCount;

@@ -1,4 +1,4 @@
-import type { Suspicion } from './suspicion.ts';
+import type { Suspicion, SuspicionOutcome, SuspicionStep } from './suspicion.ts';
 import type { Roster } from './table-view.ts';
 
 /** This many suspicions are remembered, for this long. */
@@ -6,22 +6,6 @@ export const SUSPICIONS_KEPT = 128;
 export const SUSPICION_KEPT_MS = 3600 * 1000;
 const STEPS_MAX = 16;
 const STRIDE = 3;
-
-export type SuspicionOutcome = 'waiting' | 'answered' | 'failed' | 'left';
-
-export interface SuspicionStep {
-  /** On the engine's clock. */
-  readonly atMs: number;
-  /**
-   * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member
-   * suspects it. The others end the suspicion.
-   */
-  readonly kind: 'unanswered' | 'suspected' | 'confirmed' | Exclude<SuspicionOutcome, 'waiting'>;
-  /** The member that said so. */
-  readonly by: string;
-  /** How much time the suspect still has to answer after this step, in ms. */
-  readonly leftMs: number;
-}
 
 export interface SuspicionRecord {
   readonly name: string;

@@ -1,5 +1,4 @@
 import { confirmationsWanted, remainingSuspicionMs, suspicionTimeoutMs } from '../base/math.ts';
-import type { SuspicionOutcome, SuspicionStep } from './suspicion-log.ts';
 
 export interface SuspicionLimits {
   readonly suspicionMult: number;
@@ -96,4 +95,20 @@ export class Suspicion {
     this.isPostponed = true;
     this.#deadlineMs = untilMs;
   }
+}
+
+export type SuspicionOutcome = 'waiting' | 'answered' | 'failed' | 'left';
+
+export interface SuspicionStep {
+  /** On the engine's clock. */
+  readonly atMs: number;
+  /**
+   * `unanswered`: this member got no answer from the suspect. `suspected` and `confirmed`: another member
+   * suspects it. The others end the suspicion.
+   */
+  readonly kind: 'unanswered' | 'suspected' | 'confirmed' | Exclude<SuspicionOutcome, 'waiting'>;
+  /** The member that said so. */
+  readonly by: string;
+  /** How much time the suspect still has to answer after this step, in ms. */
+  readonly leftMs: number;
 }

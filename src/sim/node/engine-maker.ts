@@ -7,7 +7,7 @@ import { profileFor } from '../../protocol/base/tuning.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import type { LayerSetup } from '../../protocol/layer.ts';
 import { Prng } from '../../util/prng.ts';
-import type { SimulationOptions } from '../simulation.ts';
+import type { SimulationOptions } from '../options.ts';
 import type { SimNode } from './sim-node.ts';
 
 /** Smallest capacity of a table. */

@@ -20,8 +20,9 @@ export function openCluster(node: SimNode, surroundings: Surroundings, driveMaps
     settings: { name: node.name, keys: keyring?.keys ?? [], label, tuning: { extensions } },
     clock: surroundings.clock,
     openLink: (sink) => {
-      node.link = new SimLink(node, surroundings, sink);
-      return node.link;
+      const link = new SimLink(node, surroundings, sink);
+      node.link = link;
+      return link;
     },
     driveMaps,
   });

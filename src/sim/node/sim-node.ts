@@ -1,6 +1,7 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { HostHello } from '../../cluster/link/link.ts';
 import type { ClusterStats } from '../../cluster/link/stats.ts';
+import type { MapDriver } from '../../driver/map-driver.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
@@ -9,8 +10,6 @@ import type { GossipEngine } from '../../protocol/engine.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
-import type { SimLink } from './sim-link.ts';
-import type { SimMaps } from './sim-maps.ts';
 
 /** 14 November 2023, 22:13:20 UTC. */
 const WALL_EPOCH_MS = 1_700_000_000_000;
@@ -23,6 +22,11 @@ export interface Body {
   readonly kernels: EngineKernels;
   readonly backend: HostHello['backend'];
   readonly rejoiner: Rejoiner;
+}
+
+/** A part of the program that gets the events of the engine. */
+interface EventSink {
+  onEvent(event: GossipEvent): void;
 }
 
 /** A simulated process: an engine, its own clock, and the events that it has received. */
@@ -52,10 +56,10 @@ export class SimNode {
    */
   clockErrorMs = 0;
   /** Its replicated maps in the present life. */
-  maps: SimMaps | undefined;
+  maps: (EventSink & { readonly driver: MapDriver }) | undefined;
   /** Its Cluster in the present life, and the link between the two. */
   cluster: Cluster | undefined;
-  link: SimLink | undefined;
+  link: (EventSink & { end(): void }) | undefined;
   /** Packets and streams of the present life. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
   /** Random choices of its driver. */

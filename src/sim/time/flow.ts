@@ -1,6 +1,5 @@
 import { atNextTurn } from '../../cluster/link/system-clock.ts';
-import type { SimNode } from '../node/sim-node.ts';
-import type { Step, Timeline } from './timeline.ts';
+import type { Process, Step, Timeline } from './timeline.ts';
 
 /** The event loop runs at least once per this much virtual time, ms. */
 const SLICE_MS = 1000;
@@ -15,7 +14,7 @@ interface Wait {
 
 /** A call for which a node's program waits. When this life of the node is over, nobody waits any more. */
 interface Call {
-  readonly node: SimNode;
+  readonly node: Process;
   readonly life: number;
 }
 
@@ -62,7 +61,7 @@ export class Flow {
   }
 
   /** Lets time pass until a promise is settled for which the program of this node waits. */
-  during<T>(node: SimNode, promise: Promise<T>): Promise<T> {
+  during<T>(node: Process, promise: Promise<T>): Promise<T> {
     const call: Call = { node, life: node.life };
     this.#calls.add(call);
     this.#start();

@@ -1,12 +1,19 @@
-import type { SimNode } from '../node/sim-node.ts';
 import { EventHeap } from './event-heap.ts';
 
 /** Most steps at the same virtual time. With more, engines are probably triggering each other for ever. */
 const STEPS_AT_ONE_TIME_MAX = 1_000_000;
 
+/** What the timeline needs to know of a node. */
+export interface Process {
+  readonly isUp: boolean;
+  readonly life: number;
+  pausedUntilMs: number;
+  readonly stepMs: number;
+}
+
 /** Something that happens to a node at a certain time, if the node is still in the same life. */
 export interface Step {
-  readonly node: Pick<SimNode, 'isUp' | 'life' | 'pausedUntilMs' | 'stepMs'>;
+  readonly node: Process;
   /** The life of the node to which the step belongs. A crash ends it. */
   readonly life: number;
   run(): void;
@@ -33,12 +40,12 @@ export class Timeline {
   }
 
   /** Like in(), for a function that belongs to a node. */
-  at(inMs: number, node: SimNode, run: () => void): void {
+  at(inMs: number, node: Process, run: () => void): void {
     this.in(inMs, { node, life: node.life, run });
   }
 
   /** Like at(), after this many ms of the node's clock. The returned function cancels it. */
-  timer(ms: number, node: SimNode, run: () => void): () => void {
+  timer(ms: number, node: Process & { readonly msPerTick: number }, run: () => void): () => void {
     let isWanted = true;
     this.at(ms * node.msPerTick, node, () => {
       if (isWanted) run();

@@ -3,8 +3,8 @@ import { Prng } from '../../util/prng.ts';
 import { ChaosRun, MERGE_MS, REPAIR_MS } from '../chaos/run.ts';
 import { describeSchedule, drawSchedule, playSchedule, type Scale } from '../chaos/schedule.ts';
 import { SimulatedTestbed } from '../chaos/simulated-testbed.ts';
+import type { TrialOptions, TrialReport } from './play.ts';
 import { stage } from './play.ts';
-import type { TrialOptions, TrialReport } from './trial.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -7,8 +7,8 @@ import { RecordChecker } from '../checkers/records.ts';
 import { LATENCY, lossAt } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
 import { tellLie } from './map-liar.ts';
+import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
-import type { TrialOptions, TrialReport } from './trial.ts';
 
 export interface MapTrialOptions extends TrialOptions {
   /** True: n0 lies about the writes of the others. Default: with every third seed. */

@@ -1,6 +1,8 @@
+import type { BackendName } from '../../kernels/contract.ts';
 import { HASH_START, hash32 } from '../../util/hash.ts';
-import { Simulation, type SimulationOptions } from '../simulation.ts';
-import type { TrialOptions, TrialReport } from './trial.ts';
+import type { SimulationOptions } from '../options.ts';
+import { Simulation } from '../simulation.ts';
+import type { TrialParameters } from './parameters.ts';
 
 /** What happens to a simulated cluster. */
 export interface Playable {
@@ -60,4 +62,30 @@ export function play<Trial extends Playable>(
     error = thrown;
   }
   return { trial, outcome: outcomeOf(error, trial.healMs, trial.endState?.()) };
+}
+
+export interface TrialOptions {
+  /** Which kernels to use. Default: HEARSAY_BACKEND. */
+  readonly backend?: BackendName | 'mixed';
+  /** Called with every line of the trace. */
+  readonly trace?: (line: string) => void;
+}
+
+/** The result of a trial. */
+export interface TrialReport {
+  readonly parameters: TrialParameters;
+  /** Further drawn parameters, for people. */
+  readonly details?: readonly string[];
+  /** What went wrong; undefined when nothing did. */
+  readonly problem: string | undefined;
+  /**
+   * Virtual time until the healed cluster agreed, and the limit for it, ms. 0 when the trial ended before.
+   */
+  readonly healMs: number;
+  readonly boundMs: number;
+  readonly virtualMs: number;
+  readonly steps: number;
+  readonly packets: number;
+  /** Hash of the whole trace. Equal runs have equal hashes. */
+  readonly digest: string;
 }

@@ -1,4 +1,3 @@
-import type { BackendName } from '../../kernels/contract.ts';
 import { TABLE } from '../../kernels/layout.ts';
 import type { EngineConfig } from '../../protocol/base/config.ts';
 import {
@@ -25,33 +24,7 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
 import { momentsOf } from './faults.ts';
 import { drawTrial, SAFETY_PERIODS, type TrialParameters } from './parameters.ts';
-import { type Playable, play } from './play.ts';
-
-export interface TrialOptions {
-  /** Which kernels to use. Default: HEARSAY_BACKEND. */
-  readonly backend?: BackendName | 'mixed';
-  /** Called with every line of the trace. */
-  readonly trace?: (line: string) => void;
-}
-
-/** The result of a trial. */
-export interface TrialReport {
-  readonly parameters: TrialParameters;
-  /** Further drawn parameters, for people. */
-  readonly details?: readonly string[];
-  /** What went wrong; undefined when nothing did. */
-  readonly problem: string | undefined;
-  /**
-   * Virtual time until the healed cluster agreed, and the limit for it, ms. 0 when the trial ended before.
-   */
-  readonly healMs: number;
-  readonly boundMs: number;
-  readonly virtualMs: number;
-  readonly steps: number;
-  readonly packets: number;
-  /** Hash of the whole trace. Equal runs have equal hashes. */
-  readonly digest: string;
-}
+import { type Playable, play, type TrialOptions, type TrialReport } from './play.ts';
 
 /** The checkers check everything this often, in periods. */
 const LOOK_PERIODS = 1;

@@ -7,8 +7,8 @@ import { zoneTags } from '../../wire/zone.ts';
 import type { Rule } from '../network/network.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
+import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
-import type { TrialOptions, TrialReport } from './trial.ts';
 
 /** Length of the safety phase, ms, and how often a fault may begin. */
 const SAFETY_MS = 60_000;

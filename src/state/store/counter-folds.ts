@@ -1,7 +1,7 @@
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
-import type { MapStore } from './map-store.ts';
+import type { OwnRecords } from './own-records.ts';
 import { decodeValue, parseKey, type RecordKey, recordKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 
@@ -32,7 +32,7 @@ interface Fold extends Sums {
  * one, in a partition too: the later fold contains the earlier one, and each member drops the same parts.
  */
 export class CounterFolds {
-  readonly #store: MapStore;
+  readonly #store: OwnRecords;
   /** How long parts are kept apart, ms. */
   readonly keptMs: number;
   /** The fold that counts, by the counter's name as latin1. */
@@ -40,7 +40,7 @@ export class CounterFolds {
   /** The key of the part that we add to, likewise. */
   readonly #ownKeys = new Map<string, Uint8Array>();
 
-  constructor(store: MapStore, retentionMs: number) {
+  constructor(store: OwnRecords, retentionMs: number) {
     this.#store = store;
     this.keptMs = Math.max(KEPT_MS_MIN, retentionMs);
   }

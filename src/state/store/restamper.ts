@@ -1,6 +1,6 @@
 import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps, type Stamp } from './clock.ts';
-import type { MapStore } from './map-store.ts';
+import type { OwnRecords } from './own-records.ts';
 import type { OwnWriters } from './own-writers.ts';
 import { decodeValue, mayWrite, nodeOf, parseKey, type RecordKey, type RecordValue } from './record.ts';
 import { KIND } from './record-table.ts';
@@ -12,7 +12,7 @@ import { KIND } from './record-table.ts';
  * The clock reports jumps whenever it is read. They are only noted then, and handled by repair().
  */
 export class Restamper {
-  readonly #store: MapStore;
+  readonly #store: OwnRecords;
   readonly #writers: OwnWriters;
   /** The last sequence of each of our writers before the time came into doubt; undefined while it is not. */
   #trusted: ReadonlyMap<string, number> | undefined = new Map();
@@ -21,7 +21,7 @@ export class Restamper {
   /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
   #hasRestoredAhead = false;
 
-  constructor(store: MapStore, writers: OwnWriters) {
+  constructor(store: OwnRecords, writers: OwnWriters) {
     this.#store = store;
     this.#writers = writers;
   }
