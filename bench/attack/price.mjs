@@ -12,7 +12,7 @@ import { chooseBackend } from '../../modules/kernels/backend.js';
 import { fast } from '../../modules/protocol/base/config.js';
 import { GossipEngine } from '../../modules/protocol/engine.js';
 import { Gate } from '../../modules/protocol/packets/gate.js';
-import { Newcomers } from '../../modules/protocol/probe/address-validation.js';
+import { AddressValidation } from '../../modules/protocol/probe/address-validation.js';
 import { encodeUser } from '../../modules/wire/messages.js';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { aliveGhost, compound, encoded, ping, pushPull } from './wire.mjs';
@@ -36,7 +36,7 @@ function removeLimits() {
   Gate.prototype.begin = () => {};
   Gate.prototype.mayAsk = () => true;
   Gate.prototype.allows = () => true;
-  Newcomers.prototype.screen = () => {};
+  AddressValidation.prototype.screen = () => {};
 }
 
 /** Processor time per datagram, us. */

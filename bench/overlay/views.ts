@@ -29,7 +29,7 @@ const VIEW = {
   shufflePassive: 4,
   shuffleMs: CYCLE_MS,
   shuffleMsMax: CYCLE_MS,
-  beatMs: Number.POSITIVE_INFINITY,
+  heartbeatMs: Number.POSITIVE_INFINITY,
   answerMs: 1000,
 };
 

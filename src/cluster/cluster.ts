@@ -11,13 +11,13 @@ import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { Dispatch } from './events/dispatch.ts';
-import { EventSlices } from './events/event-batcher.ts';
+import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { type Logger, logStart, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { ClusterAdmin } from './features/admin.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
-import { LeafDesk } from './features/leaf-request-handler.ts';
+import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import type { ClusterMap } from './features/map.ts';
 import { driveMaps } from './features/map-host.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
@@ -85,11 +85,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #snapshot: MemberSnapshot;
   readonly #driveMaps: () => MapDriver;
   #maps: ClusterMaps | undefined;
-  readonly #leafDesk = new LeafDesk(this, (name) => this.#allMaps().lend(name));
+  readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
   #registry: Registry | undefined;
   readonly #questions = new Questions((...command) => this.#call('layer', ...command));
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
-  readonly #slices: EventSlices<GossipEvent>;
+  readonly #slices: EventBatcher<GossipEvent>;
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock, drive?: () => MapDriver) {
     super();
@@ -104,10 +104,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       },
       zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
       maps: (from, data) => this.#maps?.receive(from, data),
-      leaves: (data) => void this.#leafDesk.answer(data),
+      leaves: (data) => void this.#leafRequests.answer(data),
       question: (...question) => void this.#questions.receive(...question),
     });
-    this.#slices = new EventSlices(
+    this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
       true,
       () => clock.now(),

@@ -2,17 +2,17 @@ import { idOf } from '../layers/broadcast/id.ts';
 import {
   encodeLetter,
   Fields,
-  GUEST,
-  type GuestMessage,
+  LEAF_MESSAGE,
   LETTER,
+  type LeafMessage,
   OUTCOME,
-  parseGuest,
+  parseLeafMessage,
   parseLetter,
   REFUSED,
   words,
 } from '../layers/leaves/message.ts';
-import { Patience } from '../layers/leaves/retransmit-timeout.ts';
-import { NEWS_MAX } from '../layers/leaves/update-log.ts';
+import { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
+import { UPDATES_MAX } from '../layers/leaves/update-log.ts';
 import { SeenSet } from '../protocol/gossip/seen-set.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
@@ -25,7 +25,7 @@ import { Search } from './search.ts';
 /** Core members to which a leaf attaches. */
 const LINKS = 2;
 /** Broadcasts whose ids are remembered: more than core members keep, so that none comes twice. */
-const SEEN_MAX = 2 * NEWS_MAX;
+const SEEN_MAX = 2 * UPDATES_MAX;
 /** A broadcast of which a core member has told, and which has not come, is fetched after this time, ms. */
 const DOUBT_MS = 1000;
 /**
@@ -104,7 +104,7 @@ export class LeafEngine {
   readonly #seal: PacketSeal;
   readonly #port: LeafPort;
   readonly #search: Search;
-  readonly #patience = new Patience();
+  readonly #timeout = new RetransmitTimeout();
   readonly #life: number;
   readonly #seen = new SeenSet(SEEN_MAX);
   #links: CoreLink[] = [];
@@ -137,7 +137,7 @@ export class LeafEngine {
       {
         name,
         life: this.#life,
-        patience: this.#patience,
+        timeout: this.#timeout,
         awayMs: () => this.#awayMs,
         random: () => port.random(),
         send: (to, body) => this.#send(to, body),
@@ -297,34 +297,34 @@ export class LeafEngine {
   #open(nowMs: number, from: Address, body: Uint8Array): boolean {
     if (body[0] === PEER.partial) return this.#neighbours.receive(nowMs, from, body.subarray(1), this.cores);
     if (body[0] === PEER.cores) return this.#takeAdvice(nowMs, new Fields(body.subarray(1)));
-    const message = parseGuest(body);
+    const message = parseLeafMessage(body);
     return message !== undefined && this.#handle(nowMs, from, message);
   }
 
-  #handle(nowMs: number, from: Address, message: GuestMessage): boolean {
+  #handle(nowMs: number, from: Address, message: LeafMessage): boolean {
     const { kind, number } = message;
     // Another leaf takes us for a core member.
-    if (kind === GUEST.hello) return this.#neighbours.tell(nowMs, from, this.cores);
-    if (kind === GUEST.proof) return this.#onProof(nowMs, from, message);
-    if (kind === GUEST.welcome) return this.#attach(nowMs, from, message);
-    if (kind === GUEST.refused) {
+    if (kind === LEAF_MESSAGE.hello) return this.#neighbours.tell(nowMs, from, this.cores);
+    if (kind === LEAF_MESSAGE.proof) return this.#onProof(nowMs, from, message);
+    if (kind === LEAF_MESSAGE.welcome) return this.#attach(nowMs, from, message);
+    if (kind === LEAF_MESSAGE.refused) {
       const isAnswer = number === this.#life && this.#search.onAnswer(from) !== undefined;
       if (isAnswer && message.word(0) === REFUSED.nameTaken) this.#port.emit({ type: 'nameTaken', core: from });
       return isAnswer;
     }
     const link = this.#links.find(({ session, address }) => session === number && sameEndpoint(address, from));
     if (link === undefined) return false;
-    if (kind === GUEST.gone) this.#lose(nowMs, link, false);
-    else if (kind === GUEST.got) link.channel.onGot(nowMs, message);
-    else if (kind === GUEST.part) return link.channel.onPart(nowMs, message);
-    else if (kind === GUEST.pulse) {
+    if (kind === LEAF_MESSAGE.gone) this.#lose(nowMs, link, false);
+    else if (kind === LEAF_MESSAGE.got) link.channel.onGot(nowMs, message);
+    else if (kind === LEAF_MESSAGE.part) return link.channel.onPart(nowMs, message);
+    else if (kind === LEAF_MESSAGE.pulse) {
       this.#heardMs = nowMs;
       this.#doubt(nowMs, link, link.onPulse(nowMs, message));
     } else return false;
     return true;
   }
 
-  #onProof(nowMs: number, from: Address, message: GuestMessage): boolean {
+  #onProof(nowMs: number, from: Address, message: LeafMessage): boolean {
     // Our guide may be one of the preferred ones, at another address.
     const guide = this.#links.find(({ core, isGuide }) => isGuide && core === message.word(0));
     if (guide && this.#search.prefers(from, LINKS)) guide.isGuide = false;
@@ -332,11 +332,11 @@ export class LeafEngine {
     return this.#search.onProof(nowMs, from, message, this.#wanted, attached);
   }
 
-  #attach(nowMs: number, from: Address, message: GuestMessage): boolean {
+  #attach(nowMs: number, from: Address, message: LeafMessage): boolean {
     const core = this.#search.onAnswer(from);
     if (core === undefined) return false;
     const link = new CoreLink(nowMs, from, core, message, {
-      patience: this.#patience,
+      timeout: this.#timeout,
       send: (to, body) => this.#send(to, body),
       take: (now, by, letter) => this.#take(now, by, letter),
     });

@@ -1,26 +1,32 @@
 import { ID_BYTES } from '../layers/broadcast/id.ts';
 import { Channel } from '../layers/leaves/channel.ts';
-import { BEAT, encodeGuest, GUEST, type GuestMessage, PULSE_IDS_MAX } from '../layers/leaves/message.ts';
-import type { Patience } from '../layers/leaves/retransmit-timeout.ts';
+import {
+  encodeLeafMessage,
+  HEARTBEAT,
+  LEAF_MESSAGE,
+  type LeafMessage,
+  PULSE_IDS_MAX,
+} from '../layers/leaves/message.ts';
+import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import type { Address } from '../util/address.ts';
 
 /** A leaf tells its core members so often that it is there, ms. */
-export const BEAT_MS = 2000;
+export const HEARTBEAT_MS = 2000;
 /**
  * A beat without an answer is repeated after this time, or later, ms. After so many beats the core member is
  * lost.
  */
 const REPEAT_MS = 500;
-const BEATS_MAX = 5;
+const HEARTBEATS_MAX = 5;
 /** A full answer does not tell all ids. The next beat asks for the rest after this time, ms. */
 const MORE_MS = 100;
 /** The list of other core members is renewed after so many beats. */
-const PLACES_BEATS = 30;
+const PLACES_HEARTBEATS = 30;
 /** Longest letter to a leaf: the longest broadcast, and its header. */
 const LETTER_BYTES_MAX = 17 * 1024 * 1024;
 
 export interface LinkPort {
-  readonly patience: Patience;
+  readonly timeout: RetransmitTimeout;
   send(to: Address, body: Uint8Array): void;
   take(nowMs: number, link: CoreLink, letter: Uint8Array): void;
 }
@@ -43,70 +49,73 @@ export class CoreLink {
   #unanswered = 0;
   /** So many beats without an answer did not ask for broadcasts. */
   #outdated = 0;
-  #beatMs: number;
+  #heartbeatMs: number;
   /** When the first beat was sent that has no answer yet. */
   #askedMs = 0;
 
-  constructor(nowMs: number, address: Address, core: number, welcome: GuestMessage, port: LinkPort) {
+  constructor(nowMs: number, address: Address, core: number, welcome: LeafMessage, port: LinkPort) {
     this.address = address;
     this.core = core;
     this.session = welcome.number;
     this.#port = port;
     this.#position = welcome.word(0);
-    this.#beatMs = nowMs;
+    this.#heartbeatMs = nowMs;
     this.channel = new Channel(
       this.session,
       { send: (body) => port.send(address, body), take: (now, letter) => port.take(now, this, letter) },
-      port.patience,
+      port.timeout,
       LETTER_BYTES_MAX,
     );
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    return Math.min(this.#beatMs, this.channel.dueMs);
+    return Math.min(this.#heartbeatMs, this.channel.dueMs);
   }
 
   /** Lets this core member send us all broadcasts. */
   makeEager(nowMs: number): void {
     this.isEager = true;
     this.#outdated = this.#unanswered;
-    this.#beatMs = nowMs;
+    this.#heartbeatMs = nowMs;
   }
 
   /** Returns false when the core member does not answer any more. */
   tick(nowMs: number): boolean {
     if (this.channel.dueMs <= nowMs) this.channel.tick(nowMs);
-    if (nowMs < this.#beatMs) return true;
-    if (this.#unanswered >= BEATS_MAX) return false;
-    const flags = BEAT.ids | (this.isEager ? BEAT.eager : 0) | (this.#beats % PLACES_BEATS === 0 ? BEAT.places : 0);
-    this.#port.send(this.address, encodeGuest(GUEST.beat, this.session, [this.#position, flags]));
+    if (nowMs < this.#heartbeatMs) return true;
+    if (this.#unanswered >= HEARTBEATS_MAX) return false;
+    const flags =
+      HEARTBEAT.ids |
+      (this.isEager ? HEARTBEAT.eager : 0) |
+      (this.#beats % PLACES_HEARTBEATS === 0 ? HEARTBEAT.places : 0);
+    this.#port.send(this.address, encodeLeafMessage(LEAF_MESSAGE.beat, this.session, [this.#position, flags]));
     if (this.#unanswered++ === 0) this.#askedMs = nowMs;
-    this.#beatMs = nowMs + this.#port.patience.waitMs(REPEAT_MS);
+    this.#heartbeatMs = nowMs + this.#port.timeout.waitMs(REPEAT_MS);
     return true;
   }
 
   /**
    * The core member has answered a beat. Returns the ids of the broadcasts that it has got in the meantime.
    */
-  onPulse(nowMs: number, message: GuestMessage): Uint8Array {
+  onPulse(nowMs: number, message: LeafMessage): Uint8Array {
     this.#position = message.word(0);
     this.#beats++;
-    if (this.#unanswered > 0) this.#port.patience.note(nowMs - this.#askedMs, this.#unanswered > 1);
-    else this.#port.patience.noteSecond();
+    if (this.#unanswered > 0) this.#port.timeout.note(nowMs - this.#askedMs, this.#unanswered > 1);
+    else this.#port.timeout.noteSecond();
     this.#unanswered = 0;
     const ids = message.after(1);
-    this.#beatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? BEAT_MS : MORE_MS);
+    this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
     // The beat that asks for broadcasts may have been lost, and this answer would hide it.
     if (this.#outdated > 0) {
       this.#outdated--;
-      this.#beatMs = nowMs;
+      this.#heartbeatMs = nowMs;
     }
     return ids;
   }
 
   close(): void {
-    this.#port.send(this.address, encodeGuest(GUEST.bye, this.session, []));
+    this.#port.send(this.address, encodeLeafMessage(LEAF_MESSAGE.bye, this.session, []));
     this.channel.close();
   }
 }

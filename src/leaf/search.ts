@@ -1,5 +1,5 @@
-import { encodeGuest, GUEST, type GuestMessage } from '../layers/leaves/message.ts';
-import type { Patience } from '../layers/leaves/retransmit-timeout.ts';
+import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from '../layers/leaves/message.ts';
+import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import { type Address, formatAddress, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 
@@ -37,7 +37,7 @@ interface Trial {
 export interface SearchPort {
   readonly name: string;
   readonly life: number;
-  readonly patience: Patience;
+  readonly timeout: RetransmitTimeout;
   /** For how long broadcasts may have been missed, ms. */
   awayMs(): number;
   random(): number;
@@ -87,16 +87,16 @@ export class Search {
 
   /** Asks more core members. `attached`: those that need not be asked. */
   tick(nowMs: number, wanted: number, attached: readonly Address[]): void {
-    const { patience } = this.#port;
+    const { timeout } = this.#port;
     for (const [key, trial] of this.#trials) {
       const { startMs, cookie, questions } = trial;
-      if (nowMs >= startMs + patience.waitMs(TRIAL_MS)) {
+      if (nowMs >= startMs + timeout.waitMs(TRIAL_MS)) {
         this.#trials.delete(key);
         if (cookie === undefined) this.#silent.set(key, nowMs + SILENT_MS);
       } else if (
         cookie === undefined &&
         questions < QUESTIONS &&
-        nowMs >= startMs + questions * patience.waitMs(REPEAT_MS)
+        nowMs >= startMs + questions * timeout.waitMs(REPEAT_MS)
       ) {
         trial.questions++;
         this.#hello(trial);
@@ -106,7 +106,7 @@ export class Search {
     if (this.#round === 0) this.#left = this.#candidates(nowMs, attached);
     const count = Math.min(ROUND_MAX, wanted * 2 ** this.#round++);
     for (const address of this.#left.splice(0, count)) this.#ask(nowMs, address);
-    this.dueMs = nowMs + patience.waitMs(ROUND_MS);
+    this.dueMs = nowMs + timeout.waitMs(ROUND_MS);
     if (this.#left.length > 0 || this.#trials.size > 0) return;
     const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** this.#failures++);
     this.dueMs += pauseMs * (0.5 + this.#port.random());
@@ -117,12 +117,12 @@ export class Search {
    * A core member is there. `attached`: the lives of those that have taken us; one of them may have a second
    * address. Returns false when we have not asked it.
    */
-  onProof(nowMs: number, from: Address, message: GuestMessage, wanted: number, attached: readonly number[]): boolean {
+  onProof(nowMs: number, from: Address, message: LeafMessage, wanted: number, attached: readonly number[]): boolean {
     const key = formatAddress(from);
     const trial = this.#trials.get(key);
     if (trial === undefined) return false;
-    if (trial.cookie === undefined) this.#port.patience.note(nowMs - trial.startMs, trial.questions > 1);
-    else this.#port.patience.noteSecond();
+    if (trial.cookie === undefined) this.#port.timeout.note(nowMs - trial.startMs, trial.questions > 1);
+    else this.#port.timeout.noteSecond();
     trial.cookie = message.number;
     trial.core = message.word(0);
     if (attached.includes(trial.core)) {
@@ -196,6 +196,6 @@ export class Search {
 
   #hello({ address, attempt, cookie = 0 }: Trial): void {
     const words = [this.#port.life, attempt, this.#port.awayMs()];
-    this.#port.send(address, encodeGuest(GUEST.hello, cookie, words, this.#name));
+    this.#port.send(address, encodeLeafMessage(LEAF_MESSAGE.hello, cookie, words, this.#name));
   }
 }

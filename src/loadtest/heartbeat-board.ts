@@ -1,4 +1,4 @@
-import type { BeatKeeper } from '../protocol/base/heartbeat-keeper.ts';
+import type { HeartbeatKeeper } from '../protocol/base/heartbeat-keeper.ts';
 import type { Address } from '../util/address.ts';
 import type { RawPacket } from '../util/raw-packet.ts';
 
@@ -14,7 +14,7 @@ const USUAL_PAUSE_MS = 10;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** What tend() asks for. */
-export interface BeatWork {
+export interface HeartbeatWork {
   send(row: number, to: Address, packet: Uint8Array): void;
   /** Call GossipEngine.handleSilence() for the member of this row. */
   onSilence(row: number, dueMs: number): void;
@@ -24,7 +24,7 @@ export interface BeatWork {
  * Keeps the beats of many members. In a process with thousands of engines none is in the processor's cache
  * when its turn comes, and that costs more than the work. A beat needs only some bytes of this board.
  */
-export class BeatBoard {
+export class HeartbeatBoard {
   readonly #bytes: Uint8Array;
   readonly #i32: Int32Array;
   readonly #f64: Float64Array;
@@ -52,19 +52,19 @@ export class BeatBoard {
   }
 
   /** The keeper for the engine of a row. Call this once per engine. */
-  keeper(row: number): BeatKeeper {
+  keeper(row: number): HeartbeatKeeper {
     this.stop(row);
     this.#sent[row] = 0;
     this.#taken[row] = 0;
-    return new BeatBoard.#Keeper(this, row);
+    return new HeartbeatBoard.#Keeper(this, row);
   }
 
   /** A class, because V8 keeps an object literal with getters as a slow table. */
-  static readonly #Keeper = class implements BeatKeeper {
-    readonly #board: BeatBoard;
+  static readonly #Keeper = class implements HeartbeatKeeper {
+    readonly #board: HeartbeatBoard;
     readonly #row: number;
 
-    constructor(board: BeatBoard, row: number) {
+    constructor(board: HeartbeatBoard, row: number) {
       this.#board = board;
       this.#row = row;
     }
@@ -138,7 +138,7 @@ export class BeatBoard {
    * When the machine falls behind, thousands of beats are late at once. To probe all their senders would make
    * more beats late, without an end. So a call reports only the longest silences: those of the dead.
    */
-  tend(nowMs: number, work: BeatWork): void {
+  tend(nowMs: number, work: HeartbeatWork): void {
     const { length } = this.#sendMs;
     let oldestMs = NEVER;
     for (let row = 0; row < length; row++) {
@@ -160,7 +160,7 @@ export class BeatBoard {
     }
   }
 
-  #send(row: number, nowMs: number, work: BeatWork): void {
+  #send(row: number, nowMs: number, work: HeartbeatWork): void {
     const everyMs = this.#everyMs[row] as number;
     // Keep the rhythm, unless this is more than a beat late.
     const nextMs = (this.#sendMs[row] as number) + everyMs;

@@ -1,23 +1,23 @@
-import type { BeatKeeper } from '../protocol/base/heartbeat-keeper.ts';
+import type { HeartbeatKeeper } from '../protocol/base/heartbeat-keeper.ts';
 import type { Address } from '../util/address.ts';
 import type { RawPacket } from '../util/raw-packet.ts';
 import { indexOfWord } from './addresses.ts';
-import { BeatBoard, type BeatWork } from './heartbeat-board.ts';
+import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
 import type { ShardInput } from './types.ts';
 
 /** The beats of all nodes of a shard. The nodes are given by their index in the load test. */
-export class ShardBeats {
-  readonly #board: BeatBoard;
+export class ShardHeartbeats {
+  readonly #board: HeartbeatBoard;
   readonly #first: number;
   readonly #step: number;
-  readonly #work: BeatWork;
+  readonly #work: HeartbeatWork;
 
   constructor(
     { index, nodes, shards }: ShardInput,
     send: (index: number, to: Address, packet: Uint8Array) => void,
     onSilence: (index: number, dueMs: number) => void,
   ) {
-    this.#board = new BeatBoard(Math.ceil((nodes - index) / shards));
+    this.#board = new HeartbeatBoard(Math.ceil((nodes - index) / shards));
     this.#first = index;
     this.#step = shards;
     this.#work = {
@@ -27,7 +27,7 @@ export class ShardBeats {
   }
 
   /** The keeper for the next life of a node. */
-  keeper(index: number): BeatKeeper {
+  keeper(index: number): HeartbeatKeeper {
     return this.#board.keeper(this.#row(index));
   }
 

@@ -26,7 +26,7 @@ import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { type ShardWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
-import { ShardBeats } from './shard-heartbeats.ts';
+import { ShardHeartbeats } from './shard-heartbeats.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample, ShardInput } from './types.ts';
@@ -44,7 +44,7 @@ export class Shard {
   /** By index among the nodes of all shards. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
-  readonly #beats: ShardBeats;
+  readonly #beats: ShardHeartbeats;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
   readonly #streams = new TcpEndpoint(
@@ -78,7 +78,7 @@ export class Shard {
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
-    this.#beats = new ShardBeats(
+    this.#beats = new ShardHeartbeats(
       input,
       (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
       (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
@@ -361,9 +361,9 @@ export class Shard {
     return {
       take: (packet) => {
         if (this.#isLost(indexOfWord(packet.fromIp), indexOfWord(packet.localIp))) return true;
-        const isBeat = this.#beats.take(this.#arrivalMs(), packet);
-        if (isBeat) this.#received++;
-        return isBeat;
+        const isHeartbeat = this.#beats.take(this.#arrivalMs(), packet);
+        if (isHeartbeat) this.#received++;
+        return isHeartbeat;
       },
       packet: (from, bytes, localIp) => {
         // Packets of a shared socket have been through take().

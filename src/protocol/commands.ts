@@ -7,7 +7,7 @@ import type { Dissemination } from './gossip/dissemination.ts';
 import type { Layers } from './layer-host/layers.ts';
 import { type Cause, OWN } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
-import type { DirectNews } from './packets/direct-updates.ts';
+import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Mail } from './packets/mail.ts';
 import { type Outbox, SEND } from './packets/outbox.ts';
 import type { NameClaim } from './probe/name-claim.ts';
@@ -20,8 +20,8 @@ export interface CommandParts {
   readonly context: Context;
   readonly membership: Membership;
   readonly nameClaim: NameClaim;
-  readonly news: Dissemination;
-  readonly direct: DirectNews;
+  readonly updates: Dissemination;
+  readonly direct: DirectUpdates;
   readonly outbox: Outbox;
   readonly prober: Prober;
   readonly pushPull: PushPull;
@@ -72,7 +72,7 @@ export class Commands {
 
   leave(nowMs: number): number {
     const request = ++this.#lastRequest;
-    const { kernels, roster } = this.#context;
+    const { kernels, members } = this.#context;
     if (this.#hasLeft) {
       this.#done(request, true, 'had left before');
       return request;
@@ -84,11 +84,11 @@ export class Commands {
       this.#done(request, true, 'the others do not know this node');
       return request;
     }
-    const slot = roster.selfSlot;
+    const slot = members.selfSlot;
     this.#announced(request, (cause) =>
-      this.#parts.membership.accuse(nowMs, slot, MESSAGE.dead, roster.incarnation(slot), cause),
+      this.#parts.membership.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot), cause),
     );
-    this.#parts.direct.sayGoodbye(nowMs, roster.incarnation(slot));
+    this.#parts.direct.sayGoodbye(nowMs, members.incarnation(slot));
     return request;
   }
 
@@ -114,7 +114,7 @@ export class Commands {
     if (!config.extensions || self.isStalled === stalled) return;
     self.setStalled(stalled);
     kernels.table.setOwnExt(self.ext);
-    if (!this.#hasLeft) this.#parts.news.announceSelf();
+    if (!this.#hasLeft) this.#parts.updates.announceSelf();
   }
 
   setReplicates(replicates: boolean): void {
@@ -122,12 +122,12 @@ export class Commands {
     if (!config.extensions || self.replicates === replicates) return;
     self.setReplicates(replicates);
     kernels.table.setOwnExt(self.ext);
-    if (!this.#hasLeft) this.#parts.news.announceSelf();
+    if (!this.#hasLeft) this.#parts.updates.announceSelf();
   }
 
   send(nowMs: number, to: string | Address, payload: Uint8Array, reliable: boolean): number {
     const slot = typeof to === 'string' ? this.#known(to) : -1;
-    const address = typeof to === 'string' ? this.#context.roster.address(slot) : { ip: to.ip.slice(), port: to.port };
+    const address = typeof to === 'string' ? this.#context.members.address(slot) : { ip: to.ip.slice(), port: to.port };
     const request = this.#lastRequest + 1;
     const letter = this.#parts.layers.wrap(nowMs, slot, payload);
     // The wrapping protects against replay only with keys. Without them the longest messages go plain.
@@ -165,16 +165,16 @@ export class Commands {
   ping(nowMs: number, name: string, at?: Address): number {
     const slot = at === undefined ? this.#known(name) : -1;
     const request = ++this.#lastRequest;
-    const { config, roster } = this.#context;
+    const { config, members } = this.#context;
     const { layers, outbox, pings } = this.#parts;
     const { stopwatch } = config;
-    const generation = slot < 0 ? 0 : roster.generation(slot);
+    const generation = slot < 0 ? 0 : members.generation(slot);
     const sentUs = stopwatch?.nowUs() ?? 1000 * nowMs;
     const flags = slot < 0 ? 0 : SEND.piggyback | (outbox.flagsOf(slot) & SEND.extended);
-    const bytes = slot < 0 ? bytesOf(name) : roster.nameBytes(slot);
-    pings.send(nowMs, bytes, at ?? roster.address(slot), flags, (atMs, payload) => {
+    const bytes = slot < 0 ? bytesOf(name) : members.nameBytes(slot);
+    pings.send(nowMs, bytes, at ?? members.address(slot), flags, (atMs, payload) => {
       this.#done(request, payload !== undefined, payload === undefined ? 'no answer' : String(atMs - nowMs));
-      if (payload !== undefined && slot >= 0 && roster.generation(slot) === generation)
+      if (payload !== undefined && slot >= 0 && members.generation(slot) === generation)
         layers.acked(atMs, slot, (stopwatch?.nowUs() ?? 1000 * atMs) - sentUs, payload);
     });
     return request;
@@ -183,7 +183,7 @@ export class Commands {
   probe(nowMs: number, name: string): number {
     const slot = this.#known(name);
     const request = ++this.#lastRequest;
-    if (this.#context.roster.isSelf(slot) || this.#context.roster.status(slot) > STATUS.suspect) {
+    if (this.#context.members.isSelf(slot) || this.#context.members.status(slot) > STATUS.suspect) {
       this.#done(request, false, 'only other members that are alive or suspect are probed');
     } else this.#parts.prober.probe(nowMs, slot, request);
     return request;
@@ -192,7 +192,7 @@ export class Commands {
   exchange(nowMs: number, name: string): number {
     const slot = this.#known(name);
     const request = ++this.#lastRequest;
-    if (this.#context.roster.isSelf(slot)) this.#done(request, false, 'state is exchanged with other members');
+    if (this.#context.members.isSelf(slot)) this.#done(request, false, 'state is exchanged with other members');
     else
       this.#parts.pushPull.exchangeWith(nowMs, slot, (_, error) =>
         this.#done(request, error === undefined, error ?? 'exchanged'),
@@ -209,7 +209,7 @@ export class Commands {
 
   /** When the last of the others has gone, nobody is left to hear what waits. */
   onMemberChange(): void {
-    if (this.#awaited.size === 0 || this.#context.roster.hasTargets) return;
+    if (this.#awaited.size === 0 || this.#context.members.hasTargets) return;
     for (const token of [...this.#awaited.keys()]) this.onFinished(token);
   }
 
@@ -227,14 +227,14 @@ export class Commands {
   #announced(request: number, step: (cause: Cause) => void): void {
     const token = this.tokenFor(() => this.#done(request, true, 'told'));
     step({ ...OWN, token });
-    if (this.#context.roster.hasTargets) return;
+    if (this.#context.members.hasTargets) return;
     this.#awaited.delete(token);
     this.#done(request, true, 'nobody else is there');
   }
 
   #known(name: string): number {
-    const slot = this.#context.roster.find(bytesOf(name));
-    if (slot < 0 || !this.#context.roster.hasAddress(slot)) {
+    const slot = this.#context.members.find(bytesOf(name));
+    if (slot < 0 || !this.#context.members.hasAddress(slot)) {
       throw new HearsayError('ERR_MEMBER_UNKNOWN', `no member is named ${JSON.stringify(name)}`);
     }
     return slot;

@@ -150,7 +150,7 @@ export class GossipEngine {
   /** Does everything that is due. Calling it too early does no harm. */
   handleTimeout(nowMs: number): void {
     this.#advance(nowMs);
-    this.#parts.ring.countBeats();
+    this.#parts.ring.countHeartbeats();
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
       this.#fire(nowMs, timer);
   }
@@ -273,7 +273,7 @@ export class GossipEngine {
   giveUp(nowMs: number, name: string): boolean {
     this.#advance(nowMs);
     this.#parts.inbox.flush(nowMs);
-    const slot = this.#parts.roster.find(bytesOf(name));
+    const slot = this.#parts.members.find(bytesOf(name));
     return slot >= 0 && this.#parts.membership.giveUp(nowMs, slot);
   }
 
@@ -340,7 +340,7 @@ export class GossipEngine {
 
   /** All known members in no special order, with the dead and left ones until they are removed. */
   members(): MemberInfo[] {
-    return Array.from(this.#parts.roster.slots(), (slot) => this.#parts.roster.info(slot));
+    return Array.from(this.#parts.members.slots(), (slot) => this.#parts.members.info(slot));
   }
 
   /**
@@ -349,8 +349,8 @@ export class GossipEngine {
    */
   countByStatus(): [alive: number, suspect: number, dead: number, left: number] {
     const counts: [number, number, number, number] = [0, 0, 0, 0];
-    const { roster } = this.#parts;
-    for (const slot of roster.slots()) counts[roster.status(slot)]++;
+    const { members } = this.#parts;
+    for (const slot of members.slots()) counts[members.status(slot)]++;
     return counts;
   }
 
@@ -358,18 +358,18 @@ export class GossipEngine {
    * Computed from the names of all living members. Nodes that see the same members have the same checksum.
    */
   get checksum(): number {
-    return digestOf(this.#parts.roster).sums[0];
+    return digestOf(this.#parts.members).sums[0];
   }
 
   member(name: string): MemberInfo | undefined {
-    const slot = this.#parts.roster.find(bytesOf(name));
-    return slot < 0 ? undefined : this.#parts.roster.info(slot);
+    const slot = this.#parts.members.find(bytesOf(name));
+    return slot < 0 ? undefined : this.#parts.members.info(slot);
   }
 
   /** Our own entry. Only after start(). */
   get self(): MemberInfo {
     assert(this.#hasStarted, 'self exists after start()');
-    return this.#parts.roster.info(this.#parts.roster.selfSlot);
+    return this.#parts.members.info(this.#parts.members.selfSlot);
   }
 
   /** True after another member has sent a state in which we are alive at our address. */
@@ -379,23 +379,23 @@ export class GossipEngine {
 
   /** True when a member has this IP address. In a large table, changes of the last second may be missing. */
   isMemberHost(nowMs: number, ip: Uint8Array): boolean {
-    return this.#parts.roster.hasHost(nowMs, ip);
+    return this.#parts.members.hasHost(nowMs, ip);
   }
 
   /** True when a member that is alive or suspected advertises this address. */
   isLiveAt(address: Address): boolean {
-    const slot = this.#parts.roster.slotAt(address);
-    return slot >= 0 && this.#parts.roster.status(slot) <= STATUS.suspect;
+    const slot = this.#parts.members.slotAt(address);
+    return slot >= 0 && this.#parts.members.status(slot) <= STATUS.suspect;
   }
 
   /** Number of alive members, with ourselves. */
   get aliveCount(): number {
-    return this.#parts.roster.aliveCount;
+    return this.#parts.members.aliveCount;
   }
 
   /** Number of known members of any status. */
   get memberCount(): number {
-    return this.#parts.roster.count;
+    return this.#parts.members.count;
   }
 
   /** 0 = we consider ourselves healthy. Higher is worse, below awarenessMaxMultiplier. */
@@ -414,7 +414,7 @@ export class GossipEngine {
 
   /** The running suspicion of a member: its confirmations and its end. */
   suspicion(name: string): Readonly<Suspicion> | undefined {
-    return this.#parts.membership.suspicion(this.#parts.roster.find(bytesOf(name)));
+    return this.#parts.membership.suspicion(this.#parts.members.find(bytesOf(name)));
   }
 
   /** The suspicions of the last hour, the latest first. */
@@ -424,7 +424,7 @@ export class GossipEngine {
 
   /** Counters since the start. The object changes all the time: copy it to keep the present values. */
   get stats(): EngineStats {
-    this.#parts.ring.countBeats();
+    this.#parts.ring.countHeartbeats();
     const { u32 } = this.#parts.kernels.queue;
     this.#parts.stats.broadcastsQueued = u32[QUEUE.queuedCount >>> 2] as number;
     this.#parts.stats.broadcastsEvicted = u32[QUEUE.evictedCount >>> 2] as number;
@@ -558,8 +558,8 @@ export class GossipEngine {
       case TIMER.nameClaim:
         this.#parts.nameClaim.onTimer(nowMs, timer.token);
         break;
-      case TIMER.newcomer:
-        this.#parts.newcomers.onTimer(nowMs, timer.subject);
+      case TIMER.addressValidation:
+        this.#parts.validation.onTimer(nowMs, timer.subject);
         break;
       case TIMER.layer:
         this.#parts.layers.onTimer(nowMs, timer.subject);
@@ -567,10 +567,10 @@ export class GossipEngine {
       case TIMER.layerGossip:
         this.#parts.layers.gossipRound(nowMs);
         break;
-      case TIMER.zoneNews:
-        this.#parts.zoneNews?.tick(nowMs);
+      case TIMER.zoneUpdates:
+        this.#parts.zoneUpdates?.tick(nowMs);
         break;
-      case TIMER.crowdRound:
+      case TIMER.joinList:
         this.#parts.fast?.lists.tick(nowMs);
         break;
       case TIMER.streamEnd:

@@ -10,9 +10,9 @@ import type { RingProber } from './fast/ring-prober.ts';
 import type { Rumors } from './gossip/rumors.ts';
 import type { Layers } from './layer-host/layers.ts';
 import type { Membership } from './membership/membership.ts';
-import type { DirectNews } from './packets/direct-updates.ts';
+import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
-import type { Newcomers } from './probe/address-validation.ts';
+import type { AddressValidation } from './probe/address-validation.ts';
 import type { Responder } from './probe/responder.ts';
 import type { Context } from './table/context.ts';
 import { RecordView } from './table/record-view.ts';
@@ -23,8 +23,8 @@ export interface InboxParts {
   readonly seal: PacketSeal;
   readonly gate: Gate;
   readonly membership: Membership;
-  readonly newcomers: Newcomers;
-  readonly direct: DirectNews;
+  readonly validation: AddressValidation;
+  readonly direct: DirectUpdates;
   readonly rumors: Rumors;
   readonly responder: Responder;
   readonly sequences: Sequences;
@@ -33,7 +33,7 @@ export interface InboxParts {
 }
 
 /** For so long we believe that somebody is still the member, or the stranger, that it was. */
-const TELLER_MS = 1000;
+const SENDER_MS = 1000;
 
 const allSenders = new WeakMap<PacketCodec, Address[]>();
 
@@ -67,17 +67,17 @@ export class Inbox {
    */
   #wasFull = false;
   /** The last sender that told of deaths, when we looked for it, and whether it is no member. */
-  #teller: Address | undefined;
-  #tellerMs = 0;
-  #isTellerStrange = false;
+  #sender: Address | undefined;
+  #senderMs = 0;
+  #isSenderUnknown = false;
   /** True when the neighbour's beat has come again with the same bytes. Then it need not be decoded. */
-  #hasRepeatedBeat = false;
+  #hasRepeatedHeartbeat = false;
 
   constructor(parts: InboxParts) {
     this.#parts = parts;
     this.#context = parts.context;
     this.#froms = sendersOf(parts.context.kernels.codec);
-    parts.membership.onToldDead((slot, packet) => this.#warn(slot, this.#froms[packet] as Address));
+    parts.membership.onDeathReceived((slot, packet) => this.#warn(slot, this.#froms[packet] as Address));
   }
 
   /** Collects a datagram. When there is no room for it, the earlier ones are applied first. */
@@ -94,8 +94,8 @@ export class Inbox {
       this.#reject(plain, from);
       return;
     }
-    if (this.#parts.ring.isRepeatedBeat(plain)) {
-      this.#hasRepeatedBeat = true;
+    if (this.#parts.ring.isRepeatedHeartbeat(plain)) {
+      this.#hasRepeatedHeartbeat = true;
       return;
     }
     this.#context.zoneTraffic?.count(from, 0, bytes.length);
@@ -114,9 +114,9 @@ export class Inbox {
    * Validates and applies the collected datagrams. Returns false when there is nothing to poll afterwards.
    */
   flush(nowMs: number): boolean {
-    if (this.#hasRepeatedBeat) {
-      this.#hasRepeatedBeat = false;
-      this.#parts.ring.onRepeatedBeat(nowMs);
+    if (this.#hasRepeatedHeartbeat) {
+      this.#hasRepeatedHeartbeat = false;
+      this.#parts.ring.onRepeatedHeartbeat(nowMs);
     }
     const count = this.#count;
     const isFollowed = count > 0 || this.#wasFull;
@@ -136,7 +136,7 @@ export class Inbox {
     const { codec } = kernels;
     const end = codec.u32[CODEC.packetsRead >>> 2] as number;
     stats.skippedParts += codec.u32[CODEC.skippedParts >>> 2] as number;
-    let hasNews = false;
+    let hasUpdates = false;
     let hasOthers = false;
     this.#parts.direct.allowWarnings();
     for (let packet = start; packet < end; packet++) {
@@ -156,18 +156,18 @@ export class Inbox {
         const { kind } = this.#record.of(codec, i);
         if (kind === MESSAGE.alive) tellsOfLife = true;
         else if (kind === MESSAGE.suspect || kind === MESSAGE.dead) {
-          hasNews = true;
+          hasUpdates = true;
           hasOthers ||= this.#record.isNamed(this.#context.self.name);
         } else hasOthers = true;
       }
-      hasNews ||= tellsOfLife;
+      hasUpdates ||= tellsOfLife;
       if (!this.#parts.gate.isOpen) this.#parts.gate.filter(codec, first, own);
-      if (tellsOfLife) this.#parts.newcomers.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+      if (tellsOfLife) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
     }
     let incarnation = 0;
-    if (hasNews) {
-      const { roster } = this.#context;
-      if (hasOthers) incarnation = roster.incarnation(roster.selfSlot);
+    if (hasUpdates) {
+      const { members } = this.#context;
+      if (hasOthers) incarnation = members.incarnation(members.selfSlot);
       this.#parts.membership.merge(nowMs, codec, 0, records, 0);
     }
     if (!hasOthers) return;
@@ -190,15 +190,15 @@ export class Inbox {
    * gossip does not repeat news. So we tell it again; otherwise we would soon be dead for it, and stay so.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
-    const { roster, self } = this.#context;
-    if (record.number >= incarnation || !record.isNamed(self.name) || roster.status(roster.selfSlot) !== STATUS.alive)
+    const { members, self } = this.#context;
+    if (record.number >= incarnation || !record.isNamed(self.name) || members.status(members.selfSlot) !== STATUS.alive)
       return;
-    const slot = roster.find(record.from);
-    if (slot < 0 || roster.isSelf(slot) || !this.#parts.gate.mayAsk()) return;
+    const slot = members.find(record.from);
+    if (slot < 0 || members.isSelf(slot) || !this.#parts.gate.mayAsk()) return;
     // Many members pass on the suspicion of another, and those need no answer. But a source address that is
     // no member's may be that of the accuser behind NAT.
     const from = this.#froms[packet] as Address;
-    if (sameEndpoint(roster.address(slot), from) || roster.slotAt(from) < 0) this.#parts.direct.tellAlive(slot);
+    if (sameEndpoint(members.address(slot), from) || members.slotAt(from) < 0) this.#parts.direct.sendAlive(slot);
   }
 
   /**
@@ -207,15 +207,15 @@ export class Inbox {
    * refutation would have to wait until gossip has reached it.
    */
   #warn(slot: number, from: Address): void {
-    const { roster, timers } = this.#context;
+    const { members, timers } = this.#context;
     const { nowMs } = timers;
     const { direct } = this.#parts;
-    if (from !== this.#teller || nowMs - this.#tellerMs >= TELLER_MS) {
-      this.#teller = from;
-      this.#tellerMs = nowMs;
-      this.#isTellerStrange = roster.slotAt(from) < 0;
+    if (from !== this.#sender || nowMs - this.#senderMs >= SENDER_MS) {
+      this.#sender = from;
+      this.#senderMs = nowMs;
+      this.#isSenderUnknown = members.slotAt(from) < 0;
     }
-    if (this.#isTellerStrange && roster.hasAddress(slot) && direct.mayWarn()) direct.warn(slot);
+    if (this.#isSenderUnknown && members.hasAddress(slot) && direct.mayWarn()) direct.warn(slot);
   }
 
   #reject(code: number, from: Address): void {
@@ -223,24 +223,24 @@ export class Inbox {
     this.#context.rejectedFrom[Math.abs(code)] = from;
   }
 
-  #rememberBeat(nowMs: number, slot: number, ext: number, packet: number): void {
+  #rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: number): void {
     const { codec } = this.#context.kernels;
     const at = (codec.packetsOffset + packet * PACKET.stride) >>> 2;
     if (codec.u32[at + (PACKET.recordCount >>> 2)] !== 1 || codec.u32[CODEC.skippedParts >>> 2] !== 0) return;
     const offset = codec.u32[at + (PACKET.offset >>> 2)] as number;
     const length = codec.u32[at + (PACKET.length >>> 2)] as number;
-    this.#parts.ring.rememberBeat(nowMs, slot, ext, codec.u8.subarray(offset, offset + length));
+    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, codec.u8.subarray(offset, offset + length));
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {
-    const { kernels, roster, stats } = this.#context;
+    const { kernels, members, stats } = this.#context;
     const { layers, responder, rumors, sequences } = this.#parts;
     const from = this.#froms[packet] as Address;
     switch (record.kind) {
       case MESSAGE.ping: {
         const { ext } = record;
         const slot = responder.ping(nowMs, record, from);
-        if (slot >= 0) this.#rememberBeat(nowMs, slot, ext, packet);
+        if (slot >= 0) this.#rememberHeartbeat(nowMs, slot, ext, packet);
         break;
       }
       case MESSAGE.indirectPing:
@@ -260,7 +260,7 @@ export class Inbox {
       }
       case MESSAGE.user:
         stats.userMessagesReceived++;
-        this.#deliver(roster.nameAt(from), from, record.data.slice(), 'packet');
+        this.#deliver(members.nameAt(from), from, record.data.slice(), 'packet');
         break;
       case MESSAGE.rumor: {
         const rumor = rumors.receive(record, kernels.codec.u8);
@@ -277,14 +277,14 @@ export class Inbox {
   }
 
   #toLayer(nowMs: number, message: Uint8Array, from: Address): void {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const { layers } = this.#parts;
     const end = message.length - SENDER_TAG_BYTES;
     if (end < 1 || ((message[0] as number) & TAGGED) === 0) {
-      layers.receive(nowMs, roster.slotAt(from), message, false, from);
+      layers.receive(nowMs, members.slotAt(from), message, false, from);
       return;
     }
-    this.#tags ??= new SenderTags(roster);
+    this.#tags ??= new SenderTags(members);
     message[0] = (message[0] as number) & ~TAGGED;
     layers.receive(nowMs, this.#tags.slotOf(nowMs, from, message, end), message.subarray(0, end), false, from);
   }

@@ -129,7 +129,7 @@ export interface SendOptions {
 }
 
 /** A piece of news that this member has received recently. */
-export interface RecentNews {
+export interface RecentUpdate {
   readonly kind: 'join' | 'update' | 'dead' | 'leave' | 'broadcast';
   /** The member that the news is about, or the sender of the broadcast. */
   readonly about: string;
@@ -175,7 +175,7 @@ export interface LayerView {
    */
   digestsSince(ms: number): readonly MemberDigest[] | undefined;
   /** The last changes of members and the last broadcasts that we have received, the latest first. */
-  news(): readonly RecentNews[];
+  news(): readonly RecentUpdate[];
   /** When a living member last joined, failed or left. */
   readonly membersChangedMs: number;
   /** How long news usually takes to reach all members, in ms. */

@@ -28,13 +28,13 @@ import { type LayerCarrier, Layers } from './layer-host/layers.ts';
 import { MemberEvents } from './membership/member-events.ts';
 import { Membership } from './membership/membership.ts';
 import { Pauses } from './membership/pauses.ts';
-import { DirectNews } from './packets/direct-updates.ts';
+import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
 import { Mail } from './packets/mail.ts';
 import { Outbox } from './packets/outbox.ts';
 import { ackSeqNo, Streams } from './packets/streams.ts';
-import { NewsQueue } from './packets/update-queue.ts';
-import { Newcomers } from './probe/address-validation.ts';
+import { UpdateQueue } from './packets/update-queue.ts';
+import { AddressValidation } from './probe/address-validation.ts';
 import { NameClaim } from './probe/name-claim.ts';
 import { PhiMonitor } from './probe/phi-monitor.ts';
 import { Pings } from './probe/pings.ts';
@@ -51,11 +51,11 @@ import type { Context } from './table/context.ts';
 import { JoinBurst } from './table/join-burst.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
-import { Roster } from './table/table-view.ts';
-import { Strangers } from './table/unverified-members.ts';
-import { NewsMemory } from './table/update-memory.ts';
+import { TableView } from './table/table-view.ts';
+import { UnverifiedMembers } from './table/unverified-members.ts';
+import { UpdateMemory } from './table/update-memory.ts';
 import { ZoneTraffic } from './table/zone-traffic.ts';
-import { ZoneNews } from './zones/zone-updates.ts';
+import { ZoneUpdates } from './zones/zone-updates.ts';
 import { Zones } from './zones/zones.ts';
 
 /** When we begin to ask for members that had no room in the table, ms. */
@@ -79,15 +79,15 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const stats = createStats();
   const rejectedFrom: (Address | undefined)[] = [];
   const awareness = new Awareness(config.awarenessMaxMultiplier);
-  const strangers = new Strangers(kernels);
-  const roster = new Roster(kernels, strangers);
+  const unverified = new UnverifiedMembers(kernels);
+  const members = new TableView(kernels, unverified);
   const self = new Self(config);
   const prng = new Prng(seed ^ 0x5bd1e995);
   const zoneLayer = config.extensions ? config.layers.find(({ kind }) => kind.keepsToZone) : undefined;
-  const zones = zoneLayer && new Zones(kernels, roster, strangers, prng, zoneLayer.kind.id);
-  const scope = zones ?? new Everybody(kernels, roster, strangers);
-  const zoneTraffic = zones && new ZoneTraffic(roster, zones, stats.zoneBytes);
-  const joinBurst = new JoinBurst(roster, {
+  const zones = zoneLayer && new Zones(kernels, members, unverified, prng, zoneLayer.kind.id);
+  const scope = zones ?? new Everybody(kernels, members, unverified);
+  const zoneTraffic = zones && new ZoneTraffic(members, zones, stats.zoneBytes);
+  const joinBurst = new JoinBurst(members, {
     onListMerged: (nowMs, slots) => {
       ring.wake(nowMs);
       pushPull.planAfterList(nowMs);
@@ -98,9 +98,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const context: Context = {
     config,
     kernels,
-    roster,
+    members,
     self,
-    strangers,
+    unverified,
     scope,
     joinBurst,
     timers,
@@ -108,8 +108,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     awareness,
     reachability: new Reachability(config, timers, emit),
     stats,
-    newsMemory: new NewsMemory(),
-    suspicionLog: new SuspicionLog(config.name, roster),
+    updateMemory: new UpdateMemory(),
+    suspicionLog: new SuspicionLog(config.name, members),
     zoneTraffic,
     rejectedFrom,
     emit,
@@ -122,9 +122,9 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const overheadBytes = (): number => packetSeal.overheadBytes;
 
   const sequences = new Sequences(context.prng);
-  const queue = new NewsQueue(context, (token) => commands.onFinished(token));
+  const queue = new UpdateQueue(context, (token) => commands.onFinished(token));
   const outbox = new Outbox(context, packetSeal, queue);
-  const direct = new DirectNews(context, outbox);
+  const direct = new DirectUpdates(context, outbox);
   const events = new MemberEvents(context);
   const fast: FastPath | undefined =
     self.isFast || config.urgentNews
@@ -134,33 +134,33 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           direct,
           queue,
           events,
-          onQueued: (isSent) => ticks.onNewsQueued(isSent),
-          announceDeath: (slot) => news.announceAccusation(MESSAGE.dead, slot, roster.incarnation(slot), self.name),
-          planExchanges: (nowMs, delayMs) => pushPull.planCrowdExchanges(nowMs, delayMs),
+          onQueued: (isSent) => ticks.onQueued(isSent),
+          announceDeath: (slot) => updates.announceAccusation(MESSAGE.dead, slot, members.incarnation(slot), self.name),
+          planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
           listSender: (slots) => pushPull.listSender(slots),
         })
       : undefined;
   const urgent = fast ?? GOSSIP_ONLY;
   const ticks = new GossipTicks(context, queue, outbox, urgent);
-  const zoneNews = zones && new ZoneNews(context, outbox, zones);
-  const news = new Dissemination(context, queue, ticks, urgent, zoneNews?.pass.bind(zoneNews));
+  const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
+  const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
-  const membership = new Membership(context, queue, news, direct, urgent, events);
+  const membership = new Membership(context, queue, updates, direct, urgent, events);
   const streams = new Streams(context, streamSeal);
   const mail = new Mail(context, outbox, streams, overheadBytes);
   const carrier: LayerCarrier = {
     exchange: (slot) => pushPull.exchangeWith(timers.nowMs, slot, () => {}),
-    forget: (slot) => membership.accuse(timers.nowMs, slot, MESSAGE.dead, roster.incarnation(slot)),
+    forget: (slot) => membership.accuse(timers.nowMs, slot, MESSAGE.dead, members.incarnation(slot)),
     send: (slot, message, options) => {
       zoneTraffic?.expect(slot);
-      mail.send(timers.nowMs, MESSAGE.layer, roster.address(slot), slot, message, options);
+      mail.send(timers.nowMs, MESSAGE.layer, members.address(slot), slot, message, options);
     },
     sendTo: (address, message, options) => mail.send(timers.nowMs, MESSAGE.layer, address, -1, message, options),
     deliverBroadcast: (id, from, payload) => {
       if (!rumors.accept(id, from)) return false;
       layers.noteBroadcast(id, from, payload);
-      const slot = roster.find(bytesOf(from));
-      const { ip, port } = slot < 0 ? NOWHERE : roster.address(slot);
+      const slot = members.find(bytesOf(from));
+      const { ip, port } = slot < 0 ? NOWHERE : members.address(slot);
       // The program that sent it does not receive it.
       if (from !== config.name)
         context.emit({ type: 'message', from, address: { ip: ip.slice(), port }, payload, via: 'broadcast' });
@@ -181,12 +181,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const sync = new DeltaSync(context, membership, streams, gate);
   const pushPull = new PushPull(context, membership, streams, gate, sync);
   pushPull.onExchanged((...exchange) => {
-    direct.askAbroad();
+    direct.askRemoteZones();
     layers.onExchanged(...exchange);
   });
   const acceptor = new Acceptor(context, pushPull, sync, layers);
   const responder = new Responder(context, membership, direct, gate, outbox, sequences, layers, (nowMs, slot) =>
-    ring.onBeat(nowMs, slot),
+    ring.onHeartbeat(nowMs, slot),
   );
   const pings = new Pings(context, outbox, sequences);
   const reconnect = new Reconnect(context, pings, pushPull);
@@ -204,7 +204,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));
   const moves = new Moves(context, membership, pings, pushPull);
-  membership.namesakes.watcher = {
+  membership.nameConflicts.watcher = {
     onOwnName: (...claim) => nameClaim.onContested(...claim),
     onMoved: (...move) => moves.check(...move),
   };
@@ -221,16 +221,16 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     ring.forgetNeighbours();
     fast?.leaders.forget();
   });
-  strangers.onWary(() => {
+  unverified.onFlood(() => {
     ring.forgetNeighbours();
     fast?.leaders.forget();
     // Invented members may have filled the table. Ask for the real ones that we missed.
-    if (strangers.isWary && stats.refusedByMembersMax > 0) pushPull.planCrowdExchanges(timers.nowMs, MISSED_MS);
+    if (unverified.isFlooded && stats.refusedByMembersMax > 0) pushPull.planRepairExchanges(timers.nowMs, MISSED_MS);
   });
-  const newcomers = new Newcomers(context, membership, outbox, sequences);
+  const validation = new AddressValidation(context, membership, outbox, sequences);
   const inbox = new Inbox({
     context,
-    newcomers,
+    validation,
     seal: packetSeal,
     gate,
     membership,
@@ -245,7 +245,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     context,
     membership,
     nameClaim,
-    news,
+    updates,
     direct,
     outbox,
     prober,
@@ -275,20 +275,20 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     kernels,
     membership,
     nameClaim,
-    newcomers,
+    validation,
     pings,
     pushPull,
     reconnect,
     rejectedFrom,
     responder,
     ring,
-    roster,
+    members,
     rumors,
     scope,
     self,
     stats,
     streamSeal,
     ticks,
-    zoneNews,
+    zoneUpdates,
   };
 }

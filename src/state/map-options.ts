@@ -133,7 +133,7 @@ export function resolveMapOptions(given: MapOptions): ResolvedMapOptions {
     ownerTtlMs: number('ownerTtlMs'),
     driftMaxMs: number('clockDriftMaxMs'),
     dormantMax: number('retentionMax'),
-    certificates: {
+    collector: {
       intervalMs,
       settleMs: Math.floor(intervalMs / 2),
       sites: number('retentionSites'),

@@ -127,7 +127,7 @@ export class Replicator {
       limits: checkLimits(options.limits),
       driftMaxMs: resolved.driftMaxMs,
       dormantMax: resolved.dormantMax,
-      retentionMs: resolved.certificates.retentionMs,
+      retentionMs: resolved.collector.retentionMs,
       isWatched: () => listeners.changed !== undefined && map.isWatched,
       changed: (change) => listeners.changed?.(change),
       conflicted: (conflict) => listeners.conflicted?.(conflict),

@@ -34,7 +34,7 @@ export class StreamSlots {
   readonly #perHostMax: number | undefined;
   readonly #isMember: ((ip: Uint8Array) => boolean) | undefined;
   /** Number of slots for strangers. */
-  readonly #strangersMax: number;
+  readonly #unknownSendersMax: number;
   /** The oldest first. */
   readonly #slots = new Set<Slot>();
   readonly #perHost = new Map<string, number>();
@@ -48,7 +48,7 @@ export class StreamSlots {
     this.#max = max;
     this.#perHostMax = perHostMax;
     this.#isMember = isMember;
-    this.#strangersMax = isMember ? max - Math.floor((max * STREAMS_FOR_MEMBERS) / STREAMS_ACCEPTED_MAX) : max;
+    this.#unknownSendersMax = isMember ? max - Math.floor((max * STREAMS_FOR_MEMBERS) / STREAMS_ACCEPTED_MAX) : max;
   }
 
   /**
@@ -68,7 +68,7 @@ export class StreamSlots {
     const ofHost = this.#perHost.get(host) ?? 0;
     const perHostMax = this.#perHostMax ?? (isLocal ? Number.POSITIVE_INFINITY : STREAMS_PER_HOST_MAX);
     if (ofHost >= perHostMax) return this.#close(this.#silent((slot) => slot.host === host));
-    if (this.#slots.size < this.#max && (isMember || this.#strangers < this.#strangersMax)) return true;
+    if (this.#slots.size < this.#max && (isMember || this.#strangers < this.#unknownSendersMax)) return true;
     // A stranger may only replace a stranger.
     const mayClose = (slot: Slot): boolean => isMember || !slot.isMember;
     return this.#close(this.#silent(mayClose) ?? this.#greedy(mayClose, ofHost));

@@ -85,7 +85,7 @@ export const START_BYTES = 6;
  */
 export const START_BIT = 0x8000;
 /** Map key in the answer to a join: many others join too, and a list of them follows (protocol §24.5). */
-export const CROWD_KEY = 'Hc';
+export const BATCH_KEY = 'Hc';
 
 /** Why a datagram or body was dropped. `stats` counts them under these names. Append only. */
 export const REJECT = {

@@ -1,10 +1,10 @@
 import { bytesOf } from '../util/bytes.ts';
-import { CROWD_KEY, EXT_KEY, LAYERS_KEY } from './constants.ts';
+import { BATCH_KEY, EXT_KEY, LAYERS_KEY } from './constants.ts';
 import { type MsgpackReader, STRUCT } from './msgpack.ts';
 
 const EXT = bytesOf(EXT_KEY);
 const LAYERS = bytesOf(LAYERS_KEY);
-const CROWD = bytesOf(CROWD_KEY);
+const CROWD = bytesOf(BATCH_KEY);
 /** hearsay's own fields. */
 const OWN: readonly Uint8Array[] = [EXT, LAYERS, CROWD];
 

@@ -1,5 +1,5 @@
 import { bytesOf } from '../util/bytes.ts';
-import { CROWD_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
+import { BATCH_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
 import { MsgpackWriter } from './msgpack.ts';
 
 /**
@@ -96,7 +96,7 @@ const KEY = {
   addr: key('Addr'),
   algo: key('Algo'),
   buf: key('Buf'),
-  crowd: key(CROWD_KEY),
+  crowd: key(BATCH_KEY),
   error: key('Error'),
   ext: key(EXT_KEY),
   from: key('From'),

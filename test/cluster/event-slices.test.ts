@@ -1,15 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { EventSlices } from '../../src/cluster/events/event-batcher.ts';
+import { EventBatcher } from '../../src/cluster/events/event-batcher.ts';
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 const ignore = (): void => {};
 
 /** Slices with a clock that stands still, so that only the number of events ends a turn. */
-function sliced(isHeld = false): { slices: EventSlices<number>; seen: number[] } {
+function sliced(isHeld = false): { slices: EventBatcher<number>; seen: number[] } {
   const seen: number[] = [];
   return {
-    slices: new EventSlices(
+    slices: new EventBatcher(
       (event) => void seen.push(event),
       isHeld,
       () => 0,
@@ -45,7 +45,7 @@ describe('delivery of events in slices', () => {
   it('a turn ends early when listeners take long', () => {
     let nowMs = 0;
     let count = 0;
-    const slices = new EventSlices<number>(
+    const slices = new EventBatcher<number>(
       () => {
         count++;
         nowMs += 0.4;
@@ -68,7 +68,7 @@ describe('delivery of events in slices', () => {
 
   it('events after a listener that throws are still delivered', async () => {
     const seen: number[] = [];
-    const slices = new EventSlices<number>((event) => {
+    const slices = new EventBatcher<number>((event) => {
       if (event === 1) throw new Error('from the program');
       seen.push(event);
     }, false);
@@ -79,7 +79,7 @@ describe('delivery of events in slices', () => {
 
   it('events that a listener causes are delivered in order', async () => {
     const seen: number[] = [];
-    const slices: EventSlices<number> = new EventSlices<number>((event) => {
+    const slices: EventBatcher<number> = new EventBatcher<number>((event) => {
       seen.push(event);
       if (event === 0) slices.push([2], ignore);
     }, false);

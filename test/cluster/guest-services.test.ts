@@ -1,12 +1,12 @@
 // What a core member announces for its leaves.
 import { beforeEach, expect, test } from 'vitest';
-import { GUEST_SERVICES_MAX, GuestServices, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
+import { ALL_LEAVES_SERVICES_MAX, LEAF_SERVICES_MAX, LeafServices } from '../../src/cluster/features/leaf-services.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import type { ServiceStatus } from '../../src/registry/types.ts';
 import { Simulation } from '../../src/sim/index.ts';
 
 let registry: Registry;
-let services: GuestServices;
+let services: LeafServices;
 /** Ends a session. */
 let end: Map<number, () => void>;
 
@@ -15,7 +15,7 @@ beforeEach(() => {
   sim.addNode('core');
   registry = sim.cluster('core').registry();
   end = new Map();
-  services = new GuestServices((session) => new Promise<void>((resolve) => end.set(session, resolve)));
+  services = new LeafServices((session) => new Promise<void>((resolve) => end.set(session, resolve)));
 });
 
 function offer(session: number, port: number, name = 'phone', status: ServiceStatus = 'passing'): Promise<void> {
@@ -38,7 +38,7 @@ test('leaves do not take the room that the program of the core member needs', as
   for (let session = 1; session <= 100; session++)
     for (let port = 1; port <= 10; port++) offers.push(offer(session, port, `phone-${session}`));
   const refused = (await Promise.allSettled(offers)).filter(({ status }) => status === 'rejected');
-  expect(refused).toHaveLength(1000 - GUEST_SERVICES_MAX);
+  expect(refused).toHaveLength(1000 - ALL_LEAVES_SERVICES_MAX);
   await registry.register({ name: 'web', port: 8080 });
 });
 

@@ -1,6 +1,6 @@
 // Members of the fast profile whose beats are kept by a board: their engines do not run for each beat.
 import { describe, expect, it } from 'vitest';
-import { BeatBoard } from '../../src/loadtest/heartbeat-board.ts';
+import { HeartbeatBoard } from '../../src/loadtest/heartbeat-board.ts';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
 import type { Address } from '../../src/util/address.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
@@ -8,14 +8,14 @@ import { Group, type TestNode } from '../helpers/pair.ts';
 
 /** A group that looks at its board every ms, as a driver does every few ms. */
 class KeptGroup extends Group {
-  readonly board: BeatBoard;
+  readonly board: HeartbeatBoard;
   /** Packets that reached engines. */
   handed = 0;
   readonly #rows: TestNode[];
 
   constructor(count: number, options: Partial<EngineConfig> = {}) {
     super({ preset: fast });
-    this.board = new BeatBoard(count);
+    this.board = new HeartbeatBoard(count);
     this.#rows = Array.from({ length: count }, (_, row) =>
       this.add(`n${row}`, { ...options, beats: this.board.keeper(row) }),
     );
@@ -116,7 +116,7 @@ describe('a board of beats', () => {
 
   it('a member of another profile sends no beats to members of the fast one', () => {
     const group = new KeptGroup(3, NO_PROBES);
-    const board = new BeatBoard(1);
+    const board = new HeartbeatBoard(1);
     const plain = group.add('plain', { ringIntervalMs: 0, beats: board.keeper(0) });
     group.act(plain, (engine, nowMs) => engine.join(nowMs, [group.node('n0').address]));
     group.run(3000);
@@ -128,7 +128,7 @@ describe('a board of beats', () => {
 });
 
 it('when a thousand beats are late at once, a board reports the longest silence first and few at a time', () => {
-  const board = new BeatBoard(1000);
+  const board = new HeartbeatBoard(1000);
   const from = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
   for (let row = 0; row < 1000; row++) board.keeper(row).listen(Uint8Array.of(1), from, row === 700 ? 0 : 250, 280);
   const silent: number[] = [];

@@ -8,7 +8,7 @@ import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent/http/limits.ts';
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
-import { GUEST_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
+import { ALL_LEAVES_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
 import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
 import { EVENT_LIMITS } from '../../src/cluster/link/event-outbox.ts';
 import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/link/paced-link.ts';
@@ -32,13 +32,18 @@ import {
 import { ORDER_MS, ORDERED_BYTES_MAX, ORDERED_MAX } from '../../src/layers/broadcast/order.ts';
 import { COORDINATES_MAX } from '../../src/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../src/layers/index.ts';
-import { GUEST_LETTER_BYTES_MAX, GUESTS_MAX, LEASE_MS, WANTED_MAX } from '../../src/layers/leaves/attached-leaves.ts';
+import {
+  ATTACHED_LEAVES_MAX,
+  LEAF_FRAME_BYTES_MAX,
+  LEASE_MS,
+  WANTED_MAX,
+} from '../../src/layers/leaves/attached-leaves.ts';
 import { RECORDS_MAX } from '../../src/layers/leaves/directory.ts';
-import { NEWS_BYTES_MAX, NEWS_MAX, NEWS_MS } from '../../src/layers/leaves/update-log.ts';
+import { UPDATE_BYTES_MAX, UPDATE_MS, UPDATES_MAX } from '../../src/layers/leaves/update-log.ts';
 import { QUESTIONS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
-import { LETTER_IDS_MAX } from '../../src/layers/messages/envelope-ids.ts';
+import { ENVELOPE_IDS_MAX } from '../../src/layers/messages/envelope-ids.ts';
 import { ASKS_MAX, QUESTION_BYTES_MAX, QUESTIONS_PER_STEP, STEP_MS } from '../../src/layers/messages/questions.ts';
-import { HELD_BYTES_MAX, HELD_LETTERS_MAX, HELD_MS } from '../../src/layers/messages/senders.ts';
+import { HELD_BYTES_MAX, HELD_ENVELOPES_MAX, HELD_MS } from '../../src/layers/messages/senders.ts';
 import { RUMORS_KEPT } from '../../src/layers/reports/reports.ts';
 import { TOPIC_IDS_MAX } from '../../src/layers/topics/index.ts';
 import { LINES_MAX, zones } from '../../src/layers/zones/index.ts';
@@ -57,7 +62,7 @@ import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
 import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
 import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
-import { NEWCOMER_PINGS, NEWCOMERS_MAX } from '../../src/protocol/probe/address-validation.ts';
+import { VALIDATION_PINGS, VALIDATIONS_MAX } from '../../src/protocol/probe/address-validation.ts';
 import { RELAYS_MAX } from '../../src/protocol/probe/responder.ts';
 import { WAITING_BYTES_MAX } from '../../src/protocol/sync/merger.ts';
 import { MOVE_CHECKS_MAX } from '../../src/protocol/sync/moves.ts';
@@ -65,7 +70,7 @@ import { RECALL_MS } from '../../src/protocol/sync/reconnect.ts';
 import { STATE_BYTES_MAX } from '../../src/protocol/sync/state-draft.ts';
 import { ZONES_MAX } from '../../src/protocol/table/scope.ts';
 import { SUSPICIONS_KEPT } from '../../src/protocol/table/suspicion-log.ts';
-import { NEWS_KEPT } from '../../src/protocol/table/update-memory.ts';
+import { UPDATES_KEPT } from '../../src/protocol/table/update-memory.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
@@ -118,22 +123,22 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   ANSWER_RATIO,
   RELAYS_MAX,
   REPEAT_MS,
-  NEWCOMER_PINGS,
-  NEWCOMERS_MAX,
+  VALIDATION_PINGS,
+  VALIDATIONS_MAX,
   ENTRIES_MAX,
   JOINED_MAX,
   COORDINATES_MAX,
   RUMORS_KEPT,
   TOPIC_IDS_MAX,
-  GUESTS_MAX,
+  ATTACHED_LEAVES_MAX,
   LEASE_MS,
-  GUEST_LETTER_BYTES_MAX,
-  NEWS_MAX,
-  NEWS_BYTES_MAX,
-  NEWS_MS,
+  LEAF_FRAME_BYTES_MAX,
+  UPDATES_MAX,
+  UPDATE_BYTES_MAX,
+  UPDATE_MS,
   LEAF_SERVICES_MAX,
   WANTED_MAX,
-  GUEST_SERVICES_MAX,
+  ALL_LEAVES_SERVICES_MAX,
   RECORDS_MAX,
   REPLACED_PER_SECOND,
   LISTS_PER_SECOND,
@@ -156,7 +161,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   ASSEMBLY_MS,
   BROADCAST_BYTES_MAX,
   BROADCAST_MS,
-  NEWS_KEPT,
+  UPDATES_KEPT,
   SUSPICIONS_KEPT,
   USER_EVENTS_MAX,
   HEADER_BYTES,
@@ -170,10 +175,10 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   ...Object.fromEntries(Object.entries(DNS_LIMITS).map(([name, value]) => [`DNS_LIMITS.${name}`, value])),
   CALL_MS_MAX,
   CYCLES_MAX,
-  HELD_LETTERS_MAX,
+  HELD_ENVELOPES_MAX,
   HELD_BYTES_MAX,
   HELD_MS,
-  LETTER_IDS_MAX,
+  ENVELOPE_IDS_MAX,
   QUESTIONS_OPEN_MAX,
   QUESTION_BYTES_MAX,
   QUESTIONS_PER_STEP,

@@ -1,6 +1,12 @@
 // The state machine of a leaf, against core members that the test plays.
 import { describe, expect, it } from 'vitest';
-import { encodeGuest, encodeLetter, GUEST, LETTER, parseGuest } from '../../src/layers/leaves/message.ts';
+import {
+  encodeLeafMessage,
+  encodeLetter,
+  LEAF_MESSAGE,
+  LETTER,
+  parseLeafMessage,
+} from '../../src/layers/leaves/message.ts';
 import { LeafEngine, type LeafEvent } from '../../src/leaf/engine.ts';
 import { openPacket, sealPacket } from '../../src/leaf/packet.ts';
 import type { Address } from '../../src/util/address.ts';
@@ -34,7 +40,7 @@ class Stage {
       random: () => 0.5,
       send: (to, bytes) => {
         const body = openPacket(SEAL, bytes) as Uint8Array;
-        if (body[0] === GUEST.hello) this.awayMs = parseGuest(body)?.word(2) ?? 0;
+        if (body[0] === LEAF_MESSAGE.hello) this.awayMs = parseLeafMessage(body)?.word(2) ?? 0;
         this.#sent.push({ host: to.ip[3] as number, body });
       },
       emit: (event) => this.events.push(event),
@@ -49,27 +55,27 @@ class Stage {
   }
 
   sent(): string[] {
-    const names = Object.keys(GUEST);
+    const names = Object.keys(LEAF_MESSAGE);
     return this.#sent.splice(0).map(({ host, body }) => {
-      const hello = body[0] === GUEST.hello && parseGuest(body)?.number !== 0 ? ' with cookie' : '';
+      const hello = body[0] === LEAF_MESSAGE.hello && parseLeafMessage(body)?.number !== 0 ? ' with cookie' : '';
       return `${names[body[0] as number]} to ${host}${hello}`;
     });
   }
 
   say(host: number, kind: number, number: number, words: readonly number[] = [], bytes?: Uint8Array): string[] {
-    this.engine.receive(this.nowMs, at(host), sealPacket(SEAL, encodeGuest(kind, number, words, bytes)));
+    this.engine.receive(this.nowMs, at(host), sealPacket(SEAL, encodeLeafMessage(kind, number, words, bytes)));
     return this.sent();
   }
 
   /** A core member takes the leaf, and names these others. */
   attach(host: number, core: number, ...places: readonly number[]): void {
-    this.say(host, GUEST.proof, 5, [core]);
-    this.say(host, GUEST.welcome, 100 + host, [0]);
+    this.say(host, LEAF_MESSAGE.proof, 5, [core]);
+    this.say(host, LEAF_MESSAGE.welcome, 100 + host, [0]);
     this.until(this.nowMs);
     const bytes = places.flatMap((place) => [4, ...at(place).ip, 7946 & 255, 7946 >> 8]);
     const letter = encodeLetter(LETTER.places, 0, Uint8Array.from(bytes));
-    this.say(host, GUEST.part, 100 + host, [1, 1 << 16], letter);
-    this.say(host, GUEST.pulse, 100 + host, [0]);
+    this.say(host, LEAF_MESSAGE.part, 100 + host, [1, 1 << 16], letter);
+    this.say(host, LEAF_MESSAGE.pulse, 100 + host, [0]);
   }
 }
 
@@ -77,9 +83,9 @@ describe('a leaf', () => {
   it('repeats the cookie of a core member, and attaches to one only at first', () => {
     const stage = new Stage(1);
     expect(stage.until(0)).toEqual(['hello to 1']);
-    expect(stage.say(2, GUEST.proof, 5, [7])).toEqual([]);
-    expect(stage.say(1, GUEST.proof, 5, [7])).toEqual(['hello to 1 with cookie']);
-    stage.say(1, GUEST.welcome, 101, [0]);
+    expect(stage.say(2, LEAF_MESSAGE.proof, 5, [7])).toEqual([]);
+    expect(stage.say(1, LEAF_MESSAGE.proof, 5, [7])).toEqual(['hello to 1 with cookie']);
+    stage.say(1, LEAF_MESSAGE.welcome, 101, [0]);
     expect(stage.events).toEqual([{ type: 'attached', core: at(1) }]);
     expect(stage.engine.cores).toEqual([at(1)]);
   });
@@ -89,7 +95,7 @@ describe('a leaf', () => {
     stage.until(0);
     stage.attach(1, 7, 2);
     expect(stage.until(10)).toEqual(['hello to 2']);
-    expect(stage.say(2, GUEST.proof, 5, [7])).toEqual([]);
+    expect(stage.say(2, LEAF_MESSAGE.proof, 5, [7])).toEqual([]);
     expect(stage.engine.cores).toEqual([at(1)]);
   });
 
@@ -125,14 +131,14 @@ describe('a leaf', () => {
     stage.until(0);
     stage.attach(1, 7, 2, 3, 1);
     stage.until(10);
-    stage.say(2, GUEST.proof, 5, [8]);
-    stage.say(2, GUEST.welcome, 102, [0]);
+    stage.say(2, LEAF_MESSAGE.proof, 5, [8]);
+    stage.say(2, LEAF_MESSAGE.welcome, 102, [0]);
     expect(stage.until(10)).toContain('beat to 2');
     stage.attach(3, 9, 2, 3, 1);
     expect(stage.engine.cores).toEqual([at(2), at(3)]);
-    stage.say(2, GUEST.pulse, 102, [0]);
+    stage.say(2, LEAF_MESSAGE.pulse, 102, [0]);
     expect(stage.until(10)).toEqual(['beat to 2']);
-    stage.say(2, GUEST.pulse, 102, [0]);
+    stage.say(2, LEAF_MESSAGE.pulse, 102, [0]);
     expect(stage.until(2000)).toEqual([]);
   });
 
@@ -144,7 +150,7 @@ describe('a leaf', () => {
     stage.nowMs = 9000;
     stage.engine.tick(9000);
     expect(stage.engine.cores).toEqual([at(1)]);
-    stage.say(1, GUEST.pulse, 101, [0]);
+    stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
     expect(stage.until(10_900)).toEqual([]);
     expect(stage.engine.cores).toEqual([at(1)]);
   });
@@ -161,8 +167,8 @@ describe('a leaf', () => {
     stage.attach(1, 7, 1);
     // Two beats and two answers: the first beat was not lost.
     stage.until(3000);
-    stage.say(1, GUEST.pulse, 101, [0]);
-    stage.say(1, GUEST.pulse, 101, [0]);
+    stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
+    stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
     stage.until(5000 + 5 * 2000 - 1);
     expect(stage.engine.cores).toEqual([at(1)]);
     stage.until(5000 + 5 * 2000);
@@ -176,7 +182,7 @@ describe('a leaf', () => {
     const hellos: string[] = [];
     for (let second = 1; second <= 600; second++) {
       hellos.push(...stage.until(1000 * second).filter((line) => line.startsWith('hello')));
-      stage.say(1, GUEST.pulse, 101, [0]);
+      stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
     }
     expect(hellos.length).toBeGreaterThan(10);
     expect(hellos.length).toBeLessThan(30);

@@ -1,10 +1,16 @@
 // What strangers can do to core members and leaves with the messages of the layer `leaves`.
 import { describe, expect, it } from 'vitest';
-import { GUESTS_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
+import { ATTACHED_LEAVES_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
 import { Channel, LETTERS_MAX } from '../../src/layers/leaves/channel.ts';
-import { encodeGuest, encodeLetter, GUEST, LETTER, parseGuest } from '../../src/layers/leaves/message.ts';
-import { Patience } from '../../src/layers/leaves/retransmit-timeout.ts';
-import { NEWS_BYTES_MAX, NEWS_MAX, NewsLog } from '../../src/layers/leaves/update-log.ts';
+import {
+  encodeLeafMessage,
+  encodeLetter,
+  LEAF_MESSAGE,
+  LETTER,
+  parseLeafMessage,
+} from '../../src/layers/leaves/message.ts';
+import { RetransmitTimeout } from '../../src/layers/leaves/retransmit-timeout.ts';
+import { UPDATE_BYTES_MAX, UPDATES_MAX, UpdateLog } from '../../src/layers/leaves/update-log.ts';
 import { PEER, TOLD_PER_SECOND } from '../../src/leaf/neighbours.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
@@ -40,8 +46,10 @@ class Target {
   /** A whole attachment, with the cookie. Returns the kind of the last answer. */
   attach(from: Address, name: string, life = 1, attempt = 1): number | undefined {
     const words = [life, attempt, 0];
-    const proof = parseGuest(this.send(from, encodeGuest(GUEST.hello, 0, words, bytesOf(name))) as Uint8Array);
-    return this.send(from, encodeGuest(GUEST.hello, proof?.number ?? 0, words, bytesOf(name)))?.[0];
+    const proof = parseLeafMessage(
+      this.send(from, encodeLeafMessage(LEAF_MESSAGE.hello, 0, words, bytesOf(name))) as Uint8Array,
+    );
+    return this.send(from, encodeLeafMessage(LEAF_MESSAGE.hello, proof?.number ?? 0, words, bytesOf(name)))?.[0];
   }
 
   get leaves(): number {
@@ -62,15 +70,15 @@ function address(index: number): Address {
 describe('a core member', () => {
   it('keeps one leaf for one address, though it attaches ten thousand times', () => {
     const target = new Target();
-    for (let i = 0; i < 10_000; i++) expect(target.attach(address(1), `leaf${i}`, i, i)).toBe(GUEST.welcome);
+    for (let i = 0; i < 10_000; i++) expect(target.attach(address(1), `leaf${i}`, i, i)).toBe(LEAF_MESSAGE.welcome);
     expect(target.leaves).toBe(1);
   });
 
   it('takes a limited number of leaves, counts the others, and forgets them when their lease is over', () => {
     const target = new Target();
     for (let i = 0; i < 6000; i++) target.attach(address(i), `leaf${i}`);
-    expect(target.leaves).toBe(GUESTS_MAX);
-    expect(target.refused).toBe(6000 - GUESTS_MAX);
+    expect(target.leaves).toBe(ATTACHED_LEAVES_MAX);
+    expect(target.refused).toBe(6000 - ATTACHED_LEAVES_MAX);
     target.sim.run(LEASE_MS + 2000);
     expect(target.leaves).toBe(0);
   });
@@ -78,9 +86,9 @@ describe('a core member', () => {
   it('keeps nothing for a forged address, and sends no more there than it got', () => {
     const target = new Target();
     for (let i = 0; i < 1000; i++) {
-      const hello = encodeGuest(GUEST.hello, i, [1, 1, 0], bytesOf('x'));
+      const hello = encodeLeafMessage(LEAF_MESSAGE.hello, i, [1, 1, 0], bytesOf('x'));
       const answer = target.send(address(i), hello) as Uint8Array;
-      expect(answer[0]).toBe(GUEST.proof);
+      expect(answer[0]).toBe(LEAF_MESSAGE.proof);
       expect(answer.length).toBeLessThanOrEqual(hello.length);
     }
     expect(target.leaves).toBe(0);
@@ -88,10 +96,10 @@ describe('a core member', () => {
 
   it('does not give the name of a living leaf to another one', () => {
     const target = new Target();
-    expect(target.attach(address(1), 'phone', 1)).toBe(GUEST.welcome);
-    expect(target.attach(address(2), 'phone', 2)).toBe(GUEST.refused);
+    expect(target.attach(address(1), 'phone', 1)).toBe(LEAF_MESSAGE.welcome);
+    expect(target.attach(address(2), 'phone', 2)).toBe(LEAF_MESSAGE.refused);
     // The same process at another address: it has changed its network.
-    expect(target.attach(address(3), 'phone', 1)).toBe(GUEST.welcome);
+    expect(target.attach(address(3), 'phone', 1)).toBe(LEAF_MESSAGE.welcome);
     expect(target.leaves).toBe(1);
   });
 
@@ -133,11 +141,11 @@ describe('a leaf', () => {
 describe('letters', () => {
   it('that never become whole take a limited room', () => {
     let taken = 0;
-    const channel = new Channel(1, { send: () => {}, take: () => taken++ }, new Patience(), 70_000);
+    const channel = new Channel(1, { send: () => {}, take: () => taken++ }, new RetransmitTimeout(), 70_000);
     const part = (number: number, index: number, count: number, length: number): boolean => {
       const place = (index | (count << 16)) >>> 0;
-      const body = encodeGuest(GUEST.part, 1, [number, place], new Uint8Array(length));
-      return channel.onPart(0, parseGuest(body) as NonNullable<ReturnType<typeof parseGuest>>);
+      const body = encodeLeafMessage(LEAF_MESSAGE.part, 1, [number, place], new Uint8Array(length));
+      return channel.onPart(0, parseLeafMessage(body) as NonNullable<ReturnType<typeof parseLeafMessage>>);
     };
     const accepted = Array.from({ length: 10_000 }, (_, i) => part(2 * i + 2, 0, 50, 1200)).filter(Boolean);
     expect(accepted.length).toBeLessThan(10);
@@ -149,7 +157,7 @@ describe('letters', () => {
 
   it('are given up when nobody acknowledges them', () => {
     const outcomes: boolean[] = [];
-    const channel = new Channel(1, { send: () => {}, take: () => {} }, new Patience(), 70_000);
+    const channel = new Channel(1, { send: () => {}, take: () => {} }, new RetransmitTimeout(), 70_000);
     for (let i = 0; i < LETTERS_MAX; i++)
       channel.post(0, encodeLetter(LETTER.find, i), (isThere) => outcomes.push(isThere));
     for (let now = 0; Number.isFinite(channel.dueMs); now = channel.dueMs) channel.tick(now);
@@ -157,12 +165,12 @@ describe('letters', () => {
   });
 
   it('of broadcasts are kept up to a number, a size and an age', () => {
-    const log = new NewsLog();
+    const log = new UpdateLog();
     const add = (atMs: number, bytes: number): void =>
       log.add({ atMs, life: 1, count: log.last, origin: 'a', data: new Uint8Array(bytes) });
     for (let i = 0; i < 5000; i++) add(i, 10);
-    expect(log.last - log.first + 1).toBe(NEWS_MAX);
-    for (let i = 0; i < 10; i++) add(5000, NEWS_BYTES_MAX / 4);
+    expect(log.last - log.first + 1).toBe(UPDATES_MAX);
+    for (let i = 0; i < 10; i++) add(5000, UPDATE_BYTES_MAX / 4);
     expect(log.last - log.first + 1).toBe(4);
     log.forget(60_000);
     expect(log.first).toBe(log.last + 1);

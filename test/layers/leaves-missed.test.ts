@@ -1,6 +1,6 @@
 // Whatever is lost or comes late on the way, a leaf misses no broadcast.
 import { describe, expect, it } from 'vitest';
-import { BEAT, encodeGuest, GUEST, parseGuest } from '../../src/layers/leaves/message.ts';
+import { encodeLeafMessage, HEARTBEAT, LEAF_MESSAGE, parseLeafMessage } from '../../src/layers/leaves/message.ts';
 import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -32,14 +32,15 @@ class Core {
         this.#got.push(last[0]);
       },
     });
-    const hello = (cookie: number): void => this.#send(encodeGuest(GUEST.hello, cookie, [1, 1, 0], bytesOf('leaf')));
+    const hello = (cookie: number): void =>
+      this.#send(encodeLeafMessage(LEAF_MESSAGE.hello, cookie, [1, 1, 0], bytesOf('leaf')));
     hello(0);
-    hello(parseGuest(last as unknown as Uint8Array)?.number ?? 0);
-    this.#session = parseGuest(last as unknown as Uint8Array)?.number ?? 0;
+    hello(parseLeafMessage(last as unknown as Uint8Array)?.number ?? 0);
+    this.#session = parseLeafMessage(last as unknown as Uint8Array)?.number ?? 0;
   }
 
   beat(flags: number): void {
-    this.#send(encodeGuest(GUEST.beat, this.#session, [0, flags]));
+    this.#send(encodeLeafMessage(LEAF_MESSAGE.beat, this.#session, [0, flags]));
   }
 
   #send(body: Uint8Array): void {
@@ -57,9 +58,9 @@ class Core {
 describe('a core member', () => {
   it('goes on sending broadcasts when an earlier beat arrives after the one that asked for them', () => {
     const core = new Core();
-    core.beat(BEAT.eager | BEAT.ids);
-    core.beat(BEAT.ids);
-    expect(core.got(() => broadcast(core.sim, 'n0', 'to all'))).toEqual([GUEST.part]);
+    core.beat(HEARTBEAT.eager | HEARTBEAT.ids);
+    core.beat(HEARTBEAT.ids);
+    expect(core.got(() => broadcast(core.sim, 'n0', 'to all'))).toEqual([LEAF_MESSAGE.part]);
   });
 });
 

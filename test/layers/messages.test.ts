@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { encodeLetter, LETTER } from '../../src/layers/messages/envelope.ts';
 import { messages } from '../../src/layers/messages/messages.ts';
-import { HELD_LETTERS_MAX } from '../../src/layers/messages/senders.ts';
+import { HELD_ENVELOPES_MAX } from '../../src/layers/messages/senders.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
@@ -184,11 +184,11 @@ describe('messages of unknown senders', () => {
       const body = encodeLetter({ kind: LETTER.message, id, sentMs: 1, to: 'n1', from, data: bytesOf('x') });
       return concatBytes([Uint8Array.of(MESSAGE.layer, messages.id), body]);
     };
-    const packets = Array.from({ length: HELD_LETTERS_MAX + 100 }, (_, i) => letter(`made up ${i}`, i));
+    const packets = Array.from({ length: HELD_ENVELOPES_MAX + 100 }, (_, i) => letter(`made up ${i}`, i));
     for (const bytes of packets) sim.act('n1', (engine, now) => engine.handlePacket(now, OBSERVER, bytes));
     expect(refused(observed, 'n1')).toBe(100);
     sim.run(11_000);
-    expect(refused(observed, 'n1')).toBe(HELD_LETTERS_MAX + 100);
+    expect(refused(observed, 'n1')).toBe(HELD_ENVELOPES_MAX + 100);
     observed.send('n0', 'n1', 'a real one');
     expect(observed.messages('n1')).toEqual(['a real one']);
   });

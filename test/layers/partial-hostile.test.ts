@@ -7,7 +7,7 @@ import { ANNOUNCED_MAX, GRAFTS_PER_SECOND, KEPT_BYTES_MAX, MISSING_MAX } from '.
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { Prng } from '../../src/util/prng.ts';
 
-const { active, passive, steps, answerMs, beatMs } = VIEW_SETTINGS;
+const { active, passive, steps, answerMs, heartbeatMs } = VIEW_SETTINGS;
 const memberOf = (name: string): MemberRef => ({ name, address: { ip: new Uint8Array(4), port: 0 } });
 const sightingOf = (name: string): Sighting => ({ member: memberOf(name), ageMs: 0 });
 
@@ -80,7 +80,7 @@ describe('a member with a partial view', () => {
   });
 
   it('drops a neighbour that was silent for three beats', () => {
-    for (let nowMs = beatMs; nowMs <= 3 * beatMs; nowMs += beatMs) {
+    for (let nowMs = heartbeatMs; nowMs <= 3 * heartbeatMs; nowMs += heartbeatMs) {
       for (const friend of friends.slice(1)) victim.receive(nowMs, friend, { kind: 'beat' });
       victim.tick(nowMs);
     }

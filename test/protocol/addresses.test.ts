@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { addressOf } from '../../src/loadtest/addresses.ts';
 import { introduction, stateOf } from '../../src/loadtest/introduction.ts';
-import { Roster } from '../../src/protocol/table/table-view.ts';
-import { Strangers } from '../../src/protocol/table/unverified-members.ts';
+import { TableView } from '../../src/protocol/table/table-view.ts';
+import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { Group } from '../helpers/pair.ts';
 
 it('the engines of a thread search for the member at an address once for all', () => {
@@ -12,8 +12,8 @@ it('the engines of a thread search for the member at an address once for all', (
     const message = introduction(50, [7946], stateOf(node.engine));
     group.act(node, (engine, nowMs) => engine.handleStream(nowMs, node.address, message));
     group.until(() => node.engine.memberCount === 51, 1000);
-    return new Roster(node.kernels, new Strangers(node.kernels));
-  }) as [Roster, Roster];
+    return new TableView(node.kernels, new UnverifiedMembers(node.kernels));
+  }) as [TableView, TableView];
   const address = addressOf(42, [7946]);
   expect(b.recentSlotAt(address)).toBe(-1);
   const slot = a.slotAt(address);
@@ -21,5 +21,5 @@ it('the engines of a thread search for the member at an address once for all', (
   expect(b.recentSlotAt(address)).toBe(b.slotAt(address));
   // Each table has its own rows, and a member may be gone from one of them.
   const fresh = group.add('c');
-  expect(new Roster(fresh.kernels, new Strangers(fresh.kernels)).recentSlotAt(address)).toBe(-1);
+  expect(new TableView(fresh.kernels, new UnverifiedMembers(fresh.kernels)).recentSlotAt(address)).toBe(-1);
 });

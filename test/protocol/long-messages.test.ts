@@ -7,7 +7,7 @@ import { Assembly } from '../../src/layers/broadcast/assembly.ts';
 import { idOf } from '../../src/layers/broadcast/id.ts';
 import { MESSAGE_BYTES_MAX, PART_BYTES, partCount } from '../../src/layers/broadcast/part.ts';
 import { StateDraft } from '../../src/protocol/sync/state-draft.ts';
-import { Strangers } from '../../src/protocol/table/unverified-members.ts';
+import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { COPIED_BYTES_MAX, concatBytes } from '../../src/util/bytes.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import { StreamSeal } from '../../src/wire/stream.ts';
@@ -157,7 +157,12 @@ describe('a table of members with long, random metadata', () => {
     const group = new Group();
     const node = group.add('a', QUIET);
     fill(group, node, 32_000);
-    const state = new StateDraft(node.kernels.table, new Strangers(node.kernels), () => NO_BYTES, false).finish();
+    const state = new StateDraft(
+      node.kernels.table,
+      new UnverifiedMembers(node.kernels),
+      () => NO_BYTES,
+      false,
+    ).finish();
     expect(state.length).toBeGreaterThan(10 * 1048576);
     const seal = new StreamSeal(sealOptions({ keys: [KEY], compression: true }));
     expect(isSame(read(seal, seal.wrap(state, true)), state)).toBe(true);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { StateDraft } from '../../src/protocol/sync/state-draft.ts';
-import { Strangers } from '../../src/protocol/table/unverified-members.ts';
+import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { readNodeState } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
@@ -40,7 +40,7 @@ describe.each(BACKENDS)('our state, written in turns, %s', (backend) => {
 
   it('a state that is written in several turns has every permanent member once', () => {
     const { made, tell } = node(5000);
-    const draft = new StateDraft(made.kernels.table, new Strangers(made.kernels), () => bytesOf('hello'), true);
+    const draft = new StateDraft(made.kernels.table, new UnverifiedMembers(made.kernels), () => bytesOf('hello'), true);
     let turns = 1;
     for (; draft.advance(); turns++) tell(10_000 + 100 * turns, 100);
     expect(turns).toBeGreaterThan(2);
@@ -55,7 +55,7 @@ describe.each(BACKENDS)('our state, written in turns, %s', (backend) => {
   it('a written state stays the same while neither the table nor the user state changes', () => {
     const { made, tell } = node(3);
     let userState = bytesOf('one');
-    const draft = new StateDraft(made.kernels.table, new Strangers(made.kernels), () => userState, true);
+    const draft = new StateDraft(made.kernels.table, new UnverifiedMembers(made.kernels), () => userState, true);
     draft.finish();
     expect(draft.isCurrent).toBe(true);
     userState = bytesOf('two');
@@ -69,7 +69,7 @@ describe.each(BACKENDS)('our state, written in turns, %s', (backend) => {
     const { made } = node(5000);
     const message = new StateDraft(
       made.kernels.table,
-      new Strangers(made.kernels),
+      new UnverifiedMembers(made.kernels),
       () => bytesOf('hello'),
       false,
       300_000,

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
 import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
-import { Roster } from '../../src/protocol/table/table-view.ts';
+import { TableView } from '../../src/protocol/table/table-view.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { EXT, MESSAGE } from '../../src/wire/constants.ts';
@@ -50,7 +50,7 @@ describe('a stranger', () => {
 
   it("a stranger's datagram causes only a few searches of the member table", () => {
     const { group, a } = pair();
-    const search = vi.spyOn(Roster.prototype, 'slotAt');
+    const search = vi.spyOn(TableView.prototype, 'slotAt');
     const questions = [ping(naming(VICTIM)), relay(VICTIM, { Node: 'x', ...naming(VICTIM) })];
     for (const question of questions) {
       search.mockClear();
@@ -149,7 +149,7 @@ it('a member that tells of many deaths is looked up once', () => {
   group.joinAll();
   const [a, b, ...others] = nodes as [TestNode, TestNode, ...TestNode[]];
   const deaths = others.map(({ name }) => message(MESSAGE.dead, { Incarnation: 1, Node: name, From: 'b' }));
-  const search = vi.spyOn(Roster.prototype, 'slotAt');
+  const search = vi.spyOn(TableView.prototype, 'slotAt');
   group.inject(b.address, a, compound(...deaths));
   const searches = search.mock.calls.length;
   search.mockRestore();
@@ -176,8 +176,8 @@ describe('a newcomer of whom a stranger tells', () => {
 
   it('is looked for at once, but the sender of other alive messages only once in many datagrams', () => {
     const { group, a, b } = pair();
-    const size = vi.spyOn(Roster.prototype, 'slotsEnd', 'get').mockReturnValue(6400);
-    const search = vi.spyOn(Roster.prototype, 'slotAt').mockReturnValue(-1);
+    const size = vi.spyOn(TableView.prototype, 'slotsEnd', 'get').mockReturnValue(6400);
+    const search = vi.spyOn(TableView.prototype, 'slotAt').mockReturnValue(-1);
     for (let i = 0; i < 100; i++) group.inject(STRANGER, a, alive('b', b.address));
     expect(search).toHaveBeenCalledTimes(1);
     group.inject(STRANGER, a, alive('new', VICTIM));

@@ -5,8 +5,8 @@ import { DIGEST } from '../../src/kernels/layout.ts';
 import { coordinates } from '../../src/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../src/layers/index.ts';
 import type { LayerSetup } from '../../src/protocol/layer.ts';
-import { Roster } from '../../src/protocol/table/table-view.ts';
-import { Strangers } from '../../src/protocol/table/unverified-members.ts';
+import { TableView } from '../../src/protocol/table/table-view.ts';
+import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { START_BIT, STATUS } from '../../src/wire/constants.ts';
@@ -28,7 +28,7 @@ const withOwn = (id: number): number =>
 
 /** The layers of a member as a node knows them. */
 function layersOf(node: SimNode, name: string): number {
-  const roster = new Roster(node.kernels, new Strangers(node.kernels));
+  const roster = new TableView(node.kernels, new UnverifiedMembers(node.kernels));
   return roster.layers(roster.find(bytesOf(name)));
 }
 

@@ -2,7 +2,7 @@
 // Thousands of invented members in a cluster of twelve, told by members that lie. Failure detection must stay
 // as fast as before, and new members can still join.
 import { describe, expect, it, vi } from 'vitest';
-import { Strangers } from '../../src/protocol/table/unverified-members.ts';
+import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import type { SimNode } from '../../src/sim/index.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { madeUpMembers } from '../../src/sim/trial/lies.ts';
@@ -70,7 +70,7 @@ describe('thousands of invented members', () => {
     const [{ engine }] = nodes as [SimNode];
     sim.until(() => nodes.slice(1).every(({ name }) => sees(nodes[0] as SimNode, name) !== STATUS.alive), 300_000);
     const periods = engine.stats.waryPeriods;
-    const looks = vi.spyOn(Strangers.prototype, 'isStranger');
+    const looks = vi.spyOn(UnverifiedMembers.prototype, 'isUnverified');
     sim.run(60_000);
     const looksPerPeriod = looks.mock.calls.length / (engine.stats.waryPeriods - periods);
     expect(looksPerPeriod).toBeGreaterThan(MADE_UP / 2);

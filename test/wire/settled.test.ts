@@ -7,13 +7,13 @@ import { describe, expect, it } from 'vitest';
 import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../src/layers/averaging/average-message.ts';
 import { encodeCoordinate, parseCoordinate } from '../../src/layers/coordinates/coordinate-message.ts';
 import {
-  BEAT,
-  encodeGuest,
   encodeLetter as encodeLeafLetter,
-  GUEST,
+  encodeLeafMessage,
+  HEARTBEAT,
   LETTER as LEAF_LETTER,
-  parseGuest,
+  LEAF_MESSAGE,
   parseLetter as parseLeafLetter,
+  parseLeafMessage,
   textField,
   words,
 } from '../../src/layers/leaves/message.ts';
@@ -128,8 +128,8 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
   'averaging: push': encodeAverage(AVERAGE),
   'coordinate on an ack': encodeCoordinate(COORDINATE),
   ...Object.fromEntries(Object.entries(LETTER).map(([name, kind]) => [`letter: ${name}`, encodeLetter(letter(kind))])),
-  'leaf: hello': encodeGuest(GUEST.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
-  'leaf: beat': encodeGuest(GUEST.beat, 2 ** 40 + 1, [5, BEAT.eager | BEAT.ids]),
+  'leaf: hello': encodeLeafMessage(LEAF_MESSAGE.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
+  'leaf: beat': encodeLeafMessage(LEAF_MESSAGE.beat, 2 ** 40 + 1, [5, HEARTBEAT.eager | HEARTBEAT.ids]),
   'leaf: letter': encodeLeafLetter(LEAF_LETTER.news, 0, words(6, 7), textField('a'), bytesOf('hello')),
   ...Object.fromEntries(
     mapMessages()
@@ -158,9 +158,9 @@ describe('the settled wire format', () => {
     expect(parseCoordinate(bytesIn('coordinate on an ack'))).toEqual(COORDINATE);
     for (const [name, kind] of Object.entries(LETTER))
       expect(parseLetter(bytesIn(`letter: ${name}`))).toEqual(letter(kind));
-    const hello = parseGuest(bytesIn('leaf: hello'));
+    const hello = parseLeafMessage(bytesIn('leaf: hello'));
     expect([hello?.kind, hello?.number, hello?.word(2), hello?.after(3)]).toEqual([0, 2 ** 40 + 1, 4, bytesOf('leaf')]);
-    expect(parseGuest(bytesIn('leaf: beat'))?.word(1)).toBe(3);
+    expect(parseLeafMessage(bytesIn('leaf: beat'))?.word(1)).toBe(3);
     const news = parseLeafLetter(bytesIn('leaf: letter'))?.fields;
     expect([news?.word(), news?.word(), news?.text(), news?.rest()]).toEqual([6, 7, 'a', bytesOf('hello')]);
     expect(bytesIn('message of a layer')[0]).toBe(MESSAGE.layer);

@@ -11,7 +11,7 @@ interface Batch<T> {
  * Delivers events in order, some per turn of the event loop. Ten thousand members may join at once, and this
  * must not block the program. Events that fit into one turn are delivered at once.
  */
-export class EventSlices<T> {
+export class EventBatcher<T> {
   readonly #deliver: (event: T) => void;
   readonly #now: () => number;
   readonly #batches: Batch<T>[] = [];

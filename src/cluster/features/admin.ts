@@ -1,6 +1,6 @@
 import { type Distances, PLACE_NUMBERS, type Places } from '../../layers/coordinates/coordinates.ts';
 import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts';
-import type { AgedNews, Agreement, Arrivals } from '../../layers/reports/reports.ts';
+import type { AgedUpdate, Agreement, Arrivals } from '../../layers/reports/reports.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -14,7 +14,7 @@ import {
   targetArgument,
   targetsArgument,
 } from '../input/arguments.ts';
-import { complaint, describe } from '../input/describe.ts';
+import { describe, invalidValue } from '../input/describe.ts';
 import type { HostLink } from '../link/link.ts';
 import type { SuspicionReport } from '../link/suspicion-report.ts';
 import type { Member } from '../members/member.ts';
@@ -127,14 +127,14 @@ export class ClusterAdmin {
    * The last 64 changes of members and the last 64 broadcasts that this node has received, the latest first.
    */
   async news(): Promise<News[]> {
-    return ((await this.#call('layer', 'reports', 'news')) as AgedNews[]).map((news) => this.#dated(news));
+    return ((await this.#call('layer', 'reports', 'news')) as AgedUpdate[]).map((news) => this.#dated(news));
   }
 
   /**
    * Sends a test rumor through the cluster. Programs do not receive it. spread() tells which members have it.
    */
   async rumor(): Promise<News> {
-    return this.#dated((await this.#call('layer', 'reports', 'rumor')) as AgedNews);
+    return this.#dated((await this.#call('layer', 'reports', 'rumor')) as AgedUpdate);
   }
 
   /**
@@ -143,7 +143,7 @@ export class ClusterAdmin {
    */
   async spread(news: News, options: AskOptions = {}): Promise<Spread> {
     const kind = KINDS_BACK[news?.kind];
-    if (kind === undefined) throw invalid(complaint('news', news, 'what news() or rumor() gave'));
+    if (kind === undefined) throw invalid(invalidValue('news', news, 'what news() or rumor() gave'));
     const { about, id, heardAt } = news;
     const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
     const request = { ...askArguments(options, undefined), news: aged };
@@ -183,7 +183,7 @@ export class ClusterAdmin {
   async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
     const name = targetArgument('member', member);
     const { service, undo } = optionsArgument(options, { service: AS_IS, undo: BOOLEAN });
-    if (service !== undefined && typeof service !== 'string') throw invalid(complaint('service', service, 'a name'));
+    if (service !== undefined && typeof service !== 'string') throw invalid(invalidValue('service', service, 'a name'));
     const answers = await this.#ask([name], { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
     const count = answers.get(name);
     if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
@@ -248,12 +248,12 @@ export class ClusterAdmin {
       pruned += await this.#call('giveUp', step);
       done += step.length;
       report?.({ done, total: chosen.length });
-      if (done < chosen.length) await this.#untilNewsHasLeft(aborter);
+      if (done < chosen.length) await this.#untilUpdatesAreSent(aborter);
     }
     return pruned;
   }
 
-  async #untilNewsHasLeft(signal: AbortSignal | undefined): Promise<void> {
+  async #untilUpdatesAreSent(signal: AbortSignal | undefined): Promise<void> {
     const clock = this.#clock();
     for (let i = 0; i < PRUNE_PAUSES_MAX && !signal?.aborted; i++) {
       await clock.during(new Promise<void>((resolve) => clock.after(PRUNE_PAUSE_MS, resolve)));
@@ -261,7 +261,7 @@ export class ClusterAdmin {
     }
   }
 
-  #dated({ kind, about, id, agoMs }: AgedNews): News {
+  #dated({ kind, about, id, agoMs }: AgedUpdate): News {
     return { kind: KINDS[kind], about, id, heardAt: this.#clock().wallMs() - agoMs };
   }
 }
@@ -272,7 +272,7 @@ function askArguments(
 ): { ask: number | undefined; timeoutMs: number } {
   const { ask = fallback, timeoutMs } = optionsArgument(options, { ask: NUMBER, timeoutMs: MS });
   if (ask !== undefined && !isIntegerWithin(ask, 1, Number.MAX_SAFE_INTEGER))
-    throw invalid(complaint('ask', ask, 'a whole number from 1 up'));
+    throw invalid(invalidValue('ask', ask, 'a whole number from 1 up'));
   return { ask, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
 }
 

@@ -6,7 +6,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
 import { framedArgument, msArgument, optionsArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import type { TopicOptions } from './topics.ts';
 
 const TIMEOUT_MS = 5000;
@@ -62,9 +62,9 @@ export function combineArguments(question: unknown, options: CombineOptions): Tr
   } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS, topic: AS_IS });
   const text = framedArgument('question', question, topic);
   const kind = COMBINE[combine as Combine];
-  if (kind === undefined) throw invalid(complaint('combine', combine, Object.keys(COMBINE).join(', ')));
+  if (kind === undefined) throw invalid(invalidValue('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))
-    throw invalid(complaint('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
+    throw invalid(invalidValue('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
   return { kind, limit, about: ASKED.program, text, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
 }
 

@@ -5,29 +5,29 @@ import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import type { Cluster } from '../cluster.ts';
 import { encodeMixed, type LeafQuestion, parseMixed } from '../leaf/question.ts';
-import { GuestServices } from './leaf-services.ts';
+import { LeafServices } from './leaf-services.ts';
 import type { ClusterMap } from './map.ts';
 import { SERVICES_MAP } from './registry-host.ts';
 
 /** Longest list of entries for a leaf, in bytes of keys and values. */
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
 
-type Desk = Pick<Cluster, 'name' | 'registry' | 'ask' | 'callLayer'>;
+type RequestTarget = Pick<Cluster, 'name' | 'registry' | 'ask' | 'callLayer'>;
 /** A map that leaves may use. */
 type Lend = (name: string) => Promise<ClusterMap | undefined>;
 
 /**
  * Answers the questions of leaves that are attached to this member: about maps and services, or to members.
  */
-export class LeafDesk {
-  readonly #cluster: Desk;
+export class LeafRequestHandler {
+  readonly #cluster: RequestTarget;
   readonly #lend: Lend;
-  readonly #services: GuestServices;
+  readonly #services: LeafServices;
 
-  constructor(cluster: Desk, lend: Lend) {
+  constructor(cluster: RequestTarget, lend: Lend) {
     this.#cluster = cluster;
     this.#lend = lend;
-    this.#services = new GuestServices((session) => cluster.callLayer('leaves', 'gone', session));
+    this.#services = new LeafServices((session) => cluster.callLayer('leaves', 'gone', session));
   }
 
   /** Answers a question, which comes as an event of the layer `leaves`. */

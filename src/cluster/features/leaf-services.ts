@@ -3,13 +3,13 @@ import { INSTANCES_MAX, keyOf } from '../../registry/record.ts';
 import type { Registration } from '../../registry/registration.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import type { LeafQuestion, LeafService } from '../leaf/question.ts';
 
 /** Most services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
 /** All leaves together must leave room for the services of this member's own program. */
-export const GUEST_SERVICES_MAX = INSTANCES_MAX / 2;
+export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /** Only the agent announces other names, for programs that were written for Consul. */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
 
@@ -17,7 +17,7 @@ const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;
  * The services of the leaves that are attached to this member. It announces them, and withdraws them when the
  * leaf has gone.
  */
-export class GuestServices {
+export class LeafServices {
   /** By the session of the leaf, then by the service's key. */
   readonly #offers = new Map<number, Map<string, Promise<Registration>>>();
   readonly #whenGone: (session: number) => Promise<unknown>;
@@ -33,7 +33,7 @@ export class GuestServices {
     registry: Registry,
   ): Promise<void> {
     if (!NAME.test(service.name))
-      throw refused(complaint('name', service.name, '1 to 63 letters, digits, hyphens, underscores and dots'));
+      throw refused(invalidValue('name', service.name, '1 to 63 letters, digits, hyphens, underscores and dots'));
     const own = this.#of(session);
     const announcement = { ...service, id: name, host: service.host ?? host };
     const key = keyOf(announcement);
@@ -43,8 +43,10 @@ export class GuestServices {
     if (known) (await known).replace(announcement);
     else {
       if (own.size >= LEAF_SERVICES_MAX) throw refused(`a leaf may offer ${LEAF_SERVICES_MAX} services`);
-      if (this.#size >= GUEST_SERVICES_MAX)
-        throw refused(`the core member announces ${GUEST_SERVICES_MAX} services of leaves already; use more members`);
+      if (this.#size >= ALL_LEAVES_SERVICES_MAX)
+        throw refused(
+          `the core member announces ${ALL_LEAVES_SERVICES_MAX} services of leaves already; use more members`,
+        );
       // The leaf has attached again, and we hear later that its last session is over.
       void registry.own.find((other) => other.key === key)?.close();
       own.set(key, registry.announce(announcement, said));

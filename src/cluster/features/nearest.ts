@@ -7,7 +7,7 @@ import { AS_IS } from '../../util/options.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import type { Cluster } from '../cluster.ts';
 import { optionsArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import type { Member } from '../members/member.ts';
 import { zoneNameOf } from './zone-name.ts';
 
@@ -28,10 +28,10 @@ export function pairsOf({ names, rttMs }: Distances): [string, number][] {
 export function nearestArguments(count: number, options: NearestOptions): Choose {
   const { filter = () => true } = optionsArgument(options, { filter: AS_IS });
   if (!isIntegerWithin(count, 1, Number.MAX_SAFE_INTEGER)) {
-    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('count', count, 'a whole number from 1 up'));
+    throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('count', count, 'a whole number from 1 up'));
   }
   if (typeof filter !== 'function') {
-    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('filter', filter, 'a function that takes a member'));
+    throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('filter', filter, 'a function that takes a member'));
   }
   return (members, distances) => {
     const known = new Map(pairsOf(distances));

@@ -9,7 +9,7 @@ import type { ClusterSettings } from '../link/attachment.ts';
 import type { HostLink } from '../link/link.ts';
 import { distancesTo, pairsOf } from './nearest.ts';
 import type { Questions } from './questions.ts';
-import { abroadReader } from './zones.ts';
+import { remoteReader } from './zones.ts';
 
 /** Name of the map that contains the registry's data. */
 export const SERVICES_MAP = 'hearsay.services';
@@ -49,7 +49,7 @@ export function openRegistry(
     map: cluster.map(SERVICES_MAP, OPTIONS),
     members: () => link.members(),
     distances: async () => pairsOf(await distancesTo(link.members(), cluster)),
-    abroad: abroadReader(link, cluster.name),
+    abroad: remoteReader(link, cluster.name),
     zoneOf: (meta) => zoneOf(meta)?.name,
     ping: (member) => cluster.ping(member),
     explain: (member, key) => clock.during(questions.explain(member, key)),

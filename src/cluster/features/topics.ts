@@ -2,7 +2,7 @@ import { parseFrame } from '../../layers/topics/frame.ts';
 import { TOPIC_EVENT } from '../../layers/topics/index.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 
 export interface TopicOptions {
   /** Keeps the traffic of one module apart from that of others. At most 255 bytes. */
@@ -30,7 +30,7 @@ export class Subscriptions {
   add(topic: string, listener: TopicListener): () => void {
     topicArgument(topic);
     if (typeof listener !== 'function')
-      throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('listener', listener, 'a function'));
+      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const subscription = { listener };
     this.#byTopic.set(topic, [...(this.#byTopic.get(topic) ?? []), subscription]);
     return () => {

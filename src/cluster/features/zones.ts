@@ -8,7 +8,7 @@ import type { Tags } from '../../wire/tags.ts';
 import { isZoneName, STARTED_TAG, ZONE_TAG, zoneOf } from '../../wire/zone.ts';
 import { dataArgument, optionsArgument } from '../input/arguments.ts';
 import { isRecord } from '../input/checks.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import type { HostLink } from '../link/link.ts';
 import type { Member } from '../members/member.ts';
 
@@ -59,7 +59,7 @@ export function withTags(members: readonly Member[], tag: unknown = {}): readonl
 export function oldestOf(members: readonly Member[], options: OldestOptions): Member | undefined {
   const { tag, zone } = optionsArgument(options, { tag: AS_IS, zone: AS_IS });
   if (zone !== undefined && typeof zone !== 'string')
-    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('zone', zone, 'the name of a zone'));
+    throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
   // Older releases announce their start only together with a zone, in seconds.
   const startedMs = ({ startedAt, meta }: Member): number =>
     startedAt ?? 1000 * (zoneOf(meta)?.startedS ?? Number.MAX_SAFE_INTEGER);
@@ -85,7 +85,7 @@ export function keepZone(tags: Tags, self: Member): Tags {
   const { [ZONE_TAG]: zone = own.name } = tags;
   if (!isZoneName(zone)) {
     const expected = 'one word of at most 64 letters, digits, dots, dashes and underscores';
-    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('tags.zone', zone, expected));
+    throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('tags.zone', zone, expected));
   }
   return { ...tags, [ZONE_TAG]: zone, [STARTED_TAG]: String(own.startedS) };
 }
@@ -121,7 +121,7 @@ export async function zonesOf(members: readonly Member[], askLayer: () => Promis
  * Returns a function that gives the names of the living members in other zones. It reads the members again
  * only after a change.
  */
-export function abroadReader(link: Pick<HostLink, 'members'>, self: string): () => ReadonlySet<string> {
+export function remoteReader(link: Pick<HostLink, 'members'>, self: string): () => ReadonlySet<string> {
   let members: readonly MemberInfo[] = [];
   let abroad: ReadonlySet<string> = new Set();
   return () => {
@@ -130,11 +130,11 @@ export function abroadReader(link: Pick<HostLink, 'members'>, self: string): () 
     members = present;
     const own = members.find(({ name }) => name === self);
     const zone = own && zoneOf(own.meta)?.name;
-    const isAbroad = ({ status, meta }: MemberInfo): boolean => {
+    const isRemote = ({ status, meta }: MemberInfo): boolean => {
       const its = status <= STATUS.suspect ? zoneOf(meta)?.name : undefined;
       return its !== undefined && its !== zone;
     };
-    abroad = new Set(zone === undefined ? [] : members.filter(isAbroad).map(({ name }) => name));
+    abroad = new Set(zone === undefined ? [] : members.filter(isRemote).map(({ name }) => name));
     return abroad;
   };
 }

@@ -2,7 +2,7 @@ import { networkInterfaces } from 'node:os';
 import { type Address, formatIp, isLoopback, parseIp, sameEndpoint, sameHost } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isWildcard } from '../input/checks.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, LOCAL_PORTS, parseHostPort } from '../input/resolve.ts';
 import type { HostSettings } from '../options.ts';
 
@@ -54,7 +54,7 @@ export function withName(settings: HostSettings, self: Address): HostSettings {
 export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
   if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };
   const ip = parseIp(advertise.host);
-  if (!ip) throw new HearsayError('ERR_CONFIG_INVALID', complaint('advertise', advertise.host, 'an IP address'));
+  if (!ip) throw new HearsayError('ERR_CONFIG_INVALID', invalidValue('advertise', advertise.host, 'an IP address'));
   return { ip, port: advertise.port === 0 ? bound.port : advertise.port };
 }
 

@@ -32,7 +32,7 @@ import { advertisedAddress, isSelf, withName } from './advertise.ts';
 import { CommandRunner } from './command-runner.ts';
 import { engineConfig } from './engine-config.ts';
 import { openTransport } from './open-transport.ts';
-import { Complaints } from './operator-warnings.ts';
+import { OperatorWarnings } from './operator-warnings.ts';
 import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
 import { joinFailed } from './targets.ts';
@@ -66,7 +66,7 @@ export class ClusterHost {
   #pool: SerfPool | undefined;
   #arenas: SharedArenas | undefined;
   #members: MemberList | undefined;
-  #complaints!: Complaints;
+  #operatorWarnings!: OperatorWarnings;
   readonly #outbox: EventOutbox;
   /** Events of the engine in this turn. */
   #events: GossipEvent[] = [];
@@ -104,7 +104,7 @@ export class ClusterHost {
       stream: (connection) => this.#driver.accept(connection),
       isMember: (ip) => this.#engine.isMemberHost(this.#now(), ip),
       error: (error) => this.#fail(error),
-      fault: (error) => this.#complaints.noteFault(error),
+      fault: (error) => this.#operatorWarnings.noteFault(error),
       unreachable: (to) => this.#driver.unreachable(to),
     };
     if (!preparePiscina(this.#settings.workerFile)) {
@@ -120,7 +120,7 @@ export class ClusterHost {
       this.#assertRunning();
       const self = advertisedAddress(this.#settings.advertise, bound, routed);
       const settings = withName(this.#settings, self);
-      this.#complaints = new Complaints(this.#sink, settings, self);
+      this.#operatorWarnings = new OperatorWarnings(this.#sink, settings, self);
       const resolve = (seeds: readonly string[]) =>
         findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
       const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
@@ -150,7 +150,7 @@ export class ClusterHost {
       const first = seeds && (await this.#firstJoin(settings, seeds, commands, requireJoin));
       this.#assertRunning();
       this.#hello = { name: settings.name, backend, packets, joined: first?.joined ?? 0 };
-      this.#complaints.begin();
+      this.#operatorWarnings.begin();
       return this.#hello;
     } catch (error) {
       await this.stop();
@@ -254,7 +254,7 @@ export class ClusterHost {
       connect: (to, timeoutMs, done) =>
         void this.#transport
           .connect(to, timeoutMs)
-          .catch((error: Error) => this.#complaints.noteStreamError(error))
+          .catch((error: Error) => this.#operatorWarnings.noteStreamError(error))
           .then(done),
       onEvent: (event) => this.#onEvent(event),
       wakeAt: (dueMs) => {
@@ -277,12 +277,13 @@ export class ClusterHost {
     this.#rejoiner?.onEvent(event);
     if (event.type === 'done') this.#commands?.onDone(event);
     else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
-      if (this.#complaints.wouldReport(event.member.name)) void this.#checkConflict(event);
-    } else if (this.#complaints.isNews(event)) this.#events.push(event);
+      if (this.#operatorWarnings.wouldReport(event.member.name)) void this.#checkConflict(event);
+    } else if (this.#operatorWarnings.isNews(event)) this.#events.push(event);
   }
 
   async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
-    if ((await this.#commands?.isConflictReal(event)) && this.#complaints.isNews(event)) this.#outbox.push([event]);
+    if ((await this.#commands?.isConflictReal(event)) && this.#operatorWarnings.isNews(event))
+      this.#outbox.push([event]);
   }
 
   /** In a Serf pool, the user state of a push/pull is Serf's. */
@@ -303,7 +304,7 @@ export class ClusterHost {
         turn: (step) => this.#driver.turn(step),
         prng: new Prng(rngSeed),
       },
-      () => this.#complaints.noteRefused(),
+      () => this.#operatorWarnings.noteRefused(),
     );
   }
 
@@ -317,13 +318,13 @@ export class ClusterHost {
         intervalMs: rejoinIntervalMs,
       },
       seeds.length > 0
-        ? { names: seeds, resolve, report: (outcome) => this.#complaints.noteSeeds(outcome) }
+        ? { names: seeds, resolve, report: (outcome) => this.#operatorWarnings.noteSeeds(outcome) }
         : undefined,
     );
   }
 
   #onTurnEnd(): void {
-    this.#complaints.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
+    this.#operatorWarnings.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
     this.#publishArenas();
     if (this.#events.length === 0) return;
     const events = this.#events;
@@ -353,7 +354,7 @@ export class ClusterHost {
     );
     this.#assertRunning();
     const { joined, problems, onlySelf } = outcome;
-    const { namesake } = this.#complaints;
+    const { namesake } = this.#operatorWarnings;
     // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
     if (namesake && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
       throw new HearsayError(
@@ -383,7 +384,7 @@ export class ClusterHost {
       packets,
       uptimeMs: this.#now(),
       ...statsOfEngine(this.#engine),
-      transport: { ...this.#transport.stats, faults: this.#complaints.faults },
+      transport: { ...this.#transport.stats, faults: this.#operatorWarnings.faults },
       events: { ...this.#outbox.stats },
     };
   }

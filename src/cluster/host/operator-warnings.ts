@@ -46,7 +46,7 @@ const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMisma
  * number of warnings depends on the kinds of problems, not on the number of packets. So strangers cannot fill
  * a log.
  */
-export class Complaints {
+export class OperatorWarnings {
   readonly #sink: HostSink;
   readonly #settings: HostSettings;
   readonly #self: Address;

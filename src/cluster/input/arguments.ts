@@ -6,7 +6,7 @@ import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, converted, type Forms, NUMBER } from '../../util/options.ts';
 import { META_BYTES_MAX } from '../../wire/constants.ts';
 import { dataProblem, isAbortSignal, isRecord, parseKey, parseTags, seedProblems } from './checks.ts';
-import { complaint } from './describe.ts';
+import { invalidValue } from './describe.ts';
 
 /**
  * Checks the arguments of a cluster's methods. Each function throws ERR_ARGUMENT_INVALID, which names the
@@ -27,7 +27,7 @@ export function dataArgument(field: string, data: unknown): Uint8Array {
 export function topicArgument(topic: unknown): string {
   const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
   if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
-  throw invalid(complaint('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
+  throw invalid(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
 }
 
 /** The bytes of a message or question, preceded by its topic if it has one. */
@@ -51,25 +51,26 @@ export function tagsArgument(tags: unknown): Uint8Array {
 export function targetArgument(field: string, target: unknown): string {
   const name = isRecord(target) ? target['name'] : target;
   if (typeof name !== 'string' || name === '')
-    throw invalid(complaint(field, target, 'a member, its name or its "ip:port"'));
+    throw invalid(invalidValue(field, target, 'a member, its name or its "ip:port"'));
   return name;
 }
 
 /** Names of members. */
 export function targetsArgument(field: string, targets: unknown): string[] {
-  if (!Array.isArray(targets)) throw invalid(complaint(field, targets, 'an array of members or names'));
+  if (!Array.isArray(targets)) throw invalid(invalidValue(field, targets, 'an array of members or names'));
   return targets.map((target, i) => targetArgument(`${field}[${i}]`, target));
 }
 
 export function functionArgument<T>(field: string, value: T): T {
   if (value === undefined || typeof value === 'function') return value;
-  throw invalid(complaint(field, value, 'a function, or undefined'));
+  throw invalid(invalidValue(field, value, 'a function, or undefined'));
 }
 
 /** A list with at least one seed. */
 export function seedsArgument(seeds: unknown): readonly string[] {
   const problems = seedProblems(seeds);
-  if (Array.isArray(seeds) && seeds.length === 0) problems.push(complaint('seeds', seeds, 'at least one "host:port"'));
+  if (Array.isArray(seeds) && seeds.length === 0)
+    problems.push(invalidValue('seeds', seeds, 'at least one "host:port"'));
   if (problems.length > 0) throw invalid(problems.join('; '));
   return [...(seeds as string[])];
 }
@@ -78,17 +79,17 @@ export function seedsArgument(seeds: unknown): readonly string[] {
 export function msArgument(field: string, value: unknown, fallback: number): number {
   if (value === undefined) return fallback;
   if (isIntegerWithin(value, 0, MS_MAX)) return value;
-  throw invalid(complaint(field, value, `a whole number of ms from 0 to ${MS_MAX}`));
+  throw invalid(invalidValue(field, value, `a whole number of ms from 0 to ${MS_MAX}`));
 }
 
 export function booleanArgument(field: string, value: unknown, fallback: boolean): boolean {
   if (value === undefined || typeof value === 'boolean') return value ?? fallback;
-  throw invalid(complaint(field, value, 'true or false'));
+  throw invalid(invalidValue(field, value, 'true or false'));
 }
 
 export function signalArgument(field: string, signal: unknown): AbortSignal | undefined {
   if (signal === undefined || isAbortSignal(signal)) return signal;
-  throw invalid(complaint(field, signal, 'an AbortSignal'));
+  throw invalid(invalidValue(field, signal, 'an AbortSignal'));
 }
 
 /** Options of events(). */
@@ -109,7 +110,7 @@ export function optionsArgument<K extends string>(
   forms: Forms<Record<K, unknown>>,
 ): Readonly<Partial<Record<K, unknown>>> {
   const known = Object.keys(forms);
-  if (!isRecord(options)) throw invalid(complaint('options', options, `an object with ${known.join(', ')}`));
+  if (!isRecord(options)) throw invalid(invalidValue('options', options, `an object with ${known.join(', ')}`));
   const unknown = unknownKeys('', options, known);
   if (unknown.length > 0) throw invalid(unknown.join('; '));
   return converted(options, forms) as Readonly<Partial<Record<K, unknown>>>;

@@ -2,7 +2,7 @@ import { isUint8Array } from 'node:util/types';
 import { parseIp } from '../../util/address.ts';
 import { describeText } from '../../util/printable.ts';
 import { encodeTags, type Tags } from '../../wire/tags.ts';
-import { complaint, describe } from './describe.ts';
+import { describe, invalidValue } from './describe.ts';
 import { parseHostPort } from './resolve.ts';
 
 /** Common checks of options and arguments. Each describes a problem as "field: expected ..., got ...". */
@@ -39,12 +39,12 @@ export function missingMethods(value: object, names: readonly string[]): string[
 
 /** The problems of a list of seeds. */
 export function seedProblems(seeds: unknown): string[] {
-  if (!Array.isArray(seeds)) return [complaint('seeds', seeds, 'an array of "host:port"')];
+  if (!Array.isArray(seeds)) return [invalidValue('seeds', seeds, 'an array of "host:port"')];
   return seeds.flatMap((seed: unknown, i) => {
     const field = `seeds[${i}]`;
-    if (typeof seed !== 'string') return [complaint(field, seed, '"host:port"')];
+    if (typeof seed !== 'string') return [invalidValue(field, seed, '"host:port"')];
     try {
-      if (parseHostPort(seed, 1, field).port === 0) return [complaint(field, seed, 'a port from 1 to 65535')];
+      if (parseHostPort(seed, 1, field).port === 0) return [invalidValue(field, seed, 'a port from 1 to 65535')];
     } catch (error) {
       return [(error as Error).message];
     }
@@ -56,15 +56,17 @@ export function seedProblems(seeds: unknown): string[] {
 export function dataProblem(field: string, data: unknown): string | undefined {
   if (typeof data === 'string' || isUint8Array(data)) return undefined;
   const advice = isRecord(data) || Array.isArray(data) ? '; use JSON.stringify for objects' : '';
-  return `${complaint(field, data, DATA_FORMS)}${advice}`;
+  return `${invalidValue(field, data, DATA_FORMS)}${advice}`;
 }
 
 /** Encodes tags as metadata, or returns the problem. */
 export function parseTags(tags: unknown): Uint8Array | string {
-  if (!isRecord(tags)) return complaint('tags', tags, "an object of texts such as { role: 'web' }");
+  if (!isRecord(tags)) return invalidValue('tags', tags, "an object of texts such as { role: 'web' }");
   const wrong = Object.entries(tags).filter(([, value]) => typeof value !== 'string');
   if (wrong.length === 0) return encodeTags(tags as Tags);
-  return wrong.map(([name, value]) => complaint(`tags.${describeText(name).slice(1, -1)}`, value, 'a text')).join('; ');
+  return wrong
+    .map(([name, value]) => invalidValue(`tags.${describeText(name).slice(1, -1)}`, value, 'a text'))
+    .join('; ');
 }
 
 /** The bytes of an encryption key, or the problem. The text never contains the key. */

@@ -12,6 +12,6 @@ export function describe(value: unknown): string {
 }
 
 /** The line that describes one problem. */
-export function complaint(field: string, value: unknown, expected: string): string {
+export function invalidValue(field: string, value: unknown, expected: string): string {
   return `${field}: expected ${expected}, got ${describe(value)}`;
 }

@@ -2,7 +2,7 @@ import type { LayerKind, LayerSetup } from '../../protocol/layer.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { isRecord } from './checks.ts';
-import { complaint } from './describe.ts';
+import { invalidValue } from './describe.ts';
 
 /** A program's own layer as plain data. The layer is created in the engine's thread. */
 export interface LayerModule {
@@ -45,18 +45,18 @@ export async function loadLayers(modules: readonly LayerModule[]): Promise<Layer
 }
 
 function kindProblems(field: string, kind: unknown): string[] {
-  if (!isRecord(kind)) return [complaint(`${field}: default export`, kind, '{ id, name, limits, create }')];
+  if (!isRecord(kind)) return [invalidValue(`${field}: default export`, kind, '{ id, name, limits, create }')];
   const problems: string[] = [];
   const { id, name, limits, create } = kind;
   if (!isIntegerWithin(id, ID_MIN, ID_MAX)) {
-    problems.push(complaint(`${field}.id`, id, `a whole number from ${ID_MIN} to ${ID_MAX}`));
+    problems.push(invalidValue(`${field}.id`, id, `a whole number from ${ID_MIN} to ${ID_MAX}`));
   }
-  if (typeof name !== 'string' || name === '') problems.push(complaint(`${field}.name`, name, 'a text'));
-  if (typeof create !== 'function') problems.push(complaint(`${field}.create`, create, 'a function'));
+  if (typeof name !== 'string' || name === '') problems.push(invalidValue(`${field}.name`, name, 'a text'));
+  if (typeof create !== 'function') problems.push(invalidValue(`${field}.create`, create, 'a function'));
   for (const [limit, max] of Object.entries(LIMITS)) {
     const value = isRecord(limits) ? limits[limit] : undefined;
     if (isIntegerWithin(value, 0, max) || (value === undefined && limit === 'ackBytes')) continue;
-    problems.push(complaint(`${field}.limits.${limit}`, value, `a whole number from 0 to ${max}`));
+    problems.push(invalidValue(`${field}.limits.${limit}`, value, `a whole number from 0 to ${max}`));
   }
   return problems;
 }

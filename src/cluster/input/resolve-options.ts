@@ -36,7 +36,7 @@ import {
   parseTags,
   seedProblems,
 } from './checks.ts';
-import { complaint, describe } from './describe.ts';
+import { describe, invalidValue } from './describe.ts';
 import type { LayerModule } from './layer-modules.ts';
 import { BACKENDS, OPTIONS, THREADS, TRANSPORTS } from './option-tables.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
@@ -132,7 +132,7 @@ class OptionReader {
   }
 
   #refuse(field: string, value: unknown, expected: string): void {
-    this.#problems.push(complaint(field, value, expected));
+    this.#problems.push(invalidValue(field, value, expected));
   }
 
   #hasProblem(field: string): boolean {
@@ -378,7 +378,7 @@ class OptionReader {
     const { signal, logger } = this.#given;
     if (signal !== undefined && !isAbortSignal(signal)) {
       const advice = isRecord(signal) && isAbortSignal(signal['signal']) ? '; pass controller.signal' : '';
-      this.#problems.push(`${complaint('signal', signal, 'an AbortSignal')}${advice}`);
+      this.#problems.push(`${invalidValue('signal', signal, 'an AbortSignal')}${advice}`);
     }
     if (logger === undefined || hasMethods(logger, LOGGER_METHODS)) return;
     const expected = `an object with the methods ${LOGGER_METHODS.join(', ')}`;

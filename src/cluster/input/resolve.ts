@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { parseAddressParts, parseIp } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { complaint } from './describe.ts';
+import { invalidValue } from './describe.ts';
 
 /** Default port of memberlist (protocol §2). */
 export const DEFAULT_PORT = 7946;
@@ -26,10 +26,10 @@ export function parseHostPort(text: string, defaultPort: number, field: string):
   if (!host) {
     throw new HearsayError(
       'ERR_ARGUMENT_INVALID',
-      complaint(field, text, '"host:port" with a port up to 65535 (IPv6 in brackets)'),
+      invalidValue(field, text, '"host:port" with a port up to 65535 (IPv6 in brackets)'),
     );
   }
-  if (isLinkLocal(host)) throw new HearsayError('ERR_ARGUMENT_INVALID', complaint(field, text, NOT_LINK_LOCAL));
+  if (isLinkLocal(host)) throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue(field, text, NOT_LINK_LOCAL));
   return { host, port };
 }
 

@@ -6,7 +6,7 @@ import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../util/
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../wire/label.ts';
 import { isAbortSignal, isRecord, parseKey, seedProblems } from '../input/checks.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). */
 export interface LeafOptions {
@@ -65,7 +65,7 @@ export function leafSettings(options: LeafOptions): LeafSettings {
   if (bind !== undefined) problems.push('bind: a leaf has only a `port`');
   if (zone !== undefined) problems.push('zone: only members have a zone; leave it out');
   const refuse = (field: string, expected: string): void => {
-    problems.push(complaint(field, given[field], expected));
+    problems.push(invalidValue(field, given[field], expected));
   };
   const { seeds, port = 0, name, keys = [], label = '', requireJoin = false, signal, unref = false } = given;
   if (role !== 'leaf') refuse('role', "'leaf', or no role for a member (what a member does goes into `tags`)");

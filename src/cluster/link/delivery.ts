@@ -4,7 +4,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, BOOLEAN, choice } from '../../util/options.ts';
 import type { TopicOptions } from '../features/topics.ts';
 import { booleanArgument, framedArgument, optionsArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 
 export interface BroadcastOptions extends TopicOptions {
   /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
@@ -28,7 +28,7 @@ export function broadcastArguments(data: unknown, options: BroadcastOptions): [U
   const forms = { ack: BOOLEAN, order: choice(['none', 'sender']), topic: AS_IS };
   const { ack, order = 'none', topic } = optionsArgument(options, forms);
   if (order !== 'none' && order !== 'sender')
-    throw new HearsayError('ERR_ARGUMENT_INVALID', complaint('order', order, 'none, sender'));
+    throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('order', order, 'none, sender'));
   const wantsReport = booleanArgument('ack', ack, true);
   return [
     framedArgument('data', data, topic),

@@ -6,22 +6,22 @@ import { hmac } from '../../wire/crypto.ts';
 import { idOf } from '../broadcast/id.ts';
 import { Channel, LETTERS_MAX } from './channel.ts';
 import {
-  BEAT,
-  encodeGuest,
+  encodeLeafMessage,
   encodeLetter,
-  GUEST,
-  type GuestMessage,
+  HEARTBEAT,
+  LEAF_MESSAGE,
   LETTER,
+  type LeafMessage,
   type Letter,
   PULSE_IDS_MAX,
   parseLetter,
   REFUSED,
 } from './message.ts';
-import { Patience } from './retransmit-timeout.ts';
-import { letterOf, NewsLog } from './update-log.ts';
+import { RetransmitTimeout } from './retransmit-timeout.ts';
+import { letterOf, UpdateLog } from './update-log.ts';
 
 /** Most leaves of one core member. Others are sent on to another one. */
-export const GUESTS_MAX = 4096;
+export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf beats every 2 s. After three missing beats it is gone. */
 export const LEASE_MS = 6000;
 /** Broadcasts that a leaf has asked for and that are not on their way yet. */
@@ -29,19 +29,19 @@ export const WANTED_MAX = 1024;
 /** How often leases are checked. */
 const SWEEP_MS = 1000;
 /** Longest letter of a leaf. */
-export const GUEST_LETTER_BYTES_MAX = 70_000;
+export const LEAF_FRAME_BYTES_MAX = 70_000;
 /** A cookie is valid for one to two of these periods, ms. */
 const COOKIE_MS = 30_000;
 /** Letters that are sent in one turn. The rest follows in the next one. */
 const LETTERS_PER_TURN = 256;
 
-export interface Guest {
+export interface AttachedLeaf {
   readonly name: string;
   /** A random number of the leaf's process, and one of its attempt to attach. */
   readonly life: number;
   readonly attempt: number;
   /** It has got the broadcasts up to this number of the log from other core members. */
-  readonly knownNews: number;
+  readonly knownUpdates: number;
   readonly session: number;
   readonly address: MemberRef;
   readonly channel: Channel;
@@ -55,10 +55,10 @@ export interface Guest {
   readonly farewells: (() => void)[];
 }
 
-export interface GuestHost {
+export interface AttachedLeafHost {
   /** A leaf has attached to this member, or has gone. */
   changed(nowMs: number, name: string, isHere: boolean): void;
-  letter(nowMs: number, guest: Guest, letter: Letter): void;
+  letter(nowMs: number, leaf: AttachedLeaf, letter: Letter): void;
   /** Addresses of other core members for this leaf, encoded. */
   places(name: string): Uint8Array;
 }
@@ -67,15 +67,15 @@ export interface GuestHost {
  * The leaves that are attached to this member. A forged address costs nothing: a leaf has to repeat a cookie
  * that was sent to it.
  */
-export class Guests {
+export class AttachedLeaves {
   readonly #port: LayerPort;
-  readonly #host: GuestHost;
-  readonly #bySession = new Map<number, Guest>();
-  readonly #byName = new Map<string, Guest>();
-  readonly #byAddress = new Map<string, Guest>();
-  readonly #log = new NewsLog();
+  readonly #host: AttachedLeafHost;
+  readonly #bySession = new Map<number, AttachedLeaf>();
+  readonly #byName = new Map<string, AttachedLeaf>();
+  readonly #byAddress = new Map<string, AttachedLeaf>();
+  readonly #log = new UpdateLog();
   /** Leaves that have not got all broadcasts. */
-  readonly #behind = new Set<Guest>();
+  readonly #behind = new Set<AttachedLeaf>();
   #secret: Uint8Array | undefined;
   /** A random number of this process. A leaf may find us at two addresses, and recognizes us. */
   #life: number | undefined;
@@ -86,7 +86,7 @@ export class Guests {
   dueMs = Number.POSITIVE_INFINITY;
 
   /** Without a secret one is drawn from the port, which is good enough only for simulations. */
-  constructor(port: LayerPort, host: GuestHost, secret: Uint8Array | undefined) {
+  constructor(port: LayerPort, host: AttachedLeafHost, secret: Uint8Array | undefined) {
     this.#port = port;
     this.#host = host;
     this.#secret = secret;
@@ -100,82 +100,82 @@ export class Guests {
     return this.#byName.keys();
   }
 
-  find(name: string): Guest | undefined {
+  find(name: string): AttachedLeaf | undefined {
     return this.#byName.get(name);
   }
 
   /** Calls `done` when the session of a leaf ends, or at once when it is over. */
   whenGone(session: number, done: () => void): void {
-    const guest = this.#bySession.get(session);
-    if (guest) guest.farewells.push(done);
+    const leaf = this.#bySession.get(session);
+    if (leaf) leaf.farewells.push(done);
     else done();
   }
 
-  receive(nowMs: number, from: MemberRef, message: GuestMessage): void {
-    if (message.kind === GUEST.hello) {
+  receive(nowMs: number, from: MemberRef, message: LeafMessage): void {
+    if (message.kind === LEAF_MESSAGE.hello) {
       this.#hello(nowMs, from, message);
       return;
     }
-    const guest = this.#bySession.get(message.number);
-    if (guest === undefined || !sameEndpoint(guest.address.address, from.address)) {
+    const leaf = this.#bySession.get(message.number);
+    if (leaf === undefined || !sameEndpoint(leaf.address.address, from.address)) {
       // Its address may have changed. It attaches again, which proves the new one.
-      if (message.kind === GUEST.beat) this.#port.send(from, encodeGuest(GUEST.gone, message.number, []), BARE);
+      if (message.kind === LEAF_MESSAGE.beat)
+        this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.gone, message.number, []), BARE);
       else this.#port.refuse();
       return;
     }
-    guest.heardMs = nowMs;
-    if (message.kind === GUEST.beat) this.#beat(nowMs, guest, message);
-    else if (message.kind === GUEST.got) guest.channel.onGot(nowMs, message);
-    else if (message.kind === GUEST.bye) this.#end(nowMs, guest);
-    else if (message.kind !== GUEST.part || !guest.channel.onPart(nowMs, message)) this.#port.refuse();
-    this.#plan(guest);
+    leaf.heardMs = nowMs;
+    if (message.kind === LEAF_MESSAGE.beat) this.#beat(nowMs, leaf, message);
+    else if (message.kind === LEAF_MESSAGE.got) leaf.channel.onGot(nowMs, message);
+    else if (message.kind === LEAF_MESSAGE.bye) this.#end(nowMs, leaf);
+    else if (message.kind !== LEAF_MESSAGE.part || !leaf.channel.onPart(nowMs, message)) this.#port.refuse();
+    this.#plan(leaf);
   }
 
   /** Sends a letter to a leaf. `done` learns whether it has arrived. */
-  post(nowMs: number, guest: Guest, letter: Uint8Array, done?: (isThere: boolean) => void): void {
-    if (guest.channel.size >= 2 * LETTERS_MAX) {
+  post(nowMs: number, leaf: AttachedLeaf, letter: Uint8Array, done?: (isThere: boolean) => void): void {
+    if (leaf.channel.size >= 2 * LETTERS_MAX) {
       this.#port.refuse();
       done?.(false);
       return;
     }
-    guest.channel.post(nowMs, letter, (isThere) => {
+    leaf.channel.post(nowMs, letter, (isThere) => {
       done?.(isThere);
-      if (!isThere) this.#end(nowMs, guest);
-      else if (guest.wanted.length > 0 || (guest.isEager && guest.sent < this.#log.last))
-        this.#fallBehind(nowMs, guest);
+      if (!isThere) this.#end(nowMs, leaf);
+      else if (leaf.wanted.length > 0 || (leaf.isEager && leaf.sent < this.#log.last)) this.#fallBehind(nowMs, leaf);
     });
-    this.#plan(guest);
+    this.#plan(leaf);
   }
 
   /** Passes a broadcast on to the leaves. */
-  addNews(nowMs: number, life: number, count: number, origin: string, data: Uint8Array): void {
+  addUpdate(nowMs: number, life: number, count: number, origin: string, data: Uint8Array): void {
     this.#log.add({ atMs: nowMs, life, count, origin, data });
     this.dueMs = Math.min(this.dueMs, this.#log.dueMs);
-    for (const guest of this.#bySession.values()) if (guest.isEager) this.#behind.add(guest);
+    for (const leaf of this.#bySession.values()) if (leaf.isEager) this.#behind.add(leaf);
     this.#passOn(nowMs);
   }
 
   /** A leaf lacks these broadcasts. */
-  repeat(nowMs: number, guest: Guest, { fields }: Letter): void {
-    while (!fields.isAtEnd && guest.wanted.length < WANTED_MAX) {
+  repeat(nowMs: number, leaf: AttachedLeaf, { fields }: Letter): void {
+    while (!fields.isAtEnd && leaf.wanted.length < WANTED_MAX) {
       const number = this.#log.numberOf(idOf(fields.word(), fields.word()));
-      if (number !== undefined) guest.wanted.push(number);
+      if (number !== undefined) leaf.wanted.push(number);
     }
-    this.#fallBehind(nowMs, guest);
+    this.#fallBehind(nowMs, leaf);
   }
 
   tick(nowMs: number): void {
     if (nowMs >= this.#sweepMs) this.#sweep(nowMs);
     this.#log.forget(nowMs);
     this.dueMs = Math.min(this.#sweepMs, this.#log.dueMs);
-    for (const guest of this.#bySession.values()) {
-      if (guest.channel.dueMs <= nowMs) guest.channel.tick(nowMs);
-      this.#plan(guest);
+    for (const leaf of this.#bySession.values()) {
+      if (leaf.channel.dueMs <= nowMs) leaf.channel.tick(nowMs);
+      this.#plan(leaf);
     }
     this.#passOn(nowMs);
   }
 
-  #hello(nowMs: number, from: MemberRef, message: GuestMessage): void {
+  #hello(nowMs: number, from: MemberRef, message: LeafMessage): void {
     const [life, attempt, awayMs] = [message.word(0), message.word(1), message.word(2)];
     const nameBytes = message.after(3);
     const name = textOf(nameBytes);
@@ -190,7 +190,7 @@ export class Guests {
     if (!isProven) {
       // Drawn only now, so that leaves change nothing in the histories of simulations without them.
       this.#life ??= Math.floor(this.#port.random() * 2 ** 32);
-      this.#port.send(from, encodeGuest(GUEST.proof, this.#cookie(address, period), [this.#life]), BARE);
+      this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.proof, this.#cookie(address, period), [this.#life]), BARE);
       return;
     }
     const namesake = this.#byName.get(name);
@@ -201,11 +201,11 @@ export class Guests {
       return;
     }
     if (namesake && namesake.life !== life) this.#refuse(from, life, REFUSED.nameTaken);
-    else if (this.size >= GUESTS_MAX && !known && !namesake) this.#refuse(from, life, REFUSED.full);
+    else if (this.size >= ATTACHED_LEAVES_MAX && !known && !namesake) this.#refuse(from, life, REFUSED.full);
     else {
       if (known) this.#end(nowMs, known);
       if (namesake && namesake !== known) this.#end(nowMs, namesake);
-      this.#add(nowMs, from, address, { name, life, attempt, knownNews: this.#log.before(nowMs - awayMs) });
+      this.#add(nowMs, from, address, { name, life, attempt, knownUpdates: this.#log.before(nowMs - awayMs) });
     }
   }
 
@@ -213,7 +213,7 @@ export class Guests {
     nowMs: number,
     from: MemberRef,
     address: string,
-    who: Pick<Guest, 'name' | 'life' | 'attempt' | 'knownNews'>,
+    who: Pick<AttachedLeaf, 'name' | 'life' | 'attempt' | 'knownUpdates'>,
   ): void {
     const session = this.#numberOf(`session ${address} ${who.attempt} ${nowMs}`);
     this.#port.vouch(from);
@@ -223,14 +223,14 @@ export class Guests {
         send: (body) => this.#port.send(from, body, BARE),
         take: (now, bytes) => {
           const letter = parseLetter(bytes);
-          if (letter) this.#host.letter(now, guest, letter);
+          if (letter) this.#host.letter(now, leaf, letter);
           else this.#port.refuse();
         },
       },
-      new Patience(),
-      GUEST_LETTER_BYTES_MAX,
+      new RetransmitTimeout(),
+      LEAF_FRAME_BYTES_MAX,
     );
-    const guest: Guest = {
+    const leaf: AttachedLeaf = {
       ...who,
       session,
       address: from,
@@ -241,97 +241,97 @@ export class Guests {
       wanted: [],
       farewells: [],
     };
-    this.#bySession.set(session, guest);
-    this.#byName.set(who.name, guest);
-    this.#byAddress.set(address, guest);
+    this.#bySession.set(session, leaf);
+    this.#byName.set(who.name, leaf);
+    this.#byAddress.set(address, leaf);
     if (!Number.isFinite(this.#sweepMs)) this.#sweepMs = nowMs + SWEEP_MS;
     this.dueMs = Math.min(this.dueMs, this.#sweepMs);
-    this.#welcome(guest);
+    this.#welcome(leaf);
     this.#host.changed(nowMs, who.name, true);
   }
 
-  #welcome({ address, session, knownNews }: Guest): void {
-    this.#port.send(address, encodeGuest(GUEST.welcome, session, [knownNews]), BARE);
+  #welcome({ address, session, knownUpdates }: AttachedLeaf): void {
+    this.#port.send(address, encodeLeafMessage(LEAF_MESSAGE.welcome, session, [knownUpdates]), BARE);
   }
 
   #refuse(to: MemberRef, life: number, why: number): void {
     this.#port.refuse();
-    this.#port.send(to, encodeGuest(GUEST.refused, life, [why]), BARE);
+    this.#port.send(to, encodeLeafMessage(LEAF_MESSAGE.refused, life, [why]), BARE);
   }
 
-  #beat(nowMs: number, guest: Guest, message: GuestMessage): void {
+  #beat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
     const flags = message.word(1);
-    const isEager = (flags & BEAT.eager) !== 0;
+    const isEager = (flags & HEARTBEAT.eager) !== 0;
     // What came before it asked, it learns from the ids.
-    if (isEager && !guest.isEager) guest.sent = this.#log.last;
+    if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
     // An earlier beat may arrive after this one.
-    guest.isEager ||= isEager;
+    leaf.isEager ||= isEager;
     let position = this.#log.last;
     const ids: number[] = [];
-    if ((flags & BEAT.ids) !== 0) {
+    if ((flags & HEARTBEAT.ids) !== 0) {
       position = Math.min(position, Math.max(message.word(0), this.#log.first - 1));
       while (position < this.#log.last && ids.length < 2 * PULSE_IDS_MAX) {
         const news = this.#log.at(++position);
-        if (news && news.origin !== guest.name) ids.push(news.life, news.count);
+        if (news && news.origin !== leaf.name) ids.push(news.life, news.count);
       }
     }
-    this.#port.send(guest.address, encodeGuest(GUEST.pulse, guest.session, [position, ...ids]), BARE);
-    if ((flags & BEAT.places) !== 0)
-      this.post(nowMs, guest, encodeLetter(LETTER.places, 0, this.#host.places(guest.name)));
+    this.#port.send(leaf.address, encodeLeafMessage(LEAF_MESSAGE.pulse, leaf.session, [position, ...ids]), BARE);
+    if ((flags & HEARTBEAT.places) !== 0)
+      this.post(nowMs, leaf, encodeLetter(LETTER.places, 0, this.#host.places(leaf.name)));
   }
 
-  #fallBehind(nowMs: number, guest: Guest): void {
-    this.#behind.add(guest);
+  #fallBehind(nowMs: number, leaf: AttachedLeaf): void {
+    this.#behind.add(leaf);
     this.dueMs = nowMs;
   }
 
   /** Sends broadcasts to the leaves that have not got them. */
   #passOn(nowMs: number): void {
     let left = LETTERS_PER_TURN;
-    for (const guest of this.#behind) {
-      while (left > 0 && guest.channel.size < LETTERS_MAX) {
-        const number = guest.wanted.shift() ?? this.#next(guest);
+    for (const leaf of this.#behind) {
+      while (left > 0 && leaf.channel.size < LETTERS_MAX) {
+        const number = leaf.wanted.shift() ?? this.#next(leaf);
         if (number === undefined) break;
         const news = this.#log.at(number);
-        if (news === undefined || news.origin === guest.name) continue;
-        this.post(nowMs, guest, letterOf(news));
+        if (news === undefined || news.origin === leaf.name) continue;
+        this.post(nowMs, leaf, letterOf(news));
         left--;
       }
       if (left === 0) break;
-      this.#behind.delete(guest);
+      this.#behind.delete(leaf);
     }
     if (this.#behind.size > 0) this.dueMs = nowMs + 1;
   }
 
   /** Number of the next broadcast for a leaf that gets all of them. */
-  #next(guest: Guest): number | undefined {
-    if (!guest.isEager || guest.sent >= this.#log.last) return undefined;
-    guest.sent = Math.max(guest.sent + 1, this.#log.first);
-    return guest.sent;
+  #next(leaf: AttachedLeaf): number | undefined {
+    if (!leaf.isEager || leaf.sent >= this.#log.last) return undefined;
+    leaf.sent = Math.max(leaf.sent + 1, this.#log.first);
+    return leaf.sent;
   }
 
   #sweep(nowMs: number): void {
     // When the timer is late, this process was busy, and beats may wait in the socket.
     const isLate = !this.#wasLate && nowMs - this.#sweepMs > SWEEP_MS;
     this.#wasLate = isLate;
-    for (const guest of isLate ? [] : this.#bySession.values())
-      if (nowMs - guest.heardMs >= LEASE_MS) this.#end(nowMs, guest);
+    for (const leaf of isLate ? [] : this.#bySession.values())
+      if (nowMs - leaf.heardMs >= LEASE_MS) this.#end(nowMs, leaf);
     this.#sweepMs = this.size > 0 ? nowMs + SWEEP_MS : Number.POSITIVE_INFINITY;
   }
 
-  #end(nowMs: number, guest: Guest): void {
-    if (!this.#bySession.delete(guest.session)) return;
-    this.#byName.delete(guest.name);
-    this.#byAddress.delete(formatAddress(guest.address.address));
-    this.#behind.delete(guest);
-    guest.channel.close();
-    this.#port.dismiss(guest.address);
-    this.#host.changed(nowMs, guest.name, false);
-    for (const farewell of guest.farewells) farewell();
+  #end(nowMs: number, leaf: AttachedLeaf): void {
+    if (!this.#bySession.delete(leaf.session)) return;
+    this.#byName.delete(leaf.name);
+    this.#byAddress.delete(formatAddress(leaf.address.address));
+    this.#behind.delete(leaf);
+    leaf.channel.close();
+    this.#port.dismiss(leaf.address);
+    this.#host.changed(nowMs, leaf.name, false);
+    for (const farewell of leaf.farewells) farewell();
   }
 
-  #plan(guest: Guest): void {
-    this.dueMs = Math.min(this.dueMs, guest.channel.dueMs);
+  #plan(leaf: AttachedLeaf): void {
+    this.dueMs = Math.min(this.dueMs, leaf.channel.dueMs);
   }
 
   #cookie(address: string, period: number): number {

@@ -1,6 +1,6 @@
 import { concatBytes } from '../../util/bytes.ts';
-import { encodeGuest, GUEST, type GuestMessage } from './message.ts';
-import type { Patience } from './retransmit-timeout.ts';
+import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from './message.ts';
+import type { RetransmitTimeout } from './retransmit-timeout.ts';
 
 /** Bytes of a letter in one packet. */
 const PART_BYTES = 1200;
@@ -57,7 +57,7 @@ export interface ChannelPort {
 export class Channel {
   readonly #session: number;
   readonly #port: ChannelPort;
-  readonly #patience: Patience;
+  readonly #timeout: RetransmitTimeout;
   /** Longest letter from the other side. */
   readonly #bytesMax: number;
   readonly #outgoing = new Map<number, Outgoing>();
@@ -69,10 +69,10 @@ export class Channel {
   /** When tick() is due. */
   dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(session: number, port: ChannelPort, patience: Patience, bytesMax: number) {
+  constructor(session: number, port: ChannelPort, timeout: RetransmitTimeout, bytesMax: number) {
     this.#session = session;
     this.#port = port;
-    this.#patience = patience;
+    this.#timeout = timeout;
     this.#bytesMax = bytesMax;
   }
 
@@ -101,29 +101,29 @@ export class Channel {
   }
 
   /** The other side has sent a part of a letter. Returns false when it makes no sense or there is no room. */
-  onPart(nowMs: number, message: GuestMessage): boolean {
+  onPart(nowMs: number, message: LeafMessage): boolean {
     const number = message.word(0);
     const place = message.word(1);
     const [index, count] = [place & 0xffff, place >>> 16];
     const isKnown = number <= this.#arrived || this.#ahead?.has(number) === true;
     const letter = isKnown ? undefined : this.#add(number, index, count, message.after(2));
     if (letter === false) return false;
-    this.#port.send(encodeGuest(GUEST.got, this.#session, [number, index]));
+    this.#port.send(encodeLeafMessage(LEAF_MESSAGE.got, this.#session, [number, index]));
     if (letter) this.#port.take(nowMs, letter);
     return true;
   }
 
   /** The other side has got a part. */
-  onGot(nowMs: number, message: GuestMessage): void {
+  onGot(nowMs: number, message: LeafMessage): void {
     const letter = this.#outgoing.get(message.word(0));
     const index = message.word(1);
     if (letter === undefined || letter.got[index] === 1) {
-      this.#patience.noteSecond();
+      this.#timeout.noteSecond();
       return;
     }
     if (index >= letter.next) return;
     letter.got[index] = 1;
-    this.#patience.note(nowMs - letter.sentMs, letter.attempts > 0);
+    this.#timeout.note(nowMs - letter.sentMs, letter.attempts > 0);
     letter.attempts = 0;
     while (letter.got[letter.first] === 1) letter.first++;
     if (letter.first === letter.count) this.#end(letter, true);
@@ -152,13 +152,15 @@ export class Channel {
   #proceed(nowMs: number, letter: Outgoing): void {
     if (letter.next > 0 && letter.next < Math.min(letter.count, letter.first + WINDOW)) letter.sentMs = nowMs;
     while (letter.next < Math.min(letter.count, letter.first + WINDOW)) this.#sendPart(letter, letter.next++);
-    letter.dueMs = nowMs + Math.min(REPEAT_MS_MAX, this.#patience.waitMs(REPEAT_MS) * 2 ** letter.attempts);
+    letter.dueMs = nowMs + Math.min(REPEAT_MS_MAX, this.#timeout.waitMs(REPEAT_MS) * 2 ** letter.attempts);
     this.dueMs = Math.min(this.dueMs, letter.dueMs);
   }
 
   #sendPart({ number, count, data }: Outgoing, index: number): void {
     const bytes = data.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
-    this.#port.send(encodeGuest(GUEST.part, this.#session, [number, (index | (count << 16)) >>> 0], bytes));
+    this.#port.send(
+      encodeLeafMessage(LEAF_MESSAGE.part, this.#session, [number, (index | (count << 16)) >>> 0], bytes),
+    );
   }
 
   #end(letter: Outgoing, isThere: boolean): void {

@@ -3,7 +3,7 @@ import { type Address, socketHost } from '../../util/address.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { countOf, idOf, lifeOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
-import { type Guest, Guests } from './attached-leaves.ts';
+import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
 import {
@@ -14,7 +14,7 @@ import {
   LETTER,
   type Letter,
   OUTCOME,
-  parseGuest,
+  parseLeafMessage,
   SUBJECT,
   textField,
   words,
@@ -70,11 +70,11 @@ export const leaves: LayerKind<LeavesOptions | undefined> = {
 
 class Leaves implements Layer {
   readonly #port: LayerPort;
-  readonly #guests: Guests;
+  readonly #leaves: AttachedLeaves;
   readonly #directory: Directory;
   readonly #calls: Calls;
   /** The questions that the program has, by their numbers, the oldest first. */
-  readonly #questions = new Map<number, { readonly guest: Guest; readonly question: number }>();
+  readonly #questions = new Map<number, { readonly leaf: AttachedLeaf; readonly question: number }>();
   #lastQuestion = 0;
   #nowMs = 0;
 
@@ -83,10 +83,10 @@ class Leaves implements Layer {
     this.#directory = new Directory(port);
     const host = {
       changed: (nowMs: number, name: string, isHere: boolean) => this.#directory.noteOwn(nowMs, name, isHere),
-      letter: (nowMs: number, guest: Guest, letter: Letter) => this.#onLetter(nowMs, guest, letter),
+      letter: (nowMs: number, leaf: AttachedLeaf, letter: Letter) => this.#onLetter(nowMs, leaf, letter),
       places: (name: string) => this.#places(name),
     };
-    this.#guests = new Guests(port, host, secret);
+    this.#leaves = new AttachedLeaves(port, host, secret);
     this.#calls = new Calls(port, (nowMs, subject, fields, done) => {
       if (subject === SUBJECT.find) done(concatBytes(this.#directory.coresOf(nowMs, fields.text()).map(textField)));
       else if (subject === SUBJECT.deliver)
@@ -96,14 +96,14 @@ class Leaves implements Layer {
   }
 
   get dueMs(): number | undefined {
-    const dueMs = Math.min(this.#guests.dueMs, this.#directory.dueMs, this.#calls.dueMs);
+    const dueMs = Math.min(this.#leaves.dueMs, this.#directory.dueMs, this.#calls.dueMs);
     return Number.isFinite(dueMs) ? dueMs : undefined;
   }
 
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
     this.#nowMs = nowMs;
-    const message = parseGuest(body);
-    if (message) this.#guests.receive(nowMs, from, message);
+    const message = parseLeafMessage(body);
+    if (message) this.#leaves.receive(nowMs, from, message);
     else if (from.name === '') this.#port.refuse();
     else {
       const fields = new Fields(body.subarray(1));
@@ -119,12 +119,12 @@ class Leaves implements Layer {
   }
 
   broadcastArrived(nowMs: number, id: string, origin: string, data: Uint8Array): void {
-    this.#guests.addNews(nowMs, lifeOf(id), countOf(id), origin, data);
+    this.#leaves.addUpdate(nowMs, lifeOf(id), countOf(id), origin, data);
   }
 
   command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
     this.#nowMs = nowMs;
-    if (name === 'count') answer(this.#guests.size);
+    if (name === 'count') answer(this.#leaves.size);
     else if (name === 'find') this.#find(nowMs, args as string, answer);
     else if (name === 'send') {
       const { to, data } = args as LeafMail;
@@ -135,34 +135,34 @@ class Leaves implements Layer {
       this.#onAnswer(nowMs, args as LeafAnswer);
       answer(undefined);
     } else if (name === 'asker') answer(this.#askerOf(args as number));
-    else if (name === 'gone') this.#guests.whenGone(args as number, () => answer(undefined));
+    else if (name === 'gone') this.#leaves.whenGone(args as number, () => answer(undefined));
     else answer(new Error(`there is no command ${name}`));
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    for (const part of [this.#guests, this.#directory, this.#calls]) if (nowMs >= part.dueMs) part.tick(nowMs);
+    for (const part of [this.#leaves, this.#directory, this.#calls]) if (nowMs >= part.dueMs) part.tick(nowMs);
   }
 
-  #onLetter(nowMs: number, guest: Guest, letter: Letter): void {
+  #onLetter(nowMs: number, leaf: AttachedLeaf, letter: Letter): void {
     const { type, question, fields } = letter;
-    const answer = (isDone: boolean, data: Uint8Array): void => this.#answer(guest, question, isDone, data);
-    if (type === LETTER.want) this.#guests.repeat(nowMs, guest, letter);
-    else if (type === LETTER.broadcast) this.#broadcast(guest, fields, answer);
+    const answer = (isDone: boolean, data: Uint8Array): void => this.#answer(leaf, question, isDone, data);
+    if (type === LETTER.want) this.#leaves.repeat(nowMs, leaf, letter);
+    else if (type === LETTER.broadcast) this.#broadcast(leaf, fields, answer);
     else if (type === LETTER.send) {
       const to = fields.text();
-      this.#send(nowMs, to, guest.name, fields.rest(), (isThere) =>
+      this.#send(nowMs, to, leaf.name, fields.rest(), (isThere) =>
         answer(isThere, bytesOf(isThere ? '' : unknown(to))),
       );
     } else if (type === LETTER.find)
       this.#find(nowMs, fields.text(), (cores) => answer(true, concatBytes(cores.map(textField))));
-    else if (type === LETTER.ask) this.#ask(guest, question, fields.rest());
+    else if (type === LETTER.ask) this.#ask(leaf, question, fields.rest());
     else this.#port.refuse();
   }
 
-  #broadcast(guest: Guest, fields: Fields, answer: (isDone: boolean, data: Uint8Array) => void): void {
+  #broadcast(leaf: AttachedLeaf, fields: Fields, answer: (isDone: boolean, data: Uint8Array) => void): void {
     const id = idOf(fields.word(), fields.word());
-    const request = { data: fields.rest().slice(), wantsReport: true, leaf: { id, name: guest.name } };
+    const request = { data: fields.rest().slice(), wantsReport: true, leaf: { id, name: leaf.name } };
     this.#port.callLayer('broadcast', 'send', request, (result) => {
       if (result instanceof Error) answer(false, bytesOf(result.message));
       else {
@@ -173,42 +173,42 @@ class Leaves implements Layer {
   }
 
   /** Passes a question on to the program. */
-  #ask(guest: Guest, question: number, text: Uint8Array): void {
+  #ask(leaf: AttachedLeaf, question: number, text: Uint8Array): void {
     for (const oldest of this.#questions.keys()) {
       if (this.#questions.size < QUESTIONS_MAX) break;
       this.#questions.delete(oldest);
       this.#port.refuse();
     }
     const number = ++this.#lastQuestion;
-    this.#questions.set(number, { guest, question });
+    this.#questions.set(number, { leaf, question });
     const event = new Uint8Array(8 + text.length);
     new DataView(event.buffer).setFloat64(0, number, true);
     event.set(text, 8);
-    this.#port.emit(event, { name: guest.name, address: guest.address.address });
+    this.#port.emit(event, { name: leaf.name, address: leaf.address.address });
   }
 
   /** undefined: it has gone. */
   #askerOf(question: number): Asker | undefined {
-    const guest = this.#questions.get(question)?.guest;
-    return guest && { session: guest.session, name: guest.name, host: socketHost(guest.address.address.ip) };
+    const leaf = this.#questions.get(question)?.leaf;
+    return leaf && { session: leaf.session, name: leaf.name, host: socketHost(leaf.address.address.ip) };
   }
 
   #onAnswer(nowMs: number, { question, outcome, data }: LeafAnswer): void {
     const asked = this.#questions.get(question);
     this.#questions.delete(question);
-    if (asked) this.#answer(asked.guest, asked.question, outcome === OUTCOME.done, data, nowMs);
+    if (asked) this.#answer(asked.leaf, asked.question, outcome === OUTCOME.done, data, nowMs);
   }
 
-  #answer(guest: Guest, question: number, isDone: boolean, data: Uint8Array, nowMs = this.#nowMs): void {
+  #answer(leaf: AttachedLeaf, question: number, isDone: boolean, data: Uint8Array, nowMs = this.#nowMs): void {
     // It may have gone in the meantime.
-    if (this.#guests.find(guest.name) !== guest) return;
+    if (this.#leaves.find(leaf.name) !== leaf) return;
     const outcome = Uint8Array.of(isDone ? OUTCOME.done : OUTCOME.failed);
-    this.#guests.post(nowMs, guest, encodeLetter(LETTER.answer, question, outcome, data));
+    this.#leaves.post(nowMs, leaf, encodeLetter(LETTER.answer, question, outcome, data));
   }
 
   /** Sends a message to the program of a member or a leaf, wherever it is. */
   #send(nowMs: number, to: string, from: string, data: Uint8Array, done: (isThere: boolean) => void): void {
-    if (to === this.#port.self.name || this.#guests.find(to)) {
+    if (to === this.#port.self.name || this.#leaves.find(to)) {
       this.#deliver(nowMs, to, from, data, done);
       return;
     }
@@ -235,11 +235,11 @@ class Leaves implements Layer {
 
   /** Gives a message to our program, or to a leaf that is attached here. */
   #deliver(nowMs: number, to: string, from: string, data: Uint8Array, done: (isThere: boolean) => void): void {
-    const guest = this.#guests.find(to);
+    const leaf = this.#leaves.find(to);
     if (to === this.#port.self.name) {
       this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
       done(true);
-    } else if (guest) this.#guests.post(nowMs, guest, encodeLetter(LETTER.message, 0, textField(from), data), done);
+    } else if (leaf) this.#leaves.post(nowMs, leaf, encodeLetter(LETTER.message, 0, textField(from), data), done);
     else done(false);
   }
 

@@ -20,7 +20,7 @@ export const LEAVES_LAYER = 7;
  *   got      session | letter, index
  *   bye      session
  */
-export const GUEST = {
+export const LEAF_MESSAGE = {
   hello: 0,
   proof: 1,
   welcome: 2,
@@ -32,14 +32,14 @@ export const GUEST = {
   got: 8,
   bye: 9,
 } as const;
-const GUEST_MAX = GUEST.bye;
+const LEAF_MESSAGE_MAX = LEAF_MESSAGE.bye;
 /** How many words a message has at least, by its kind. */
 const WORDS: readonly number[] = [3, 1, 1, 1, 2, 1, 0, 2, 2, 0];
 
 /** Why a core member does not take a leaf. */
 export const REFUSED = { full: 0, nameTaken: 1 } as const;
 
-export const BEAT = {
+export const HEARTBEAT = {
   /** "Send me all broadcasts." Only one of the core members does this. */
   eager: 1,
   /** "Tell me the ids of the latest broadcasts." */
@@ -53,7 +53,7 @@ export const PULSE_IDS_MAX = 128;
 
 const HEADER_BYTES = 9;
 
-export interface GuestMessage {
+export interface LeafMessage {
   readonly kind: number;
   /** A session, a cookie or the life of a leaf. */
   readonly number: number;
@@ -62,7 +62,12 @@ export interface GuestMessage {
   after(words: number): Uint8Array;
 }
 
-export function encodeGuest(kind: number, number: number, words: readonly number[], bytes?: Uint8Array): Uint8Array {
+export function encodeLeafMessage(
+  kind: number,
+  number: number,
+  words: readonly number[],
+  bytes?: Uint8Array,
+): Uint8Array {
   const end = HEADER_BYTES + 4 * words.length;
   const out = new Uint8Array(end + (bytes?.length ?? 0));
   const view = new DataView(out.buffer);
@@ -74,9 +79,9 @@ export function encodeGuest(kind: number, number: number, words: readonly number
 }
 
 /** Returns undefined when the message is invalid. */
-export function parseGuest(body: Uint8Array): GuestMessage | undefined {
-  const kind = body[0] ?? GUEST_MAX + 1;
-  if (kind > GUEST_MAX || body.length < HEADER_BYTES + 4 * (WORDS[kind] as number)) return undefined;
+export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
+  const kind = body[0] ?? LEAF_MESSAGE_MAX + 1;
+  if (kind > LEAF_MESSAGE_MAX || body.length < HEADER_BYTES + 4 * (WORDS[kind] as number)) return undefined;
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   return {
     kind,

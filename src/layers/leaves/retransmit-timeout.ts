@@ -6,7 +6,7 @@ const WAIT_MS_MAX = 5000;
  * How long to wait for an answer. On a busy machine answers take long. Who asked again and again then would
  * make it still busier.
  */
-export class Patience {
+export class RetransmitTimeout {
   #answerMs = 0;
   #doubtfulMs = 0;
 

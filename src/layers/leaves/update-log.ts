@@ -2,10 +2,10 @@ import { idOf } from '../broadcast/id.ts';
 import { encodeLetter, LETTER, textField, words } from './message.ts';
 
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */
-export const NEWS_MAX = 4096;
-export const NEWS_BYTES_MAX = 32 * 1024 * 1024;
+export const UPDATES_MAX = 4096;
+export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
 /** Within this time, a leaf that has lost both core members has found others, ms. */
-export const NEWS_MS = 30_000;
+export const UPDATE_MS = 30_000;
 
 export interface News {
   readonly atMs: number;
@@ -19,7 +19,7 @@ export interface News {
 }
 
 /** The last broadcasts, numbered from 1 up. */
-export class NewsLog {
+export class UpdateLog {
   #news: News[] = [];
   /** By their ids. */
   readonly #numbers = new Map<string, number>();
@@ -35,7 +35,7 @@ export class NewsLog {
   /** When the oldest one may be forgotten. */
   get dueMs(): number {
     const [oldest] = this.#news;
-    return oldest ? oldest.atMs + NEWS_MS : Number.POSITIVE_INFINITY;
+    return oldest ? oldest.atMs + UPDATE_MS : Number.POSITIVE_INFINITY;
   }
 
   add(news: News): void {
@@ -48,8 +48,8 @@ export class NewsLog {
   forget(nowMs: number): void {
     let over = 0;
     for (const { atMs, life, count, data } of this.#news) {
-      const isFull = this.#news.length - over > NEWS_MAX || this.#bytes > NEWS_BYTES_MAX;
-      if (!isFull && nowMs - atMs < NEWS_MS) break;
+      const isFull = this.#news.length - over > UPDATES_MAX || this.#bytes > UPDATE_BYTES_MAX;
+      if (!isFull && nowMs - atMs < UPDATE_MS) break;
       this.#bytes -= data.length;
       this.#numbers.delete(idOf(life, count));
       over++;

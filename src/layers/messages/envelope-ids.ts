@@ -1,13 +1,13 @@
 /** An id is remembered at least this long, while there is room, ms. */
 const KEPT_MS = 90_000;
 /** Most ids in each of the two halves. */
-export const LETTER_IDS_MAX = 131_072;
+export const ENVELOPE_IDS_MAX = 131_072;
 
 /**
  * Remembers the ids of received letters. They are divided into two halves by time, and the older half is
  * forgotten as a whole.
  */
-export class LetterIds {
+export class EnvelopeIds {
   #current = new Set<number>();
   #previous = new Set<number>();
   #beganMs = 0;
@@ -20,7 +20,7 @@ export class LetterIds {
 
   /** Returns false when the letter has arrived before. */
   add(nowMs: number, id: number): boolean {
-    if (nowMs - this.#beganMs >= KEPT_MS || this.#current.size >= LETTER_IDS_MAX) {
+    if (nowMs - this.#beganMs >= KEPT_MS || this.#current.size >= ENVELOPE_IDS_MAX) {
       this.sinceMs = this.#beganMs;
       this.#beganMs = nowMs;
       this.#previous = this.#current;

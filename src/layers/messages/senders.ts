@@ -1,14 +1,14 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 import type { Letter } from './envelope.ts';
-import { LetterIds } from './envelope-ids.ts';
+import { EnvelopeIds } from './envelope-ids.ts';
 
 /** Letters that were sent longer ago are refused, ms. */
-export const LETTER_AGE_MAX_MS = 60_000;
+export const ENVELOPE_AGE_MAX_MS = 60_000;
 /** If a letter seems to come from the future by more than this, we ask the sender for its clock, ms. */
 const AHEAD_MAX_MS = 1000;
 /** How long a letter waits for the clock of its sender, ms. */
 export const HELD_MS = 10_000;
-export const HELD_LETTERS_MAX = 4096;
+export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
 /** Interval for repeating this question, ms. */
 const ASK_INTERVAL_MS = 200;
@@ -63,11 +63,11 @@ export interface SendersPort {
  */
 export class Senders {
   readonly #port: SendersPort;
-  readonly #ids = new LetterIds();
+  readonly #ids = new EnvelopeIds();
   readonly #senders = new Map<string, Sender>();
   /** Senders with waiting letters. */
   readonly #waiting = new Map<string, Sender>();
-  #heldLetters = 0;
+  #heldEnvelopes = 0;
   #heldBytes = 0;
   dueMs: number | undefined;
 
@@ -114,7 +114,8 @@ export class Senders {
   #isRecent(nowMs: number, sender: Sender, letter: Letter): boolean {
     if (sender.offsetMs === undefined) return false;
     const sentMs = letter.sentMs + sender.offsetMs;
-    if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - LETTER_AGE_MAX_MS, this.#ids.sinceMs)) return false;
+    if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - ENVELOPE_AGE_MAX_MS, this.#ids.sinceMs))
+      return false;
     // No letter arrives before it was sent. So the answer with the clock took longer than this letter, or one
     // of the clocks is slightly fast.
     if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
@@ -136,12 +137,12 @@ export class Senders {
 
   #hold(nowMs: number, sender: Sender, held: Held): void {
     const { from, data } = held.letter;
-    if (this.#heldLetters >= HELD_LETTERS_MAX || this.#heldBytes + data.length > HELD_BYTES_MAX) {
+    if (this.#heldEnvelopes >= HELD_ENVELOPES_MAX || this.#heldBytes + data.length > HELD_BYTES_MAX) {
       this.#port.refuse();
       if (sender.offsetMs === undefined && sender.held.length === 0) this.#senders.delete(from);
       return;
     }
-    this.#heldLetters++;
+    this.#heldEnvelopes++;
     this.#heldBytes += data.length;
     sender.held.push(held);
     if (sender.held.length > 1) return;
@@ -161,7 +162,7 @@ export class Senders {
     const { held } = sender;
     sender.held = [];
     this.#waiting.delete(name);
-    this.#heldLetters -= held.length;
+    this.#heldEnvelopes -= held.length;
     for (const { letter } of held) this.#heldBytes -= letter.data.length;
     return held;
   }

@@ -1,4 +1,4 @@
-import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentNews } from '../../protocol/layer.ts';
+import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentUpdate } from '../../protocol/layer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/questions.ts';
 import {
@@ -19,7 +19,7 @@ export const RUMORS_KEPT = 64;
  * When a member changes, all others learn of it within this time. Two changes that are further apart are
  * different news.
  */
-const SAME_NEWS_MS = 60_000;
+const SAME_UPDATE_MS = 60_000;
 /** The digest in an answer may be this old. */
 const DIGEST_AGE_MS = 1000;
 /** Stands for "never", where a message tells how long ago news arrived. */
@@ -50,15 +50,15 @@ export interface Agreement {
 }
 
 /** A piece of news, for the commands `news`, `rumor` and `spread`. Programs do not receive test rumors. */
-export interface AgedNews {
-  readonly kind: RecentNews['kind'] | 'rumor';
+export interface AgedUpdate {
+  readonly kind: RecentUpdate['kind'] | 'rumor';
   readonly about: string;
   readonly id: string;
   /** How long ago this member received it, in ms. */
   readonly agoMs: number;
 }
 
-type SpreadRequest = ReportRequest & { readonly news: AgedNews };
+type SpreadRequest = ReportRequest & { readonly news: AgedUpdate };
 
 /**
  * The answer of the command `spread`. It has two lists, because they are sent to another thread, and pairs
@@ -221,7 +221,7 @@ class Reports implements Layer {
     return this.#port.has(member);
   }
 
-  #startRumor(): AgedNews {
+  #startRumor(): AgedUpdate {
     const id = this.#randomId();
     this.#hear(id);
     return { kind: 'rumor', about: this.#port.self.name, id: String(id), agoMs: 0 };
@@ -243,7 +243,7 @@ class Reports implements Layer {
   /** How long ago we received a piece of news, in ms. `askersAgoMs` is how long ago the asker received it. */
   #heardAgo(about: number, askersAgoMs: number, text: string): number {
     let heardMs = about === REPORT_ABOUT.rumor ? this.#rumors.get(Number(text)) : undefined;
-    let leastMs = SAME_NEWS_MS;
+    let leastMs = SAME_UPDATE_MS;
     for (const one of this.#port.view.news()) {
       if (REPORT_ABOUT[one.kind] !== about || (one.id || one.about) !== text) continue;
       // A member may have failed twice recently, so choose the failure whose time is closest.

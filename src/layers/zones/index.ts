@@ -4,12 +4,12 @@ import { HASH_START, hash32 } from '../../util/hash.ts';
 import { LineInquiry } from './inquiry.ts';
 import { Line } from './line.ts';
 import {
-  BEAT,
   type Beat,
-  encodeBeat,
+  encodeHeartbeat,
   encodeLines,
   encodeZoneState,
   HEARD_MAX,
+  HEARTBEAT,
   type LineReport,
   type Lines,
   parseZoneMessage,
@@ -19,7 +19,7 @@ import {
 } from './message.ts';
 
 /** Pause between two beats to the same zone, ms. */
-export const BEAT_MS = 1000;
+export const HEARTBEAT_MS = 1000;
 /** A timer that is later than this says that our process stood still, ms. */
 const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
@@ -65,15 +65,15 @@ class ZoneWatch implements Layer {
   constructor(port: LayerPort) {
     this.#port = port;
     this.#zones = port.zones as ZoneView;
-    this.dueMs = Math.ceil(port.random() * BEAT_MS);
+    this.dueMs = Math.ceil(port.random() * HEARTBEAT_MS);
   }
 
   tick(nowMs: number): void {
     // What others sent meanwhile is lost or still waits in our socket. So their silence means nothing.
     if (nowMs - this.dueMs > LATE_MS) for (const line of this.#lines.values()) line.onConfirmed(nowMs);
-    this.dueMs = nowMs + BEAT_MS;
+    this.dueMs = nowMs + HEARTBEAT_MS;
     this.#round++;
-    this.#inquiry.giveUp(nowMs - BEAT_MS);
+    this.#inquiry.giveUp(nowMs - HEARTBEAT_MS);
     const { own } = this.#zones;
     const others = this.#zones.others();
     for (const [zone, { isLost }] of this.#lines) {
@@ -89,7 +89,7 @@ class ZoneWatch implements Layer {
       for (const zone of [own, ...others]) {
         const line = this.#lineTo(nowMs, zone);
         line.onConfirmed(nowMs);
-        line.hurryExchange(nowMs);
+        line.exchangeSoon(nowMs);
       }
     }
     this.#wasRelay = rank >= 0;
@@ -99,11 +99,11 @@ class ZoneWatch implements Layer {
       return;
     }
     for (const relay of this.#zones.relays(own))
-      if (relay !== this.#port.self) this.#send(nowMs, BEAT.question, relay, nowMs);
+      if (relay !== this.#port.self) this.#send(nowMs, HEARTBEAT.question, relay, nowMs);
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
       const theirs = this.#zones.relays(zone);
-      this.#send(nowMs, BEAT.question, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
+      this.#send(nowMs, HEARTBEAT.question, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
       this.#lineTo(nowMs, zone).measure(nowMs, this.#zones.bytes(zone));
       this.#judge(nowMs, zone);
       this.#exchangeIfDue(nowMs, zone, rank);
@@ -119,12 +119,12 @@ class ZoneWatch implements Layer {
     const message = parseZoneMessage(body);
     const zone = this.#zones.zoneOf(from);
     if (message === undefined || zone === '') this.#port.refuse();
-    else if (message.kind === BEAT.ask) {
+    else if (message.kind === HEARTBEAT.ask) {
       const body = encodeLines({ reports: this.#reports(nowMs) });
       if (zone === this.#zones.own) this.#port.send(from, body, { isBare: true });
-    } else if (message.kind === BEAT.lines) this.#receiveLines(nowMs, from, zone, message);
-    else if (message.kind === BEAT.state) this.#receiveState(nowMs, zone, message);
-    else this.#receiveBeat(nowMs, from, zone, message);
+    } else if (message.kind === HEARTBEAT.lines) this.#receiveLines(nowMs, from, zone, message);
+    else if (message.kind === HEARTBEAT.state) this.#receiveState(nowMs, zone, message);
+    else this.#receiveHeartbeat(nowMs, from, zone, message);
   }
 
   command(nowMs: number, name: string, _: unknown, answer: (value: unknown) => void): void {
@@ -146,13 +146,13 @@ class ZoneWatch implements Layer {
     const relays = this.#zones.relays(this.#zones.own).filter((relay) => relay !== this.#port.self);
     const own = this.#rank >= 0 ? this.#reports(nowMs) : undefined;
     for (const relay of this.#inquiry.start(nowMs, relays, own, tell))
-      this.#port.send(relay, Uint8Array.of(BEAT.ask), { isBare: true });
+      this.#port.send(relay, Uint8Array.of(HEARTBEAT.ask), { isBare: true });
   }
 
   #receiveLines(nowMs: number, from: MemberRef, zone: string, { reports }: Lines): void {
     for (const name of this.#zones.others()) {
       const { turn = 0 } = reports.get(hashOf(name)) ?? {};
-      if (turn % 2 === 1) this.#receiveState(nowMs, zone, { kind: BEAT.state, turn, zone: name });
+      if (turn % 2 === 1) this.#receiveState(nowMs, zone, { kind: HEARTBEAT.state, turn, zone: name });
     }
     this.#inquiry.onAnswer(from, reports);
   }
@@ -181,10 +181,10 @@ class ZoneWatch implements Layer {
     return this.#zones.relays(this.#zones.own).indexOf(this.#port.self);
   }
 
-  #receiveBeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Beat): void {
+  #receiveHeartbeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Beat): void {
     const line = this.#lineTo(nowMs, zone);
     line.heardMs = nowMs;
-    if (kind === BEAT.question) this.#send(nowMs, BEAT.answer, from, sentMs);
+    if (kind === HEARTBEAT.question) this.#send(nowMs, HEARTBEAT.answer, from, sentMs);
     else {
       const tookMs = ((nowMs >>> 0) - sentMs) >>> 0;
       if (tookMs <= ROUND_TRIP_MAX_MS) line.roundTripMs = tookMs;
@@ -231,7 +231,7 @@ class ZoneWatch implements Layer {
     const heard: number[] = [];
     for (const [zone, line] of this.#lines)
       if (line.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));
-    this.#port.send(to, encodeBeat({ kind, sentMs: sentMs >>> 0, digest: this.#zones.digest(), heard }), {
+    this.#port.send(to, encodeHeartbeat({ kind, sentMs: sentMs >>> 0, digest: this.#zones.digest(), heard }), {
       isBare: true,
     });
   }

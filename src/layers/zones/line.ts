@@ -8,7 +8,7 @@ const DIFFERENCE_MS = 1000;
 /** The same for the second and the third relay, when they are in a hurry. The first one does not wait. */
 const HURRIED_MS = 400;
 /** How long a hurry lasts, ms. */
-const HURRY_MS = 5000;
+const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
 /** A liar can raise the turn by at most this much, so that it can still be corrected. */
@@ -112,8 +112,8 @@ export class Line {
   }
 
   /** News has probably been lost. */
-  hurryExchange(nowMs: number): void {
-    this.#hurriedUntilMs = nowMs + HURRY_MS;
+  exchangeSoon(nowMs: number): void {
+    this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
   }
 
   /** Somebody in our zone tells us a turn. Returns false when it is no news. */
@@ -128,6 +128,6 @@ export class Line {
     if (!this.isLost) this.lostMs = nowMs;
     this.turn = turn;
     // When a line is back there is probably much news.
-    this.hurryExchange(nowMs);
+    this.exchangeSoon(nowMs);
   }
 }

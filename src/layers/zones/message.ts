@@ -9,7 +9,7 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
  *   ask       3                                  "How are the lines to the other zones?"
  *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  */
-export const BEAT = { question: 0, answer: 1, state: 2, ask: 3, lines: 4 } as const;
+export const HEARTBEAT = { question: 0, answer: 1, state: 2, ask: 3, lines: 4 } as const;
 
 const HEADER_BYTES = 13;
 const STATE_BYTES = 5;
@@ -48,7 +48,7 @@ export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
 /** Relays send it to each other. */
 export interface Beat {
-  readonly kind: typeof BEAT.question | typeof BEAT.answer;
+  readonly kind: typeof HEARTBEAT.question | typeof HEARTBEAT.answer;
   /** When the question was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
   /** Of the sender's list of members. */
@@ -59,7 +59,7 @@ export interface Beat {
 
 /** Tells the members of a zone whether another zone can be reached. */
 export interface ZoneState {
-  readonly kind: typeof BEAT.state;
+  readonly kind: typeof HEARTBEAT.state;
   /** Raised with each change. Odd: the zone cannot be reached. */
   readonly turn: number;
   readonly zone: string;
@@ -67,19 +67,19 @@ export interface ZoneState {
 
 /** A relay tells a member of its zone about its lines. */
 export interface Lines {
-  readonly kind: typeof BEAT.lines;
+  readonly kind: typeof HEARTBEAT.lines;
   /** By the hash of the zone's name. */
   readonly reports: ReadonlyMap<number, LineReport>;
 }
 
 /** A member asks a relay of its zone for them. */
 export interface LinesQuestion {
-  readonly kind: typeof BEAT.ask;
+  readonly kind: typeof HEARTBEAT.ask;
 }
 
 export function encodeLines({ reports }: Omit<Lines, 'kind'>): Uint8Array {
   const view = new DataView(new ArrayBuffer(1 + REPORT_BYTES * reports.size));
-  view.setUint8(0, BEAT.lines);
+  view.setUint8(0, HEARTBEAT.lines);
   let at = 1;
   for (const [zone, report] of reports) {
     view.setUint32(at, zone, true);
@@ -106,10 +106,10 @@ function decodeLines(view: DataView): Lines {
       receivedPerSecond,
     });
   }
-  return { kind: BEAT.lines, reports };
+  return { kind: HEARTBEAT.lines, reports };
 }
 
-export function encodeBeat({ kind, sentMs, digest, heard }: Beat): Uint8Array {
+export function encodeHeartbeat({ kind, sentMs, digest, heard }: Beat): Uint8Array {
   const view = new DataView(new ArrayBuffer(HEADER_BYTES + 4 * heard.length));
   view.setUint8(0, kind);
   for (const [i, value] of [sentMs, ...digest, ...heard].entries()) view.setUint32(1 + 4 * i, value, true);
@@ -119,7 +119,7 @@ export function encodeBeat({ kind, sentMs, digest, heard }: Beat): Uint8Array {
 export function encodeZoneState({ turn, zone }: Omit<ZoneState, 'kind'>): Uint8Array {
   const name = bytesOf(zone);
   const out = new Uint8Array(STATE_BYTES + name.length);
-  out[0] = BEAT.state;
+  out[0] = HEARTBEAT.state;
   new DataView(out.buffer).setUint32(1, turn, true);
   out.set(name, STATE_BYTES);
   return out;
@@ -129,11 +129,11 @@ export function encodeZoneState({ turn, zone }: Omit<ZoneState, 'kind'>): Uint8A
 export function parseZoneMessage(body: Uint8Array): Beat | ZoneState | Lines | LinesQuestion | undefined {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const kind = body[0];
-  if (kind === BEAT.state && body.length > STATE_BYTES)
+  if (kind === HEARTBEAT.state && body.length > STATE_BYTES)
     return { kind, turn: view.getUint32(1, true), zone: textOf(body.subarray(STATE_BYTES)) };
-  if (kind === BEAT.ask && body.length === 1) return { kind };
-  if (kind === BEAT.lines && (body.length - 1) % REPORT_BYTES === 0) return decodeLines(view);
-  if (kind !== BEAT.question && kind !== BEAT.answer) return undefined;
+  if (kind === HEARTBEAT.ask && body.length === 1) return { kind };
+  if (kind === HEARTBEAT.lines && (body.length - 1) % REPORT_BYTES === 0) return decodeLines(view);
+  if (kind !== HEARTBEAT.question && kind !== HEARTBEAT.answer) return undefined;
   if (body.length < HEADER_BYTES || (body.length - HEADER_BYTES) % 4 !== 0) return undefined;
   const word = (i: number): number => view.getUint32(1 + 4 * i, true);
   const heard = Array.from({ length: (body.length - HEADER_BYTES) / 4 }, (_, i) => word(3 + i));

@@ -60,7 +60,7 @@ export interface ViewSettings {
   readonly shuffleMs: number;
   readonly shuffleMsMax: number;
   /** Pause between two signs of life. A neighbour has failed when it was silent for three. */
-  readonly beatMs: number;
+  readonly heartbeatMs: number;
   /** How long to wait for an answer. */
   readonly answerMs: number;
 }
@@ -74,12 +74,12 @@ export const VIEW_SETTINGS: ViewSettings = {
   shufflePassive: 4,
   shuffleMs: 1000,
   shuffleMsMax: 60_000,
-  beatMs: 3000,
+  heartbeatMs: 3000,
   answerMs: 1000,
 };
 
 /** A neighbour that was silent for so many beats has failed. */
-const SILENT_BEATS = 3;
+const SILENT_HEARTBEATS = 3;
 /** How many of our neighbours others can replace in a second, however many ask. */
 export const REPLACED_PER_SECOND = 10;
 /** Lists of members that we send to others in a second. */
@@ -137,7 +137,7 @@ export class HyParView {
   #awaited = 0;
   #pauseMs: number;
   #shuffleAtMs = Number.POSITIVE_INFINITY;
-  #beatAtMs = Number.POSITIVE_INFINITY;
+  #heartbeatAtMs = Number.POSITIVE_INFINITY;
 
   constructor(port: ViewPort, settings: ViewSettings = VIEW_SETTINGS) {
     this.#port = port;
@@ -156,7 +156,7 @@ export class HyParView {
   }
 
   get dueMs(): number {
-    let dueMs = Math.min(this.#shuffleAtMs, this.#beatAtMs);
+    let dueMs = Math.min(this.#shuffleAtMs, this.#heartbeatAtMs);
     for (const asked of this.#asked) dueMs = Math.min(dueMs, asked.dueMs);
     return dueMs;
   }
@@ -165,7 +165,7 @@ export class HyParView {
   join(nowMs: number, contacts: readonly MemberRef[]): void {
     this.#contacts = contacts;
     this.#planShuffle(nowMs);
-    this.#beatAtMs = nowMs + this.#settings.beatMs;
+    this.#heartbeatAtMs = nowMs + this.#settings.heartbeatMs;
     this.#rejoin();
   }
 
@@ -175,7 +175,7 @@ export class HyParView {
     for (const { member } of this.#neighbours) this.#port.send(member, { kind: 'part', isLeaving: true, others });
     this.#neighbours = [];
     this.#asked = [];
-    this.#shuffleAtMs = this.#beatAtMs = Number.POSITIVE_INFINITY;
+    this.#shuffleAtMs = this.#heartbeatAtMs = Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -228,12 +228,12 @@ export class HyParView {
         this.#onExchange(nowMs, message.others);
         break;
       case 'beat':
-        this.#onBeat(nowMs, from);
+        this.#onHeartbeat(nowMs, from);
     }
   }
 
   tick(nowMs: number): void {
-    if (nowMs >= this.#beatAtMs) this.#beat(nowMs);
+    if (nowMs >= this.#heartbeatAtMs) this.#beat(nowMs);
     if (nowMs >= this.#shuffleAtMs) this.#shuffle(nowMs);
     for (const { member, dueMs } of this.#asked) if (nowMs >= dueMs) this.#passive.remove(member.name);
     this.#asked = this.#asked.filter(({ dueMs }) => nowMs < dueMs);
@@ -323,7 +323,7 @@ export class HyParView {
     this.#refill(nowMs);
   }
 
-  #onBeat(nowMs: number, from: MemberRef): void {
+  #onHeartbeat(nowMs: number, from: MemberRef): void {
     if (this.#neighbourOf(from.name)) return;
     // Its answer was lost, or our last word to it.
     if (this.#forgetAsked(from.name)) this.#add(nowMs, from);
@@ -331,10 +331,10 @@ export class HyParView {
   }
 
   #beat(nowMs: number): void {
-    const { beatMs } = this.#settings;
-    this.#beatAtMs = nowMs + beatMs;
+    const { heartbeatMs } = this.#settings;
+    this.#heartbeatAtMs = nowMs + heartbeatMs;
     for (const { member, heardMs } of [...this.#neighbours]) {
-      if (nowMs - heardMs >= SILENT_BEATS * beatMs) this.#lose(nowMs, member.name, 'failed');
+      if (nowMs - heardMs >= SILENT_HEARTBEATS * heartbeatMs) this.#lose(nowMs, member.name, 'failed');
       else this.#port.send(member, { kind: 'beat' });
     }
   }

@@ -6,7 +6,7 @@ import type { NonceSource } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import type { LayerSetup } from '../layer.ts';
 import { parseCidr } from './cidr.ts';
-import type { BeatKeeper } from './heartbeat-keeper.ts';
+import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
 import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
@@ -106,7 +106,7 @@ export interface EngineConfig extends TuningValues {
    */
   readonly sharesProcess: boolean;
   /** Deals with beats of the fast profile without the engine. Not used with keys. Default none. */
-  readonly beats: BeatKeeper | undefined;
+  readonly beats: HeartbeatKeeper | undefined;
 }
 
 /**

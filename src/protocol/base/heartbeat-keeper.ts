@@ -4,7 +4,7 @@ import type { Address } from '../../util/address.ts';
  * Sends our beats on the ring and hears those of our successor (protocol §24.1). Beats are most packets of a
  * member at rest, and always have the same bytes. So a driver can deal with them without the engine.
  */
-export interface BeatKeeper {
+export interface HeartbeatKeeper {
   /** Sends this packet every `everyMs`, first at `firstMs`. It replaces the previous packet. */
   send(packet: Uint8Array, to: Address, firstMs: number, everyMs: number): void;
   /** Sends no more packets. */

@@ -123,6 +123,6 @@ export function pushGossipRounds(n: number, fanout: number): number {
  * The number of gossip ticks until all of n members have received a piece of news and have stopped sending
  * it.
  */
-export function newsTicks(mult: number, n: number, fanout: number): number {
+export function updateTicks(mult: number, n: number, fanout: number): number {
   return Math.ceil(pushGossipRounds(n, fanout) + transmitLimit(mult, n) / fanout);
 }

@@ -1,7 +1,7 @@
 import type { Prng } from '../../util/prng.ts';
 
 /** The sequence number of a heartbeat: a ping that nobody answers (protocol §24.2). */
-export const BEAT = 0;
+export const HEARTBEAT = 0;
 
 /** Waits for the answer to a ping. */
 export interface Waiting {

@@ -256,7 +256,7 @@ export function countRoundTrip({ roundTrips }: EngineStats, ms: number): void {
 }
 
 /** Counts the state of a map that came over a stream from an address without a member. */
-export function countStranger(stats: EngineStats): void {
+export function countUnverified(stats: EngineStats): void {
   stats.streamsRejected++;
   stats.rejected[NOT_MEMBER] = (stats.rejected[NOT_MEMBER] ?? 0) + 1;
 }

@@ -49,11 +49,11 @@ export const TIMER = {
   /** The next round of gossip for messages of layers. */
   layerGossip: 23,
   /** Send news to the other zones, or end the pause after it. */
-  zoneNews: 24,
+  zoneUpdates: 24,
   /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
-  newcomer: 25,
+  addressValidation: 25,
   /** Tell others of a crowd that has joined. */
-  crowdRound: 26,
+  joinList: 26,
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
@@ -61,7 +61,7 @@ export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 const URGENT_KINDS = [
   TIMER.relayNack,
   TIMER.mergeTurn,
-  TIMER.crowdRound,
+  TIMER.joinList,
   TIMER.ringTick,
   TIMER.ringTimeout,
   TIMER.ringEnd,

@@ -1,7 +1,7 @@
 import { STATUS } from '../../wire/constants.ts';
 import { encodeDead } from '../../wire/messages.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { NewsBatch } from '../packets/update-batch.ts';
+import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 
 /** Deaths are repeated for so long, ms. */
@@ -26,12 +26,12 @@ export class CatchUp {
 
   /** Sends the next deaths to these members. Returns true when they were the last ones. */
   send(nowMs: number, receivers: readonly number[]): boolean {
-    const { roster, self, stats } = this.#context;
-    const batch = new NewsBatch();
-    let slot = roster.nextFast(this.#slot);
-    for (; slot >= 0; slot = roster.nextFast(slot + 1)) {
+    const { members, self, stats } = this.#context;
+    const batch = new UpdateBatch();
+    let slot = members.nextFast(this.#slot);
+    for (; slot >= 0; slot = members.nextFast(slot + 1)) {
       if (!this.#isRecentDeath(nowMs, slot)) continue;
-      const death = { incarnation: roster.incarnation(slot), node: roster.nameBytes(slot), from: self.name };
+      const death = { incarnation: members.incarnation(slot), node: members.nameBytes(slot), from: self.name };
       if (!batch.add(message, 0, encodeDead(message, 0, death))) break;
     }
     this.#slot = slot;
@@ -40,8 +40,8 @@ export class CatchUp {
   }
 
   #isRecentDeath(nowMs: number, slot: number): boolean {
-    const { roster, scope } = this.#context;
-    if (roster.status(slot) !== STATUS.dead || nowMs - roster.statusSinceMs(slot) > RECENT_MS) return false;
-    return roster.isFastPeer(slot) && scope.has(slot);
+    const { members, scope } = this.#context;
+    if (members.status(slot) !== STATUS.dead || nowMs - members.statusSinceMs(slot) > RECENT_MS) return false;
+    return members.isFastPeer(slot) && scope.has(slot);
   }
 }

@@ -2,7 +2,7 @@ import { CHANGE_FLAG, CHANGE_KIND, type PacketCodec } from '../../kernels/contra
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import type { DeathReport } from '../gossip/urgent-path.ts';
 import type { MemberEvents } from '../membership/member-events.ts';
-import type { NewsQueue } from '../packets/update-queue.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import { RecordView } from '../table/record-view.ts';
@@ -21,7 +21,7 @@ const change = new ChangeView();
 const record = new RecordView();
 
 export interface DeathGossip {
-  readonly queue: NewsQueue;
+  readonly queue: UpdateQueue;
   readonly events: MemberEvents;
   /** Updates were queued. `isSent`: leaders have sent them to everybody. */
   onQueued(isSent: boolean): void;
@@ -67,13 +67,13 @@ export class Deaths {
   }
 
   apply(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): void {
-    const { joinBurst, kernels, roster, suspicionLog } = this.#context;
+    const { joinBurst, kernels, members, suspicionLog } = this.#context;
     for (let i = first; i < end; i++) {
       const { slot } = change.of(kernels.table, i);
       const { bytes, fromAt, fromLength, packet } = record.of(codec, change.record);
       joinBurst.onGone(nowMs, slot);
-      const name = roster.name(slot);
-      suspicionLog.failed(nowMs, name, roster.textAt(bytes, fromAt, fromLength));
+      const name = members.name(slot);
+      suspicionLog.failed(nowMs, name, members.textAt(bytes, fromAt, fromLength));
       this.#gossip.events.onDead(nowMs, slot, name);
       report(nowMs, slot, packet);
     }
@@ -81,15 +81,15 @@ export class Deaths {
 
   /** Gossips recent deaths again: they were left to leaders, and leaders may be among the dead. */
   repeat(nowMs: number): void {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     // Half of the cluster gossips while it learns which members are gone. This reaches nearly all members,
     // and state exchanges find the rest. Several are planned, because the first may be with a dead member.
     this.#planExchanges(nowMs);
     this.#leaders.update();
-    let left = this.#leaders.isMixed ? roster.count : GOSSIPED_DEATHS_MAX;
-    for (let slot = 0; slot < roster.slotsEnd && left > 0; slot++) {
-      if (!roster.isUsed(slot) || roster.status(slot) !== STATUS.dead) continue;
-      if (nowMs - roster.statusSinceMs(slot) > COUNTED_MS) continue;
+    let left = this.#leaders.isMixed ? members.count : GOSSIPED_DEATHS_MAX;
+    for (let slot = 0; slot < members.slotsEnd && left > 0; slot++) {
+      if (!members.isUsed(slot) || members.status(slot) !== STATUS.dead) continue;
+      if (nowMs - members.statusSinceMs(slot) > COUNTED_MS) continue;
       this.#gossip.announceDeath(slot);
       left--;
     }
@@ -105,6 +105,6 @@ export class Deaths {
     if (kind !== CHANGE_KIND.dead || status !== STATUS.dead || prevStatus !== STATUS.alive) return false;
     if ((flags & OTHER_EFFECTS) !== 0 || index < 0 || record.of(codec, index).kind !== MESSAGE.dead) return false;
     // After the death of our leader we may lead ourselves.
-    return (this.#context.roster.ext(slot) & EXT.fast) !== 0 && slot !== this.#leaders.leaderSlot;
+    return (this.#context.members.ext(slot) & EXT.fast) !== 0 && slot !== this.#leaders.leaderSlot;
   }
 }

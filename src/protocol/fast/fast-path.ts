@@ -1,7 +1,7 @@
 import type { PacketCodec } from '../../kernels/contract.ts';
 import { transmitLimit } from '../base/math.ts';
 import { type DeathReport, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
@@ -23,7 +23,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface FastPathParts extends DeathGossip {
   readonly context: Context;
   readonly outbox: Outbox;
-  readonly direct: DirectNews;
+  readonly direct: DirectUpdates;
   readonly listSender: (slots: Uint32Array) => ListSender;
 }
 
@@ -94,8 +94,8 @@ export class FastPath implements UrgentPath {
   }
 
   applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number {
-    const { scope, strangers } = this.#context;
-    if (!this.#isOn || scope.isPart || strangers.isWary) return first;
+    const { scope, unverified } = this.#context;
+    if (!this.#isOn || scope.isPart || unverified.isFlooded) return first;
     this.leaders.update();
     const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(codec, first, end);
     if (next === first) return first;
@@ -111,7 +111,7 @@ export class FastPath implements UrgentPath {
   forwardSuspicion(slot: number, incarnation: number, accuser: Uint8Array): void {
     if (!this.#context.config.urgentNews) return;
     this.leaders.update();
-    if (this.leaders.isLeader) this.#parts.direct.tellSuspect(slot, incarnation, accuser);
+    if (this.leaders.isLeader) this.#parts.direct.sendSuspect(slot, incarnation, accuser);
   }
 
   /** So many members have failed that leaders are probably among them. */

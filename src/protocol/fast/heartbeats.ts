@@ -1,8 +1,8 @@
 import { bytesEqual } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
-import type { BeatKeeper } from '../base/heartbeat-keeper.ts';
+import type { HeartbeatKeeper } from '../base/heartbeat-keeper.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
-import { BEAT } from '../base/sequences.ts';
+import { HEARTBEAT } from '../base/sequences.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { PING_BYTES_MAX } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
@@ -21,7 +21,7 @@ export interface Neighbour {
 }
 
 /** A beat that is repeated byte for byte. `ext` is the extension word of its sender. */
-interface Beat extends Neighbour {
+interface Heartbeat extends Neighbour {
   readonly bytes: Uint8Array;
   readonly ext: number;
 }
@@ -31,12 +31,12 @@ interface Beat extends Neighbour {
  * beat has the same bytes as the one before, until something about its sender changes. So it is encoded and
  * decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
  */
-export class Beats {
+export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
-  readonly #keeper: BeatKeeper | undefined;
-  #own: Beat | undefined;
-  #heard: Beat | undefined;
+  readonly #keeper: HeartbeatKeeper | undefined;
+  #own: Heartbeat | undefined;
+  #heard: Heartbeat | undefined;
   /** True after the keeper has listened to the present successor. */
   #isTaken = false;
   /** What count() has counted. */
@@ -65,19 +65,19 @@ export class Beats {
 
   /** Sends a beat to our predecessor. */
   send(nowMs: number, to: Neighbour): void {
-    const { config, roster, self, stats } = this.#context;
-    let beat = this.#own;
-    const isNew = beat?.slot !== to.slot || beat.generation !== to.generation || beat.ext !== self.ext;
-    if (beat === undefined || isNew) {
-      beat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
-      this.#own = beat;
+    const { config, members, self, stats } = this.#context;
+    let heartbeat = this.#own;
+    const isNew = heartbeat?.slot !== to.slot || heartbeat.generation !== to.generation || heartbeat.ext !== self.ext;
+    if (heartbeat === undefined || isNew) {
+      heartbeat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
+      this.#own = heartbeat;
     }
     if (this.#keeper === undefined) {
       stats.ringBeatsSent++;
-      this.#outbox.commitKept(beat.bytes, roster.address(to.slot), SEND.extended);
+      this.#outbox.commitKept(heartbeat.bytes, members.address(to.slot), SEND.extended);
     } else if (isNew) {
       this.count();
-      this.#keeper.send(this.#outbox.sealed(beat.bytes), roster.address(to.slot), nowMs, config.ringIntervalMs);
+      this.#keeper.send(this.#outbox.sealed(heartbeat.bytes), members.address(to.slot), nowMs, config.ringIntervalMs);
     }
   }
 
@@ -88,7 +88,7 @@ export class Beats {
   }
 
   /** A beat came from our successor. */
-  onBeat(nowMs: number, from: Neighbour): void {
+  onHeartbeat(nowMs: number, from: Neighbour): void {
     this.#catchUp();
     const { ringIntervalMs } = this.#context.config;
     const lateMs = nowMs - this.#heardMs - ringIntervalMs;
@@ -110,14 +110,14 @@ export class Beats {
    * which we heard the successor changes.
    */
   isRepeated(packet: Uint8Array, { slot, generation }: Neighbour): boolean {
-    const beat = this.#heard;
-    if (beat === undefined || !bytesEqual(packet, beat.bytes)) return false;
-    const { roster } = this.#context;
+    const heartbeat = this.#heard;
+    if (heartbeat === undefined || !bytesEqual(packet, heartbeat.bytes)) return false;
+    const { members } = this.#context;
     return (
-      beat.slot === slot &&
-      generation === beat.generation &&
-      roster.generation(slot) === generation &&
-      roster.ext(slot) === beat.ext
+      heartbeat.slot === slot &&
+      generation === heartbeat.generation &&
+      members.generation(slot) === generation &&
+      members.ext(slot) === heartbeat.ext
     );
   }
 
@@ -177,11 +177,11 @@ export class Beats {
 
   /** From now on the keeper takes beats like the last one. */
   listen(nowMs: number): void {
-    const beat = this.#heard;
-    if (beat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
-    const { awareness, config, roster } = this.#context;
+    const heartbeat = this.#heard;
+    if (heartbeat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
+    const { awareness, config, members } = this.#context;
     const patienceMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
-    this.#keeper.listen(this.#outbox.sealed(beat.bytes), roster.address(beat.slot), nowMs, patienceMs);
+    this.#keeper.listen(this.#outbox.sealed(heartbeat.bytes), members.address(heartbeat.slot), nowMs, patienceMs);
     this.#isTaken = true;
   }
 
@@ -191,10 +191,13 @@ export class Beats {
   }
 
   #encode(slot: number): Uint8Array {
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     const outbox = this.#outbox;
     // This may replace the buffer.
     outbox.reserve(PING_BYTES_MAX);
-    return outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, BEAT, roster.nameBytes(slot)));
+    return outbox.bytes.slice(
+      outbox.top,
+      self.encodePing(outbox.bytes, outbox.top, HEARTBEAT, members.nameBytes(slot)),
+    );
   }
 }

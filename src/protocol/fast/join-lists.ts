@@ -12,7 +12,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
 /** A crowd is over when nobody has joined for this long, ms. */
-const CROWD_MS = 10_000;
+const BURST_MS = 10_000;
 /**
  * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction
  * of this, because the machine is busy with the joins, they begin less often.
@@ -95,14 +95,14 @@ export class JoinLists {
     if (this.#isEnabled) this.#leaders.update();
     if (!this.isPossible) return false;
     this.#joins.note(nowMs);
-    const isOver = this.#own.size === 0 && nowMs >= this.#joinedMs + CROWD_MS;
+    const isOver = this.#own.size === 0 && nowMs >= this.#joinedMs + BURST_MS;
     if (isOver && !this.#joins.isMany(nowMs, 0, BURST_JOINS_MIN)) return false;
     const isFirst = nowMs >= this.#joinedMs + QUIET_MS_MAX;
     this.#quietMs = isFirst ? QUIET_MS : Math.max(this.#quietMs, 3 * (nowMs - this.#joinedMs));
     this.#joinedMs = nowMs;
-    const { joinBurst, roster } = this.#context;
+    const { joinBurst, members } = this.#context;
     this.#own.add(slot);
-    joinBurst.batch = { size: this.#own.size, slotsBefore: joinBurst.batch?.slotsBefore ?? roster.slotsEnd };
+    joinBurst.batch = { size: this.#own.size, slotsBefore: joinBurst.batch?.slotsBefore ?? members.slotsEnd };
     this.#plan(nowMs, Math.min(this.#quietMs, QUIET_MS_MAX));
     this.#latestMs = Math.min(this.#latestMs + JOIN_MS, this.#plannedMs + ROUND_MS_MAX);
     return true;
@@ -112,12 +112,12 @@ export class JoinLists {
    * Another member has told us of this crowd. If we lead a slice, we pass on what it has not heard from us.
    * So lists do not go round in circles when two members think that they lead.
    */
-  passOn(nowMs: number, crowd: readonly number[]): void {
+  passOn(nowMs: number, batch: readonly number[]): void {
     if (this.#isEnabled) this.#leaders.update();
     if (!this.isPossible || !this.#leaders.isLeader) return;
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const before = this.#forSlice.size;
-    for (const slot of crowd) if (roster.statusSinceMs(slot) > this.#toldMs) this.#forSlice.add(slot);
+    for (const slot of batch) if (members.statusSinceMs(slot) > this.#toldMs) this.#forSlice.add(slot);
     if (this.#forSlice.size > before) this.#plan(nowMs, Math.max(PAUSE_MS, this.#toldMs + REPEAT_MS - nowMs));
   }
 
@@ -129,19 +129,19 @@ export class JoinLists {
       this.#schedule(Math.max(nowMs + REPEAT_MS / 5, atMs));
       return;
     }
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const isOwn = this.#own.size > 0;
-    const crowd = new Set([...this.#own, ...this.#forSlice]);
+    const batch = new Set([...this.#own, ...this.#forSlice]);
     this.#own.clear();
     this.#context.joinBurst.batch = undefined;
     this.#forSlice.clear();
     this.#toldMs = nowMs;
-    for (const slot of crowd) if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect) crowd.delete(slot);
+    for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
     // Those who have joined first are told first.
     this.#left = this.#leaders.audience(isOwn).reverse();
-    const send = this.#senderOf(Uint32Array.from(crowd));
+    const send = this.#senderOf(Uint32Array.from(batch));
     this.#beganMs = nowMs;
-    for (let i = 0; i < AT_ONCE && i * crowd.size < ROWS_AT_ONCE; i++) this.#next(nowMs, send);
+    for (let i = 0; i < AT_ONCE && i * batch.size < ROWS_AT_ONCE; i++) this.#next(nowMs, send);
   }
 
   get #isEnabled(): boolean {
@@ -159,7 +159,7 @@ export class JoinLists {
 
   #schedule(atMs: number): void {
     this.#isScheduled = true;
-    this.#context.timers.schedule(atMs, TIMER.crowdRound, 0);
+    this.#context.timers.schedule(atMs, TIMER.joinList, 0);
   }
 
   #next(nowMs: number, send: ListSender): void {

@@ -8,7 +8,7 @@ import { TIMER, type Timer } from '../base/timers.ts';
 import { OWN, WITNESSED } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
 import { doubtMs } from '../membership/suspicions.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { ProbePace } from '../probe/probe-pace.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
@@ -16,7 +16,7 @@ import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { ringDistance, ringPosition } from '../table/ring.ts';
-import { Beats } from './heartbeats.ts';
+import { Heartbeats } from './heartbeats.ts';
 import { RingProbe } from './ring-probe.ts';
 
 /**
@@ -37,7 +37,7 @@ const DOUBT_PINGS = 3;
 /** While beats come there are no probes. So one slow answer would delay a verdict even days later. */
 const TRIPS_KEPT_MS = 5000;
 /** Time between two probes of a successor that does not know us yet. */
-const UNTOLD_MS = 2000;
+const AWAITS_LIST_MS = 2000;
 
 /** One of our two neighbours on the ring. Slot -1: none is known. */
 interface Neighbour {
@@ -62,8 +62,8 @@ interface Neighbour {
 export class RingProber {
   readonly #context: Context;
   readonly #membership: Membership;
-  readonly #direct: DirectNews;
-  readonly #beats: Beats;
+  readonly #direct: DirectUpdates;
+  readonly #heartbeats: Heartbeats;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #pace: ProbePace;
@@ -82,8 +82,8 @@ export class RingProber {
   /** When we last knew that the successor was alive. */
   #heardMs = 0;
   /** The last beat that came. It is kept when the successor changes. */
-  #beatSlot = -1;
-  #beatMs = 0;
+  #heartbeatSlot = -1;
+  #heartbeatMs = 0;
   /** The member that has answered its last probe only over TCP. */
   #tcpOnly: RingProbe | undefined;
   #walked = 0;
@@ -95,7 +95,7 @@ export class RingProber {
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
-    this.#beats = new Beats(context, outbox);
+    this.#heartbeats = new Heartbeats(context, outbox);
     this.#outbox = outbox;
     this.#sequences = sequences;
     this.#pace = pace;
@@ -114,19 +114,19 @@ export class RingProber {
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
-    if (!this.#beats.isKept) {
+    if (!this.#heartbeats.isKept) {
       this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
       this.#walked = 0;
     }
     if (this.#isStale) this.findNeighbours();
-    if (this.#predecessor.slot < 0) this.#beats.rest();
-    else this.#beats.send(nowMs, this.#predecessor);
+    if (this.#predecessor.slot < 0) this.#heartbeats.rest();
+    else this.#heartbeats.send(nowMs, this.#predecessor);
   }
 
   /** A protocol period begins. Our extension word may have changed, and beats carry it. */
   beginPeriod(nowMs: number): void {
     this.wake(nowMs);
-    if (!this.#beats.isKept) return;
+    if (!this.#heartbeats.isKept) return;
     this.#walked = 0;
     if (this.#tickToken === 0) this.tick(nowMs);
   }
@@ -137,14 +137,14 @@ export class RingProber {
     const { timers } = this.#context;
     this.#isAsleep = true;
     this.forgetNeighbours();
-    this.#beats.rest();
+    this.#heartbeats.rest();
     timers.cancel(this.#tickToken);
     timers.cancel(this.#watchToken);
     return true;
   }
 
   #hasWork(nowMs: number): boolean {
-    return this.#context.roster.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
+    return this.#context.members.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
   }
 
   /** Starts the timers again if there is work for them. */
@@ -160,8 +160,8 @@ export class RingProber {
   }
 
   /** Adds to the statistics what the keeper of beats has done. */
-  countBeats(): void {
-    this.#beats.count();
+  countHeartbeats(): void {
+    this.#heartbeats.count();
   }
 
   /** The keeper of beats has not heard the successor, which was due at `dueMs`. */
@@ -185,13 +185,13 @@ export class RingProber {
   checkSuccessor(nowMs: number, timer: Timer): void {
     if (this.#sleeps(nowMs)) return;
     const { awareness, config } = this.#context;
-    const { graceMs } = this.#beats;
-    this.#heardMs = Math.max(this.#heardMs, this.#beats.heardMs);
+    const { graceMs } = this.#heartbeats;
+    this.#heardMs = Math.max(this.#heardMs, this.#heartbeats.heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
       // While a keeper takes the beats, it tells us of silence.
-      if (this.#beats.isTaken) this.#beats.forgetLateness();
+      if (this.#heartbeats.isTaken) this.#heartbeats.forgetLateness();
       else this.#watchAt(dueMs, 0);
     } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
       // We were late ourselves. Packets of the successor may be waiting in the socket.
@@ -203,35 +203,35 @@ export class RingProber {
   }
 
   /** A beat came from the member in this slot; -1 = unknown. */
-  onBeat(nowMs: number, from: number): void {
-    const { awareness, roster, stats } = this.#context;
+  onHeartbeat(nowMs: number, from: number): void {
+    const { awareness, members, stats } = this.#context;
     stats.ringBeatsReceived++;
     this.#context.reachability.onPinged();
-    this.#beatSlot = from;
-    this.#beatMs = nowMs;
+    this.#heartbeatSlot = from;
+    this.#heartbeatMs = nowMs;
     const { slot, generation } = this.#successor;
-    if (slot < 0 || from !== slot || roster.generation(slot) !== generation) return;
-    if (this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.#beats.hasHeard(this.#successor))
+    if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
+    if (this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.#heartbeats.hasHeard(this.#successor))
       this.#watchAt(nowMs, 0);
-    this.#beats.onBeat(nowMs, this.#successor);
+    this.#heartbeats.onHeartbeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
     awareness.apply(-1);
   }
 
   /** Remembers the packet of a beat that contained nothing else. */
-  rememberBeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
-    if (slot === this.#successor.slot) this.#beats.remember(nowMs, this.#successor, ext, packet);
+  rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
+    if (slot === this.#successor.slot) this.#heartbeats.remember(nowMs, this.#successor, ext, packet);
   }
 
-  /** See Beats.isRepeated(). */
-  isRepeatedBeat(packet: Uint8Array): boolean {
-    return this.#beats.isRepeated(packet, this.#successor);
+  /** See Heartbeats.isRepeated(). */
+  isRepeatedHeartbeat(packet: Uint8Array): boolean {
+    return this.#heartbeats.isRepeated(packet, this.#successor);
   }
 
-  /** Call this for a packet for which isRepeatedBeat() was true. */
-  onRepeatedBeat(nowMs: number): void {
-    this.onBeat(nowMs, this.#successor.slot);
-    this.#beats.listen(nowMs);
+  /** Call this for a packet for which isRepeatedHeartbeat() was true. */
+  onRepeatedHeartbeat(nowMs: number): void {
+    this.onHeartbeat(nowMs, this.#successor.slot);
+    this.#heartbeats.listen(nowMs);
   }
 
   /** Probes the next successor without waiting for the next interval. */
@@ -246,25 +246,25 @@ export class RingProber {
     this.wake(nowMs);
     const wasSuccessor = slot === this.#successor.slot;
     if (wasSuccessor || slot === this.#predecessor.slot) {
-      this.#forgetBeats();
+      this.#forgetHeartbeats();
       const { generation } = wasSuccessor ? this.#successor : this.#predecessor;
-      if (this.#isEligible(slot) && this.#context.roster.generation(slot) === generation) return;
+      if (this.#isEligible(slot) && this.#context.members.generation(slot) === generation) return;
       this.forgetNeighbours();
       if (wasSuccessor) this.#scheduleNext(nowMs);
       return;
     }
     // Nearly always another member has died, and that changes nothing here.
-    if (this.#isStale || this.#context.roster.status(slot) !== STATUS.alive) return;
+    if (this.#isStale || this.#context.members.status(slot) !== STATUS.alive) return;
     if (this.#isNearer(slot) && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#scheduleNext(nowMs);
   }
 
   /** A neighbour has changed, so other beats will come, and ours have another receiver or other bytes. */
-  #forgetBeats(): void {
+  #forgetHeartbeats(): void {
     const { config, timers } = this.#context;
     // The keeper would have told us when the successor is silent.
-    if (this.#beats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
-    this.#beats.forget();
-    if (this.#beats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
+    if (this.#heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
+    this.#heartbeats.forget();
+    if (this.#heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {
@@ -274,7 +274,7 @@ export class RingProber {
   }
 
   handleAck(nowMs: number, probe: RingProbe, ext: number): void {
-    const { awareness, roster, stats } = this.#context;
+    const { awareness, members, stats } = this.#context;
     stats.ringProbesAcked++;
     probe.isAcked = true;
     this.#context.reachability.onPacketAck();
@@ -285,7 +285,7 @@ export class RingProber {
       this.#measuredMs = nowMs;
     }
     awareness.apply(-1);
-    if (roster.generation(probe.slot) === probe.generation) {
+    if (members.generation(probe.slot) === probe.generation) {
       this.#membership.onHeard(probe.slot);
       if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
     }
@@ -295,9 +295,9 @@ export class RingProber {
     if (
       probe.slot === this.#successor.slot &&
       this.#context.joinBurst.phase(nowMs) >= BURST.listExpected &&
-      !this.#beats.hasHeard(probe)
+      !this.#heartbeats.hasHeard(probe)
     )
-      this.#watchAt(nowMs + UNTOLD_MS, 0);
+      this.#watchAt(nowMs + AWAITS_LIST_MS, 0);
   }
 
   /** After a doubt, a member may be our successor again. */
@@ -310,33 +310,33 @@ export class RingProber {
     const probe = this.#probes.get(timer.subject);
     if (probe === undefined) return;
     this.#pace.disturb(nowMs);
-    const { config, kernels, roster, scope, self } = this.#context;
+    const { config, kernels, members, scope, self } = this.#context;
     if (!this.#isSame(probe)) return;
     if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
     this.#ping(probe.slot, probe.seqNo);
     if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
     if (probe.nacks >= WITNESSES) return;
-    const target = roster.address(probe.slot);
+    const target = members.address(probe.slot);
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
-      if (!roster.hasAddress(slot)) continue;
+      if (!members.hasAddress(slot)) continue;
       // Only members of the fast profile send their nacks in time.
-      const isFast = (roster.ext(slot) & EXT.fast) !== 0;
+      const isFast = (members.ext(slot) & EXT.fast) !== 0;
       if (isFast) probe.relaysAsked++;
       this.#outbox.reserve(PING_BYTES_MAX);
       const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
         seqNo: probe.seqNo,
         target: target.ip,
         port: target.port,
-        node: roster.nameBytes(probe.slot),
+        node: members.nameBytes(probe.slot),
         nack: isFast,
         sourceAddr: self.address.ip,
         sourcePort: self.address.port,
         sourceNode: self.name,
       });
-      this.#outbox.commit(end, roster.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
+      this.#outbox.commit(end, members.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
     }
   }
 
@@ -361,7 +361,7 @@ export class RingProber {
   onEnd(nowMs: number, timer: Timer): void {
     const probe = this.#probes.get(timer.subject);
     if (probe === undefined) return;
-    const { awareness, config, stats, strangers } = this.#context;
+    const { awareness, config, stats, unverified } = this.#context;
     const isSame = this.#isSame(probe);
     const isTcpOnly = probe.slot === this.#tcpOnly?.slot && probe.generation === this.#tcpOnly.generation;
     const asksByStream = !config.disableTcpPings && (isTcpOnly || this.#isBeating(nowMs, probe));
@@ -381,15 +381,15 @@ export class RingProber {
       this.#watchAgain(nowMs, probe.slot);
       return;
     }
-    const isStranger = strangers.isStranger(probe.slot);
-    const wasWary = strangers.isWary;
-    strangers.onSilence(probe.slot);
+    const isUnverified = unverified.isUnverified(probe.slot);
+    const wasFlooded = unverified.isFlooded;
+    unverified.onSilence(probe.slot);
     if (probe.relaysAsked > 0 && probe.nacks === 0) {
       // Nobody answered at all. The fault is probably ours, or the others do not know this stranger.
       stats.ringProbesDoubted++;
-      if (!isStranger) awareness.apply(1);
+      if (!isUnverified) awareness.apply(1);
       // Without UDP from the start, all members would look invented.
-      else if (!wasWary && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
+      else if (!wasFlooded && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
       return;
     }
     if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
@@ -404,8 +404,8 @@ export class RingProber {
   /** True when no beat is missing, or when one has come late. */
   #isBeating(nowMs: number, { slot, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
-    if (slot === this.#beatSlot && this.#beatMs > startMs - ringIntervalMs) return true;
-    const { graceMs, heardMs } = this.#beats;
+    if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
+    const { graceMs, heardMs } = this.#heartbeats;
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
@@ -433,10 +433,10 @@ export class RingProber {
    * over a stream. Beats prove nothing here: somebody may repeat those of a dead member.
    */
   #askByStream(nowMs: number, probe: RingProbe, onSilence: () => void): void {
-    const { reachability, roster, stats, timers } = this.#context;
+    const { reachability, members, stats, timers } = this.#context;
     const end = this.#encodePing(probe.slot, probe.seqNo);
     const ping = this.#outbox.bytes.slice(this.#outbox.top, end);
-    const to = roster.address(probe.slot);
+    const to = members.address(probe.slot);
     this.#streamPing(nowMs, to, ping, probe.seqNo, nowMs + STREAM_PING_MS, (isAnswered) => {
       if (!this.#isSame(probe) || probe.isAcked) return;
       if (!isAnswered) return onSilence();
@@ -452,17 +452,17 @@ export class RingProber {
   #accuse(nowMs: number, probe: RingProbe): void {
     this.#context.stats.ringProbesFailed++;
     const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
-    if (!isWitnessed) this.#direct.tellSuspect(probe.slot, probe.incarnation, this.#context.self.name);
+    if (!isWitnessed) this.#direct.sendSuspect(probe.slot, probe.incarnation, this.#context.self.name);
     this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed ? WITNESSED : OWN);
   }
 
   #probeSuccessor(nowMs: number): void {
-    const { config, roster, stats, timers } = this.#context;
+    const { config, members, stats, timers } = this.#context;
     if (this.#isStale) this.findNeighbours();
     const { slot, generation } = this.#successor;
     if (slot < 0) return;
     for (const probe of this.#probes.values()) if (probe.slot === slot) return;
-    const probe = new RingProbe(this, slot, generation, roster.incarnation(slot), nowMs);
+    const probe = new RingProbe(this, slot, generation, members.incarnation(slot), nowMs);
     probe.seqNo = this.#sequences.allocate(probe);
     this.#probes.set(probe.seqNo, probe);
     if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
@@ -475,14 +475,14 @@ export class RingProber {
 
   #ping(slot: number, seqNo: number): void {
     const end = this.#encodePing(slot, seqNo);
-    this.#outbox.commit(end, this.#context.roster.address(slot), SEND.piggyback | SEND.extended);
+    this.#outbox.commit(end, this.#context.members.address(slot), SEND.piggyback | SEND.extended);
   }
 
   /** Encodes a ping at the top of the outbox. Returns its end. */
   #encodePing(slot: number, seqNo: number): number {
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     this.#outbox.reserve(PING_BYTES_MAX);
-    return self.encodePing(this.#outbox.bytes, this.#outbox.top, seqNo, roster.nameBytes(slot));
+    return self.encodePing(this.#outbox.bytes, this.#outbox.top, seqNo, members.nameBytes(slot));
   }
 
   #endProbe(probe: RingProbe): void {
@@ -495,17 +495,17 @@ export class RingProber {
 
   /** True when this is still the member that was probed, and it is still alive for us. */
   #isSame({ slot, generation, incarnation }: RingProbe): boolean {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     return (
-      roster.generation(slot) === generation &&
-      roster.status(slot) === STATUS.alive &&
-      roster.incarnation(slot) === incarnation
+      members.generation(slot) === generation &&
+      members.status(slot) === STATUS.alive &&
+      members.incarnation(slot) === incarnation
     );
   }
 
   #isEligible(slot: number): boolean {
-    const { roster, scope } = this.#context;
-    if (roster.status(slot) !== STATUS.alive || !roster.isFastPeer(slot) || !scope.isNear(slot)) return false;
+    const { members, scope } = this.#context;
+    if (members.status(slot) !== STATUS.alive || !members.isFastPeer(slot) || !scope.isNear(slot)) return false;
     for (const probe of this.#probes.values()) if (probe.isDoubted && probe.slot === slot) return false;
     return true;
   }
@@ -515,7 +515,7 @@ export class RingProber {
     Object.assign(this.#successor, noNeighbour());
     Object.assign(this.#predecessor, noNeighbour());
     this.#isStale = true;
-    this.#forgetBeats();
+    this.#forgetHeartbeats();
   }
 
   /**
@@ -523,10 +523,10 @@ export class RingProber {
    * concerns only two members.
    */
   findNeighbours(): void {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     this.forgetNeighbours();
     this.#isStale = false;
-    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1)) {
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1)) {
       // Few members are nearer than all before them, and only those need the other checks.
       if (this.#isNearer(slot) && this.#isEligible(slot)) this.#updateNeighbours(slot);
     }
@@ -534,9 +534,9 @@ export class RingProber {
 
   /** True when a member stands between us and one of our neighbours. */
   #isNearer(slot: number): boolean {
-    const { roster } = this.#context;
-    if (!roster.isUsed(slot)) return false;
-    const position = roster.ringPosition(slot);
+    const { members } = this.#context;
+    if (!members.isUsed(slot)) return false;
+    const position = members.ringPosition(slot);
     return (
       ringDistance(position, this.#position) < this.#predecessor.distance ||
       ringDistance(this.#position, position) < this.#successor.distance
@@ -548,16 +548,16 @@ export class RingProber {
    * successor.
    */
   #updateNeighbours(slot: number): boolean {
-    const { roster } = this.#context;
-    const position = roster.ringPosition(slot);
+    const { members } = this.#context;
+    const position = members.ringPosition(slot);
     const behind = ringDistance(position, this.#position);
     const ahead = ringDistance(this.#position, position);
     const isPredecessor = behind < this.#predecessor.distance;
     const isSuccessor = ahead < this.#successor.distance;
-    if (isPredecessor || isSuccessor) this.#forgetBeats();
-    if (isPredecessor) setNeighbour(this.#predecessor, slot, roster.generation(slot), behind);
+    if (isPredecessor || isSuccessor) this.#forgetHeartbeats();
+    if (isPredecessor) setNeighbour(this.#predecessor, slot, members.generation(slot), behind);
     if (!isSuccessor) return false;
-    setNeighbour(this.#successor, slot, roster.generation(slot), ahead);
+    setNeighbour(this.#successor, slot, members.generation(slot), ahead);
     return true;
   }
 }

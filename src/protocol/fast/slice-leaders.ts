@@ -52,11 +52,11 @@ export class SliceLeaders {
 
   /** Searches for our leader if it is gone or the cluster has grown. */
   update(): void {
-    const { roster, scope } = this.#context;
+    const { members, scope } = this.#context;
     const bits = sliceBits(scope.memberCount);
     if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
       this.#search(bits);
-    this.isLeader = this.#leader.slot === roster.selfSlot && scope.memberCount > DIRECT_MEMBERS;
+    this.isLeader = this.#leader.slot === members.selfSlot && scope.memberCount > DIRECT_MEMBERS;
   }
 
   /** Forgets all leaders, so that they are searched for again. */
@@ -81,35 +81,35 @@ export class SliceLeaders {
    * of our slice if we lead it, whatever their profile.
    */
   audience(isOwn: boolean): number[] {
-    const { roster, scope } = this.#context;
+    const { members, scope } = this.#context;
     const slots = isOwn ? this.firstHop() : [];
     this.update();
     if (!this.isLeader) return slots;
     const isIn = new Set(slots);
     const own = sliceOf(this.#ownRank, this.#bits);
-    for (let slot = 0; slot < roster.slotsEnd; slot++) {
-      if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect || isIn.has(slot)) continue;
-      if (roster.isSelf(slot) || !roster.hasAddress(slot) || !scope.has(slot)) continue;
-      if (sliceOf(sliceRank(roster.ringPosition(slot)), this.#bits) === own) slots.push(slot);
+    for (let slot = 0; slot < members.slotsEnd; slot++) {
+      if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect || isIn.has(slot)) continue;
+      if (members.isSelf(slot) || !members.hasAddress(slot) || !scope.has(slot)) continue;
+      if (sliceOf(sliceRank(members.ringPosition(slot)), this.#bits) === own) slots.push(slot);
     }
     return slots;
   }
 
   /** Something about this member has changed. Returns true when another member led our slice and is gone. */
   onMemberChange(slot: number): boolean {
-    const { roster } = this.#context;
-    if (this.#all !== undefined && roster.isUsed(slot))
+    const { members } = this.#context;
+    if (this.#all !== undefined && members.isUsed(slot))
       this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
     if (this.#leader.slot < 0) return false;
     // The slot will be reused for another member.
-    if (this.#followers !== undefined && !roster.isUsed(slot)) this.#followers = undefined;
+    if (this.#followers !== undefined && !members.isUsed(slot)) this.#followers = undefined;
     if (slot === this.#leader.slot) {
-      if (isEligible(this.#context, slot) && roster.generation(slot) === this.#leader.generation) return false;
+      if (isEligible(this.#context, slot) && members.generation(slot) === this.#leader.generation) return false;
       this.#leader.slot = -1;
-      return !roster.isSelf(slot);
+      return !members.isSelf(slot);
     }
-    if (roster.status(slot) > STATUS.suspect || !roster.isUsed(slot)) return false;
-    const rank = sliceRank(roster.ringPosition(slot));
+    if (members.status(slot) > STATUS.suspect || !members.isUsed(slot)) return false;
+    const rank = sliceRank(members.ringPosition(slot));
     if (sliceOf(rank, this.#bits) !== sliceOf(this.#ownRank, this.#bits) || !isEligible(this.#context, slot))
       return false;
     if (this.#followers?.includes(slot) === false) this.#followers.push(slot);
@@ -122,17 +122,17 @@ export class SliceLeaders {
    * changes.
    */
   #search(bits: number): void {
-    const { roster, scope } = this.#context;
+    const { members, scope } = this.#context;
     this.#bits = bits;
     this.#followers = undefined;
     this.#searchedCount = scope.memberCount;
-    this.#plainCount = scope.isPart ? scope.memberCount : roster.count;
+    this.#plainCount = scope.isPart ? scope.memberCount : members.count;
     const own = sliceOf(this.#ownRank, bits);
-    this.#setLeader(this.#leader, roster.selfSlot, this.#ownRank);
-    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1)) {
+    this.#setLeader(this.#leader, members.selfSlot, this.#ownRank);
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1)) {
       if (scope.has(slot)) this.#plainCount--;
-      if (roster.status(slot) > STATUS.suspect) continue;
-      const rank = sliceRank(roster.ringPosition(slot));
+      if (members.status(slot) > STATUS.suspect) continue;
+      const rank = sliceRank(members.ringPosition(slot));
       if (rank < this.#leader.rank && sliceOf(rank, bits) === own && isEligible(this.#context, slot))
         this.#setLeader(this.#leader, slot, rank);
     }
@@ -140,7 +140,7 @@ export class SliceLeaders {
 
   #setLeader(leader: Leader, slot: number, rank: number): void {
     leader.slot = slot;
-    leader.generation = this.#context.roster.generation(slot);
+    leader.generation = this.#context.members.generation(slot);
     leader.rank = rank;
   }
 
@@ -149,16 +149,16 @@ export class SliceLeaders {
    * small clusters all members.
    */
   firstHop(): number[] {
-    const { roster, scope } = this.#context;
+    const { members, scope } = this.#context;
     const slots: number[] = [];
     if (scope.memberCount <= DIRECT_MEMBERS) {
-      for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
+      for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
         if (isEligible(this.#context, slot)) slots.push(slot);
       return slots;
     }
     for (const { slot } of this.#allLeaders()) {
       if (slot < 0) continue;
-      if (slot === roster.selfSlot) slots.push(...this.followers());
+      if (slot === members.selfSlot) slots.push(...this.followers());
       else slots.push(slot);
     }
     return slots;
@@ -172,31 +172,31 @@ export class SliceLeaders {
 
   /** True when no leader is gone. New leaders are noticed by onMemberChange(). */
   #isStillLed(all: readonly Leader[]): boolean {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     for (const { slot, generation } of all) {
-      if (slot < 0 || slot === roster.selfSlot) continue;
-      if (roster.generation(slot) !== generation || !isEligible(this.#context, slot)) return false;
+      if (slot < 0 || slot === members.selfSlot) continue;
+      if (members.generation(slot) !== generation || !isEligible(this.#context, slot)) return false;
     }
     return true;
   }
 
   /** Searches all members for the leaders of all slices. */
   #searchAll(bits: number): Leader[] {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const all = Array.from({ length: 1 << bits }, nobody);
-    for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
       this.#updateLeaders(all, bits, slot);
     return all;
   }
 
   /** Makes a member the leader of its slice if it comes before the present one. */
   #updateLeaders(all: readonly Leader[], bits: number, slot: number): void {
-    const { roster } = this.#context;
-    if (roster.status(slot) > STATUS.suspect) return;
-    const rank = sliceRank(roster.ringPosition(slot));
+    const { members } = this.#context;
+    if (members.status(slot) > STATUS.suspect) return;
+    const rank = sliceRank(members.ringPosition(slot));
     const leader = all[sliceOf(rank, bits)] as Leader;
     if (leader.slot >= 0 && leader.rank <= rank) return;
-    if (!roster.isSelf(slot) && !isEligible(this.#context, slot)) return;
+    if (!members.isSelf(slot) && !isEligible(this.#context, slot)) return;
     this.#setLeader(leader, slot, rank);
   }
 
@@ -208,13 +208,13 @@ export class SliceLeaders {
   /** The slots of our slice, of any status. They are searched for once. */
   findFollowers(): readonly number[] {
     if (this.#followers === undefined) {
-      const { roster, scope } = this.#context;
+      const { members, scope } = this.#context;
       const bits = sliceBits(scope.memberCount);
       const own = sliceOf(this.#ownRank, bits);
       this.#followers = [];
       // onMemberChange() adds members that announce the profile later.
-      for (let slot = roster.nextFast(0); slot >= 0; slot = roster.nextFast(slot + 1))
-        if (sliceOf(sliceRank(roster.ringPosition(slot)), bits) === own) this.#followers.push(slot);
+      for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
+        if (sliceOf(sliceRank(members.ringPosition(slot)), bits) === own) this.#followers.push(slot);
     }
     return this.#followers;
   }
@@ -225,8 +225,8 @@ function nobody(): Leader {
 }
 
 /** True for members that can lead and that get urgent news. */
-function isEligible({ roster, scope }: Context, slot: number): boolean {
-  return roster.status(slot) <= STATUS.suspect && roster.isFastPeer(slot) && scope.has(slot);
+function isEligible({ members, scope }: Context, slot: number): boolean {
+  return members.status(slot) <= STATUS.suspect && members.isFastPeer(slot) && scope.has(slot);
 }
 
 /**

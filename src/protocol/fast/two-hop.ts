@@ -1,6 +1,6 @@
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { NewsBatch } from '../packets/update-batch.ts';
+import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import { CatchUp } from './catch-up.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
@@ -30,8 +30,8 @@ export class TwoHop {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #leaders: SliceLeaders;
-  readonly #forLeaders = new NewsBatch();
-  readonly #forSlice = new NewsBatch();
+  readonly #forLeaders = new UpdateBatch();
+  readonly #forSlice = new UpdateBatch();
   #isWaiting = false;
   #isPaused = false;
   #pauseMs = PAUSE_MS;

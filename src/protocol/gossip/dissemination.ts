@@ -3,7 +3,7 @@ import type { Address } from '../../util/address.ts';
 import { MESSAGE } from '../../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import { transmitLimit } from '../base/math.ts';
-import type { NewsQueue } from '../packets/update-queue.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
@@ -11,7 +11,7 @@ import type { GossipTicks } from './gossip-ticks.ts';
 import { URGENCY, type UrgentPath } from './urgent-path.ts';
 
 /** How often we send the news that a member is dead when it probably never existed. */
-const DOUBTFUL_TRANSMITS = 3;
+const LIKELY_FAKE_TRANSMITS = 3;
 
 /** Sends the update bytes[start, end) about a member to the members outside of our Scope. */
 export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: number) => void;
@@ -25,13 +25,13 @@ export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: nu
  */
 export class Dissemination {
   readonly #context: Context;
-  readonly #queue: NewsQueue;
+  readonly #queue: UpdateQueue;
   readonly #ticks: GossipTicks;
   readonly #urgent: UrgentPath;
   /** undefined when all members are in our scope. */
   readonly #forward: Forwarder | undefined;
 
-  constructor(context: Context, queue: NewsQueue, ticks: GossipTicks, urgent: UrgentPath, forward?: Forwarder) {
+  constructor(context: Context, queue: UpdateQueue, ticks: GossipTicks, urgent: UrgentPath, forward?: Forwarder) {
     this.#context = context;
     this.#queue = queue;
     this.#ticks = ticks;
@@ -45,17 +45,17 @@ export class Dissemination {
    * comes from another process, so its extension word is kept. `change` is the change that it has caused.
    */
   relayAlive(record: RecordView, slot: number, incarnation: number, urgency: number, change?: ChangeView): void {
-    const { config, kernels, roster, strangers, timers } = this.#context;
+    const { config, kernels, members, unverified, timers } = this.#context;
     // Do not pass on members that may not exist. The member that hears from them announces them:
     // announceMember().
-    if (strangers.isDoubtful(slot)) return;
+    if (unverified.isLikelyFake(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
     this.#ticks.onAliveQueued();
     if (change !== undefined && this.#leaveToKernel(change, urgency)) return;
-    const isSelf = roster.isSelf(slot);
+    const isSelf = members.isSelf(slot);
     const port = record.port === 0 ? config.address.port : record.port;
-    const ext = isSelf ? record.ext : roster.ext(slot);
-    const layers = isSelf ? record.layers : roster.layers(slot);
+    const ext = isSelf ? record.ext : members.ext(slot);
+    const layers = isSelf ? record.layers : members.layers(slot);
     const start = this.#queue.open();
     const end = encodeAliveAgain(kernels.queue.u8, start, record, incarnation, port, ext, layers);
     this.#stage(start, end, slot, 0, urgency);
@@ -63,9 +63,9 @@ export class Dissemination {
 
   /** Announces a member that we have heard from, with everything that we know about it. */
   announceMember(slot: number): void {
-    const { kernels, roster } = this.#context;
+    const { kernels, members } = this.#context;
     const start = this.#queue.open();
-    this.#stage(start, roster.encodeAlive(kernels.queue.u8, start, slot), slot, 0, URGENCY.none);
+    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, URGENCY.none);
   }
 
   /**
@@ -73,11 +73,11 @@ export class Dissemination {
    * the news was sent.
    */
   announceSelf(urgency: number = URGENCY.none, token = 0, incarnation?: number, address?: Address): void {
-    const { kernels, roster, self } = this.#context;
+    const { kernels, members, self } = this.#context;
     this.#ticks.onAliveQueued();
-    const slot = roster.selfSlot;
+    const slot = members.selfSlot;
     const start = this.#queue.open();
-    const end = self.encodeAlive(kernels.queue.u8, start, incarnation ?? roster.incarnation(slot), address);
+    const end = self.encodeAlive(kernels.queue.u8, start, incarnation ?? members.incarnation(slot), address);
     this.#stage(start, end, slot, token, urgency);
   }
 
@@ -101,10 +101,10 @@ export class Dissemination {
     urgency: number = URGENCY.none,
     token = 0,
   ): void {
-    const { kernels, roster } = this.#context;
+    const { kernels, members } = this.#context;
     const encode = kind === MESSAGE.suspect ? encodeSuspect : encodeDead;
     const start = this.#queue.open();
-    const end = encode(kernels.queue.u8, start, { incarnation, node: roster.nameBytes(slot), from });
+    const end = encode(kernels.queue.u8, start, { incarnation, node: members.nameBytes(slot), from });
     this.#stage(start, end, slot, token, urgency);
   }
 
@@ -117,24 +117,24 @@ export class Dissemination {
     if (sent < 0) return false;
     const transmits = this.#transmitsMade(change.slot, sent);
     this.#queue.mark(change, transmits);
-    this.#ticks.onNewsQueued(transmits > 0);
+    this.#ticks.onQueued(transmits > 0);
     return true;
   }
 
   /** How many transmits of an update count as made. The urgent path has replaced `sent` of them. */
   #transmitsMade(slot: number, sent: number): number {
-    const { config, scope, strangers } = this.#context;
-    if (!strangers.isDoubtful(slot)) return sent;
+    const { config, scope, unverified } = this.#context;
+    if (!unverified.isLikelyFake(slot)) return sent;
     // Sort it after all other updates.
-    return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - DOUBTFUL_TRANSMITS);
+    return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_FAKE_TRANSMITS);
   }
 
   /** Queues the message that was encoded from queue.open() to `end`. */
   #stage(start: number, end: number, slot: number, token: number, urgency: number): void {
-    const { kernels, roster, timers } = this.#context;
+    const { kernels, members, timers } = this.#context;
     this.#forward?.(slot, kernels.queue.u8, start, end);
     const transmits = this.#transmitsMade(slot, this.#urgent.send(timers.nowMs, urgency, kernels.queue.u8, start, end));
-    this.#queue.stage(end, roster.nameId(slot), LANE.membership, token, 0, transmits);
-    this.#ticks.onNewsQueued(transmits > 0);
+    this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, transmits);
+    this.#ticks.onQueued(transmits > 0);
   }
 }

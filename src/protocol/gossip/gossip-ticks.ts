@@ -2,7 +2,7 @@ import { PICK } from '../../kernels/contract.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
-import type { NewsQueue } from '../packets/update-queue.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
 import type { UrgentPath } from './urgent-path.ts';
 
@@ -24,7 +24,7 @@ const DEFENDED_SUSPICIONS = 4;
  */
 export class GossipTicks {
   readonly #context: Context;
-  readonly #queue: NewsQueue;
+  readonly #queue: UpdateQueue;
   readonly #outbox: Outbox;
   readonly #urgent: UrgentPath;
   readonly #shedding: Shedding;
@@ -39,7 +39,7 @@ export class GossipTicks {
   /** Until this time there may be refutations that others wait for. */
   #defendedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, queue: NewsQueue, outbox: Outbox, urgent: UrgentPath) {
+  constructor(context: Context, queue: UpdateQueue, outbox: Outbox, urgent: UrgentPath) {
     this.#context = context;
     this.#queue = queue;
     this.#outbox = outbox;
@@ -55,7 +55,7 @@ export class GossipTicks {
 
   /** `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    const { config, kernels, roster, scope, strangers } = this.#context;
+    const { config, kernels, members, scope, unverified } = this.#context;
     if (this.#canWait(nowMs) && this.#shedding.sheds(lateMs)) {
       this.#schedule(nowMs + config.gossipIntervalMs);
       return;
@@ -65,18 +65,18 @@ export class GossipTicks {
     this.#wasMassFailure = isMassFailure;
     this.#tickMs =
       nowMs + (isMassFailure ? Math.ceil(config.gossipIntervalMs / MASS_FAILURE_SPEEDUP) : config.gossipIntervalMs);
-    this.#isAlone = roster.count === 1;
+    this.#isAlone = members.count === 1;
     this.#isScheduled = !this.#isAlone && !this.#queue.isEmpty;
     if (!this.#isScheduled) return;
     this.#schedule(this.#tickMs);
     // Half of the members may be dead, so do not waste packets on dead ones.
-    const mask = PICK.alive | PICK.suspect | (isMassFailure ? 0 : PICK.dead) | strangers.pick;
+    const mask = PICK.alive | PICK.suspect | (isMassFailure ? 0 : PICK.dead) | unverified.pick;
     // The urgent path has sent these updates to everybody, so a little gossip is enough.
     const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
     const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
     for (let i = 0; i < picked; i++) {
       const slot = kernels.table.u32[(kernels.table.picksOffset >>> 2) + i] as number;
-      if (roster.hasAddress(slot)) this.#outbox.gossip(slot);
+      if (members.hasAddress(slot)) this.#outbox.gossip(slot);
     }
   }
 
@@ -93,7 +93,7 @@ export class GossipTicks {
    * Call this when news was queued. `isSent`: the urgent path sends it to everybody, and gossip only fills
    * gaps.
    */
-  onNewsQueued(isSent: boolean): void {
+  onQueued(isSent: boolean): void {
     const { config, timers } = this.#context;
     if (!isSent) this.#unsentUntilMs = timers.nowMs + UNSENT_TICKS * config.gossipIntervalMs;
     this.#resume();

@@ -5,8 +5,8 @@ import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { encodeRumor, parseRumor, RUMOR_ID_BYTES, RUMOR_ORIGIN_BYTES_MAX, rumorPrefixBytes } from '../../wire/rumor.ts';
 import { countReject } from '../base/stats.ts';
-import { largestNews } from '../packets/outbox.ts';
-import type { NewsQueue } from '../packets/update-queue.ts';
+import { largestUpdate } from '../packets/outbox.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
@@ -17,14 +17,14 @@ const EMPTY = new Uint8Array(0);
 /** Broadcasts of programs (protocol §17). Each is delivered once and passed on once. */
 export class Rumors {
   readonly #context: Context;
-  readonly #queue: NewsQueue;
+  readonly #queue: UpdateQueue;
   readonly #ticks: GossipTicks;
   readonly #overheadBytes: () => number;
   readonly #seen: SeenSet;
   readonly #id = new Uint8Array(RUMOR_ID_BYTES);
 
   /** `overheadBytes` returns how many bytes label and encryption add to a gossip packet. */
-  constructor(context: Context, queue: NewsQueue, ticks: GossipTicks, overheadBytes: () => number) {
+  constructor(context: Context, queue: UpdateQueue, ticks: GossipTicks, overheadBytes: () => number) {
     this.#context = context;
     this.#queue = queue;
     this.#ticks = ticks;
@@ -41,7 +41,7 @@ export class Rumors {
   #check(payload: Uint8Array): void {
     const { config } = this.#context;
     const prefix = config.extensions ? rumorPrefixBytes(this.#origin.length) : 1;
-    const limit = Math.min(BLOCK_BYTES_MAX, largestNews(config.udpBufferBytes, this.#overheadBytes())) - prefix;
+    const limit = Math.min(BLOCK_BYTES_MAX, largestUpdate(config.udpBufferBytes, this.#overheadBytes())) - prefix;
     if (payload.length <= limit) return;
     throw new HearsayError(
       'ERR_BROADCAST_TOO_LARGE',
@@ -131,12 +131,12 @@ export class Rumors {
   }
 
   #remember(id: Uint8Array, from: string): void {
-    this.#context.newsMemory.noteBroadcast(this.#context.timers.nowMs, toHex(id), from);
+    this.#context.updateMemory.noteBroadcast(this.#context.timers.nowMs, toHex(id), from);
   }
 
   #stage(end: number, token: number, prefix: number): void {
     this.#queue.stage(end, 0, LANE.user, token, prefix, 0);
-    this.#ticks.onNewsQueued(false);
+    this.#ticks.onQueued(false);
   }
 
   #nextId(): void {

@@ -16,7 +16,7 @@ interface Item {
  * Gossips messages of layers. In each gossip interval each message is sent to a few random members, until it
  * was sent as often as news of members.
  */
-export class GossipRounds {
+export class LayerGossip {
   readonly #context: Context;
   readonly #spread: (layer: number, message: Uint8Array, count: number) => number;
   #items: Item[] = [];
@@ -44,8 +44,8 @@ export class GossipRounds {
 
   tick(nowMs: number): void {
     this.#isScheduled = false;
-    const { config, strangers } = this.#context;
-    const limit = transmitLimit(config.retransmitMult, strangers.memberCount);
+    const { config, unverified } = this.#context;
+    const limit = transmitLimit(config.retransmitMult, unverified.memberCount);
     const finished: Item[] = [];
     const unfinished: Item[] = [];
     for (const item of this.#items) {

@@ -1,7 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { STATUS } from '../../wire/constants.ts';
-import { newsTicks } from '../base/math.ts';
+import { updateTicks } from '../base/math.ts';
 import type { LayerView, MemberDigest, MemberRef, Places } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { digestOf, digestsSince } from '../table/member-digest.ts';
@@ -19,8 +19,8 @@ export class LayerViews {
 
   constructor(context: Context) {
     this.#context = context;
-    this.#digest = new Summary(context.roster, () => digestOf(context.roster));
-    this.#order = new Summary(context.roster, () => ringOrder(context.roster));
+    this.#digest = new Summary(context.members, () => digestOf(context.members));
+    this.#order = new Summary(context.members, () => ringOrder(context.members));
   }
 
   /** A member answered a probe. */
@@ -31,15 +31,15 @@ export class LayerViews {
 
   /** `member` returns the member in a slot, `has` whether it has the layer. */
   viewOf(member: (slot: number) => MemberRef, has: (slot: number) => boolean): LayerView {
-    const { newsMemory, roster, timers } = this.#context;
+    const { updateMemory, members, timers } = this.#context;
     const newsMs = (): number => this.#newsMs();
     return {
       places: this.#places(member, has),
       digest: () => this.#digest.read(timers.nowMs),
-      digestsSince: (ms) => digestsSince(roster, newsMemory, ms),
-      news: () => newsMemory.list(),
+      digestsSince: (ms) => digestsSince(members, updateMemory, ms),
+      news: () => updateMemory.list(),
       get membersChangedMs(): number {
-        return newsMemory.changedMs;
+        return updateMemory.changedMs;
       },
       answerMs: () => (this.#hasTrips ? this.#trips.timeoutMs(1) : undefined),
       get newsMs(): number {
@@ -49,12 +49,12 @@ export class LayerViews {
   }
 
   #newsMs(): number {
-    const { config, strangers } = this.#context;
-    return config.gossipIntervalMs * newsTicks(config.retransmitMult, strangers.memberCount, config.gossipNodes);
+    const { config, unverified } = this.#context;
+    return config.gossipIntervalMs * updateTicks(config.retransmitMult, unverified.memberCount, config.gossipNodes);
   }
 
   #places(member: (slot: number) => MemberRef, has: (slot: number) => boolean): Places {
-    const { roster, timers } = this.#context;
+    const { members, timers } = this.#context;
     const order = (): RingOrder => this.#order.read(timers.nowMs);
     const slotAt = (index: number): number => order().slots[index] as number;
     return {
@@ -75,13 +75,13 @@ export class LayerViews {
       position: (index) => order().positions[index] as number,
       positionOf: (name) => {
         const bytes = bytesOf(name);
-        const slot = roster.find(bytes);
-        return slot < 0 ? ringPosition(bytes) : positionAt(roster, slot);
+        const slot = members.find(bytes);
+        return slot < 0 ? ringPosition(bytes) : positionAt(members, slot);
       },
       member: (index) => member(slotAt(index)),
       isSettled: (index) => {
         const slot = slotAt(index);
-        return roster.status(slot) === STATUS.alive && timers.nowMs - roster.statusSinceMs(slot) >= this.#newsMs();
+        return members.status(slot) === STATUS.alive && timers.nowMs - members.statusSinceMs(slot) >= this.#newsMs();
       },
       has: (index) => has(slotAt(index)),
     };

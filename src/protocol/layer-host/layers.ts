@@ -7,7 +7,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import type { ZoneScope } from '../table/scope.ts';
-import { GossipRounds } from './layer-gossip.ts';
+import { LayerGossip } from './layer-gossip.ts';
 import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
 import { type ZoneActions, zoneViewOf } from './zone-view.ts';
@@ -35,7 +35,7 @@ const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
  * The sender of a message, if its address belongs to no known member. It gets at most as many bytes as it has
  * sent. So nobody can use us to flood somebody else.
  */
-class Stranger implements MemberRef {
+class UnverifiedMember implements MemberRef {
   readonly name = '';
   readonly address: Address;
   bytesLeft: number;
@@ -86,7 +86,7 @@ export class Layers {
   readonly #context: Context;
   readonly #carrier: LayerCarrier;
   readonly #refs: MemberRefs;
-  readonly #rounds: GossipRounds;
+  readonly #rounds: LayerGossip;
   readonly #byId: (Running | undefined)[] = [];
   readonly #running: Running[] = [];
   /**
@@ -107,10 +107,10 @@ export class Layers {
   constructor(context: Context, carrier: LayerCarrier, zones: ZoneScope | undefined) {
     this.#context = context;
     this.#carrier = carrier;
-    this.#refs = new MemberRefs(context.roster);
+    this.#refs = new MemberRefs(context.members);
     this.#views = new LayerViews(context);
     this.#zones = zones && zoneViewOf(zones, context, this.#refs, carrier);
-    this.#rounds = new GossipRounds(context, (id, body, count) => this.#spread(id, body, count));
+    this.#rounds = new LayerGossip(context, (id, body, count) => this.#spread(id, body, count));
     for (const { kind, options } of context.config.extensions ? context.config.layers : []) {
       const running: Running = {
         kind,
@@ -155,7 +155,8 @@ export class Layers {
     }
     stats.layerMessagesReceived++;
     if (running.kind.deprecatedCounters) stats[running.kind.deprecatedCounters.received]++;
-    const member = from >= 0 ? this.#refs.at(from) : new Stranger(address ?? NOWHERE, address ? message.length : 0);
+    const member =
+      from >= 0 ? this.#refs.at(from) : new UnverifiedMember(address ?? NOWHERE, address ? message.length : 0);
     if (from >= 0) running.heard.add(member);
     const body = keepable(message.subarray(1));
     running.answersLeft = running.kind.limits.answers;
@@ -197,7 +198,7 @@ export class Layers {
    */
   noteChange(slot: number, change: MemberChange): void {
     this.#hasChanged = true;
-    if (this.#wantsChanges) this.#changed.set(this.#context.roster.name(slot), change);
+    if (this.#wantsChanges) this.#changed.set(this.#context.members.name(slot), change);
   }
 
   /** Tells the layers about the noted changes. */
@@ -210,7 +211,7 @@ export class Layers {
     const changes = [...this.#changed];
     this.#changed.clear();
     for (const [name, change] of changes) {
-      const slot = this.#context.roster.find(bytesOf(name));
+      const slot = this.#context.members.find(bytesOf(name));
       if (slot < 0) continue;
       const member = this.#refs.at(slot);
       for (const running of this.#running)
@@ -262,7 +263,7 @@ export class Layers {
     this.#views.noteRoundTrip(roundTripUs);
     if (payload.length === 0 && !this.#readsBareAcks) return;
     for (const running of this.#ackReaders) {
-      const isPlain = (this.#context.roster.ext(slot) & EXT.present) === 0;
+      const isPlain = (this.#context.members.ext(slot) & EXT.present) === 0;
       const view = isPlain ? payload : partOf(payload, running.kind.id);
       // Nearly all acks carry nothing for most of hearsay's own layers.
       if (view.length === 0 && running.kind.id < PROGRAM_ID_MIN) continue;
@@ -408,9 +409,9 @@ export class Layers {
   }
 
   #has({ kind, heard }: Running, slot: number): boolean {
-    const { roster } = this.#context;
-    const isTold = ((roster.layers(slot) >>> kind.id) & 1) !== 0;
-    return (isTold || heard.has(this.#refs.at(slot))) && !roster.isSelf(slot) && roster.hasAddress(slot);
+    const { members } = this.#context;
+    const isTold = ((members.layers(slot) >>> kind.id) & 1) !== 0;
+    return (isTold || heard.has(this.#refs.at(slot))) && !members.isSelf(slot) && members.hasAddress(slot);
   }
 
   #sample(running: Running, count: number): number[] {
@@ -433,7 +434,7 @@ export class Layers {
 
   #send(running: Running, to: MemberRef, body: Uint8Array, options: SendOptions): void {
     const { done = () => {}, isBare = false } = options;
-    if (to instanceof Stranger) {
+    if (to instanceof UnverifiedMember) {
       to.bytesLeft -= 1 + body.length;
       if (to.bytesLeft >= 0) this.#carrier.sendTo(to.address, messageOf(running.kind.id, body), { isBare });
       done(to.bytesLeft >= 0 ? undefined : 'the sender is no member that we know');
@@ -453,12 +454,12 @@ export class Layers {
   }
 
   #port(running: Running): LayerPort {
-    const { config, emit, prng, roster, stats, timers } = this.#context;
+    const { config, emit, prng, members, stats, timers } = this.#context;
     const refs = this.#refs;
     return {
       zones: this.#zones,
       get self(): MemberRef {
-        return refs.at(roster.selfSlot);
+        return refs.at(members.selfSlot);
       },
       gossipIntervalMs: config.gossipIntervalMs,
       random: () => prng.unit(),
@@ -470,16 +471,16 @@ export class Layers {
       sample: (count) => this.#sample(running, count).map((slot) => refs.at(slot)),
       members: () =>
         Array.from(
-          roster.slots().filter((slot) => roster.status(slot) === STATUS.alive && this.#has(running, slot)),
+          members.slots().filter((slot) => members.status(slot) === STATUS.alive && this.#has(running, slot)),
           (slot) => refs.at(slot),
         ),
       find: (name) => {
-        const slot = roster.find(bytesOf(name));
-        return slot < 0 || roster.status(slot) > STATUS.suspect ? undefined : refs.at(slot);
+        const slot = members.find(bytesOf(name));
+        return slot < 0 || members.status(slot) > STATUS.suspect ? undefined : refs.at(slot);
       },
       isGone: (name) => {
-        const slot = roster.find(bytesOf(name));
-        return slot >= 0 && roster.status(slot) > STATUS.suspect;
+        const slot = members.find(bytesOf(name));
+        return slot >= 0 && members.status(slot) > STATUS.suspect;
       },
       has: (member) => {
         const slot = refs.slotOf(member);
@@ -495,11 +496,11 @@ export class Layers {
         if (slot >= 0) this.#carrier.sendPlainBroadcast(slot, id, origin, payload);
       },
       vouch: (stranger) => {
-        if (!(stranger instanceof Stranger)) return;
+        if (!(stranger instanceof UnverifiedMember)) return;
         stranger.bytesLeft = Number.POSITIVE_INFINITY;
-        roster.noteGuest(stranger.address, true);
+        members.noteGuest(stranger.address, true);
       },
-      dismiss: (stranger) => roster.noteGuest(stranger.address, false),
+      dismiss: (stranger) => members.noteGuest(stranger.address, false),
       callLayer: (layer, command, args, answer) => {
         try {
           this.command(timers.nowMs, layer, command, args, answer);

@@ -1,29 +1,29 @@
 import type { Address } from '../../util/address.ts';
 import type { MemberRef } from '../layer.ts';
-import type { Roster } from '../table/table-view.ts';
+import type { TableView } from '../table/table-view.ts';
 
 class Ref implements MemberRef {
   readonly name: string;
   readonly slot: number;
   readonly #generation: number;
-  readonly #roster: Roster;
+  readonly #members: TableView;
   #address: Address;
 
-  constructor(roster: Roster, slot: number) {
-    this.#roster = roster;
+  constructor(members: TableView, slot: number) {
+    this.#members = members;
     this.slot = slot;
-    this.#generation = roster.generation(slot);
-    this.name = roster.name(slot);
-    this.#address = roster.address(slot);
+    this.#generation = members.generation(slot);
+    this.name = members.name(slot);
+    this.#address = members.address(slot);
   }
 
   /** False once the slot has another member, or another life of this one. */
   get isCurrent(): boolean {
-    return this.#roster.generation(this.slot) === this.#generation;
+    return this.#members.generation(this.slot) === this.#generation;
   }
 
   get address(): Address {
-    if (this.isCurrent) this.#address = this.#roster.address(this.slot);
+    if (this.isCurrent) this.#address = this.#members.address(this.slot);
     return this.#address;
   }
 }
@@ -33,17 +33,17 @@ class Ref implements MemberRef {
  * keys.
  */
 export class MemberRefs {
-  readonly #roster: Roster;
+  readonly #members: TableView;
   readonly #bySlot = new Map<number, Ref>();
 
-  constructor(roster: Roster) {
-    this.#roster = roster;
+  constructor(members: TableView) {
+    this.#members = members;
   }
 
   at(slot: number): MemberRef {
     const known = this.#bySlot.get(slot);
     if (known?.isCurrent) return known;
-    const ref = new Ref(this.#roster, slot);
+    const ref = new Ref(this.#members, slot);
     this.#bySlot.set(slot, ref);
     return ref;
   }

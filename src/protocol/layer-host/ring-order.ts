@@ -1,7 +1,7 @@
 import { HASH_START, hash32, mixBits } from '../../util/hash.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
-import type { Roster } from '../table/table-view.ts';
+import type { TableView } from '../table/table-view.ts';
 
 /** More than any table has slots. */
 const SLOTS = 2 ** 20;
@@ -14,13 +14,13 @@ export interface RingOrder {
   readonly positions: Uint32Array;
 }
 
-export function ringOrder(roster: Roster): RingOrder {
+export function ringOrder(members: TableView): RingOrder {
   // Position and slot in one number: typed arrays sort numbers without calls to JavaScript.
-  const keys = new Float64Array(roster.slotsEnd);
+  const keys = new Float64Array(members.slotsEnd);
   let count = 0;
   for (let slot = 0; slot < keys.length; slot++)
-    if (roster.isUsed(slot) && roster.status(slot) <= STATUS.suspect)
-      keys[count++] = positionAt(roster, slot) * SLOTS + slot;
+    if (members.isUsed(slot) && members.status(slot) <= STATUS.suspect)
+      keys[count++] = positionAt(members, slot) * SLOTS + slot;
   const sorted = keys.subarray(0, count).sort();
   const slots = new Uint32Array(count);
   const positions = new Uint32Array(count);
@@ -36,9 +36,9 @@ export function ringOrder(roster: Roster): RingOrder {
  * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval
  * to interval crosses the line to each zone once.
  */
-export function positionAt(roster: Roster, slot: number): number {
-  const position = roster.ringPosition(slot);
-  const zone = zoneOf(roster.meta(slot))?.name;
+export function positionAt(members: TableView, slot: number): number {
+  const position = members.ringPosition(slot);
+  const zone = zoneOf(members.meta(slot))?.name;
   if (zone === undefined) return position;
   const first = mixBits(hash32(HASH_START, zone)) >>> (32 - ZONE_BITS);
   return first * 2 ** (32 - ZONE_BITS) + (position >>> ZONE_BITS);

@@ -3,7 +3,7 @@ import { EXT, STATUS } from '../../wire/constants.ts';
 import type { ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import type { ZoneScope } from '../table/scope.ts';
-import type { Roster } from '../table/table-view.ts';
+import type { TableView } from '../table/table-view.ts';
 import type { MemberRefs } from './member-refs.ts';
 
 /** It makes the second sum independent of the first. */
@@ -19,7 +19,7 @@ export interface ZoneActions {
 
 /** Shows the zones to the layers. */
 export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs, actions: ZoneActions): ZoneView {
-  const { roster, stats } = context;
+  const { members, stats } = context;
   let changeCount = -1;
   let digest: readonly [number, number] = [0, 0];
   return {
@@ -32,9 +32,9 @@ export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs,
     lost: new Set(),
     bytes: (zone) => stats.zoneBytes[zone] ?? { sent: 0, received: 0 },
     digest: () => {
-      if (roster.changeCount !== changeCount) {
-        ({ changeCount } = roster);
-        digest = digestOf(roster);
+      if (members.changeCount !== changeCount) {
+        ({ changeCount } = members);
+        digest = digestOf(members);
       }
       return digest;
     },
@@ -44,18 +44,18 @@ export function zoneViewOf(zones: ZoneScope, context: Context, refs: MemberRefs,
     },
     forget: (zone) => {
       if (zone === zones.own) return;
-      for (const slot of zones.slotsOf(zone)) if (roster.status(slot) <= STATUS.suspect) actions.forget(slot);
+      for (const slot of zones.slotsOf(zone)) if (members.status(slot) <= STATUS.suspect) actions.forget(slot);
     },
   };
 }
 
-function digestOf(roster: Roster): readonly [number, number] {
+function digestOf(members: TableView): readonly [number, number] {
   let first = 0;
   let second = 0;
-  for (let slot = 0; slot < roster.slotsEnd; slot++) {
-    if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect) continue;
-    const flags = roster.ext(slot) & (EXT.stalled | EXT.state);
-    const member = mixBits(roster.ringPosition(slot) ^ mixBits(roster.incarnation(slot) ^ (flags << 24)));
+  for (let slot = 0; slot < members.slotsEnd; slot++) {
+    if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) continue;
+    const flags = members.ext(slot) & (EXT.stalled | EXT.state);
+    const member = mixBits(members.ringPosition(slot) ^ mixBits(members.incarnation(slot) ^ (flags << 24)));
     first = (first + member) >>> 0;
     second = (second + mixBits(member ^ OTHER)) >>> 0;
   }

@@ -20,13 +20,13 @@ export class MemberEvents {
   }
 
   onAlive(nowMs: number, { flags, prevStatus, slot }: ChangeView, isOneOfMany: boolean): void {
-    const { emit, roster, stats } = this.#context;
+    const { emit, members, stats } = this.#context;
     if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1, isOneOfMany);
     else if (isNewLife(flags)) {
       // The process has restarted before its failure was detected. The program learns of both.
       stats.memberEvents.dead++;
       if (this.#wanted.dead)
-        emit({ type: 'dead', member: { ...roster.info(slot), status: STATUS.dead, startedMs: 0 } });
+        emit({ type: 'dead', member: { ...members.info(slot), status: STATUS.dead, startedMs: 0 } });
       this.#remember(nowMs, 'join', slot, 0, isOneOfMany);
     } else {
       if (prevStatus === STATUS.suspect) {
@@ -42,7 +42,7 @@ export class MemberEvents {
   onListed(nowMs: number, slot: number): void {
     this.#context.stats.memberEvents.join++;
     this.#emit('join', slot, this.#wanted.join);
-    this.#context.newsMemory.noteOneOfMany(nowMs, 1);
+    this.#context.updateMemory.noteOneOfMany(nowMs, 1);
   }
 
   onSuspect(slot: number): void {
@@ -58,23 +58,23 @@ export class MemberEvents {
   onDead(nowMs: number, slot: number, name: string): void {
     this.#context.stats.memberEvents.dead++;
     this.#emit('dead', slot, this.#wanted.dead);
-    this.#context.newsMemory.noteChange(nowMs, 'dead', name, -1);
+    this.#context.updateMemory.noteChange(nowMs, 'dead', name, -1);
   }
 
   /** The extension word of a member may have changed. */
   onExtension(slot: number, flags: number): void {
     if ((flags & CHANGE_FLAG.stallChanged) === 0) return;
-    const { roster, stats } = this.#context;
-    const type = (roster.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
+    const { members, stats } = this.#context;
+    const type = (members.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
     stats.memberEvents[type]++;
     this.#emit(type, slot);
   }
 
   /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
   #emit(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
-    const { emit, noteMemberChange, roster } = this.#context;
+    const { emit, noteMemberChange, members } = this.#context;
     noteMemberChange(slot, type);
-    if (isWanted) emit({ type, member: roster.info(slot) });
+    if (isWanted) emit({ type, member: members.info(slot) });
   }
 
   /** Emits an event that others may ask about later. `more` is the change in the number of living members. */
@@ -85,11 +85,11 @@ export class MemberEvents {
     more: number,
     isOneOfMany: boolean,
   ): void {
-    const { newsMemory, roster, stats } = this.#context;
+    const { updateMemory, members, stats } = this.#context;
     stats.memberEvents[type]++;
     this.#emit(type, slot);
-    if (isOneOfMany) newsMemory.noteOneOfMany(nowMs, more);
-    else newsMemory.noteChange(nowMs, type, roster.name(slot), more);
+    if (isOneOfMany) updateMemory.noteOneOfMany(nowMs, more);
+    else updateMemory.noteChange(nowMs, type, members.name(slot), more);
   }
 }
 

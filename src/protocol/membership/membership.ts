@@ -9,17 +9,17 @@ import { countReject } from '../base/stats.ts';
 import type { Timer } from '../base/timers.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
 import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
-import type { NewsQueue } from '../packets/update-queue.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
 import { growTable } from '../table/table-growth.ts';
-import { NEWS_KEPT } from '../table/update-memory.ts';
+import { UPDATES_KEPT } from '../table/update-memory.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
-import { INCARNATION_MAX, Namesakes } from './name-conflicts.ts';
+import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
 
 const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
@@ -30,46 +30,46 @@ const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG
  * what follows from it.
  */
 export class Membership {
-  readonly namesakes: Namesakes;
+  readonly nameConflicts: NameConflicts;
   /**
    * Slots of the members that the last merge() took from a list, and that nobody needs to hear of from us.
    */
   readonly listed: number[] = [];
   readonly #context: Context;
-  readonly #queue: NewsQueue;
-  readonly #news: Dissemination;
-  readonly #direct: DirectNews;
+  readonly #queue: UpdateQueue;
+  readonly #updates: Dissemination;
+  readonly #direct: DirectUpdates;
   readonly #changes = new ChangeView();
   readonly #records = new RecordView();
   readonly #suspicions: Suspicions;
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
   readonly #afterDeath = (nowMs: number, slot: number, packet: number): void => {
-    this.#onToldDead?.(slot, packet);
+    this.#onDeathReceived?.(slot, packet);
     this.#watch(nowMs, slot);
   };
   #watch: (nowMs: number, slot: number) => void = () => {};
   #onBulkChange: () => void = () => {};
-  #onToldDead: ((slot: number, packet: number) => void) | undefined;
+  #onDeathReceived: ((slot: number, packet: number) => void) | undefined;
   /** True between endEarlierLife() and reappear(). */
   #isReturning = false;
 
   constructor(
     context: Context,
-    queue: NewsQueue,
-    news: Dissemination,
-    direct: DirectNews,
+    queue: UpdateQueue,
+    updates: Dissemination,
+    direct: DirectUpdates,
     urgent: UrgentPath,
     events: MemberEvents,
   ) {
     this.#direct = direct;
-    this.namesakes = new Namesakes(context, news);
+    this.nameConflicts = new NameConflicts(context, updates);
     this.#suspicions = new Suspicions(context, direct);
     this.#urgent = urgent;
     this.#events = events;
     this.#context = context;
     this.#queue = queue;
-    this.#news = news;
+    this.#updates = updates;
   }
 
   /** `watch` is called for every change of a row. */
@@ -86,8 +86,8 @@ export class Membership {
    * `report` is called when a datagram says that a living member is dead or has left. `packet` is its number
    * in the codec.
    */
-  onToldDead(report: (slot: number, packet: number) => void): void {
-    this.#onToldDead = report;
+  onDeathReceived(report: (slot: number, packet: number) => void): void {
+    this.#onDeathReceived = report;
   }
 
   suspicion(slot: number): Suspicion | undefined {
@@ -96,7 +96,7 @@ export class Membership {
 
   /** A list with so many node states will be merged. Prepares the queue for the news about new members. */
   expect(nodes: number, source: number): void {
-    const unknown = nodes - this.#context.roster.count;
+    const unknown = nodes - this.#context.members.count;
     if (source !== SOURCE.bulk && unknown > 0) this.#queue.expect(unknown);
   }
 
@@ -126,7 +126,7 @@ export class Membership {
     cause: Cause,
     following: number,
   ): number {
-    const { config, kernels, strangers } = this.#context;
+    const { config, kernels, unverified } = this.#context;
     const { table } = kernels;
     if (!config.extensions) forgetExtensions(codec, first, count);
     this.listed.length = 0;
@@ -150,7 +150,7 @@ export class Membership {
         continue;
       }
       // Not for packets: they can bring thousands of invented members at once.
-      if (need === NEED.rows && cause.source !== SOURCE.packets && strangers.mayEvict(nowMs) && this.#evict(nowMs))
+      if (need === NEED.rows && cause.source !== SOURCE.packets && unverified.mayEvict(nowMs) && this.#evict(nowMs))
         continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
@@ -164,17 +164,17 @@ export class Membership {
    * other.
    */
   announce(nowMs: number, cause = OWN): void {
-    const { kernels, roster, self } = this.#context;
+    const { kernels, members, self } = this.#context;
     const { codec, table } = kernels;
     const incarnation = Math.min((table.u32[TABLE.incarnation >>> 2] as number) + 1, INCARNATION_MAX);
     this.#mergeOne(nowMs, self.encodeAlive(codec.u8, codec.inboxOffset, incarnation), MERGE_FLAG.bootstrap, cause);
-    assert(roster.selfSlot >= 0, 'our own alive message made us a member');
+    assert(members.selfSlot >= 0, 'our own alive message made us a member');
   }
 
   /** Stops gossiping the news about ourselves. */
-  dropOwnNews(): void {
-    const { roster } = this.#context;
-    this.#queue.drop(roster.nameId(roster.selfSlot));
+  dropOwnUpdate(): void {
+    const { members } = this.#context;
+    this.#queue.drop(members.nameId(members.selfSlot));
   }
 
   /**
@@ -183,14 +183,14 @@ export class Membership {
    * message.
    */
   giveUp(nowMs: number, slot: number): boolean {
-    const { kernels, roster } = this.#context;
-    if (roster.status(slot) !== STATUS.dead) return false;
+    const { kernels, members } = this.#context;
+    if (members.status(slot) !== STATUS.dead) return false;
     const { codec } = kernels;
     // A "dead" message is a leave when it comes from the member itself. So we write it in the member's name.
-    const node = roster.nameBytes(slot).slice();
-    const message = { incarnation: roster.incarnation(slot), node, from: node };
+    const node = members.nameBytes(slot).slice();
+    const message = { incarnation: members.incarnation(slot), node, from: node };
     this.#mergeOne(nowMs, encodeDead(codec.u8, codec.inboxOffset, message), 0);
-    return roster.status(slot) === STATUS.left;
+    return members.status(slot) === STATUS.left;
   }
 
   /** Applies a message that was valid before. */
@@ -218,28 +218,28 @@ export class Membership {
    */
   reviveEarlierLife(nowMs: number, address: Address, incarnation: number): void {
     this.#goBeyond(nowMs, incarnation);
-    this.#news.announceSelf(URGENCY.none, 0, incarnation, address);
+    this.#updates.announceSelf(URGENCY.none, 0, incarnation, address);
   }
 
   /** Tells all members that our earlier life, which they know as alive at this incarnation, has left. */
   endEarlierLife(nowMs: number, incarnation: number): void {
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     this.#goBeyond(nowMs, incarnation);
-    this.#news.announceAccusation(MESSAGE.dead, roster.selfSlot, incarnation, self.name, URGENCY.own);
+    this.#updates.announceAccusation(MESSAGE.dead, members.selfSlot, incarnation, self.name, URGENCY.own);
     this.#direct.sayGoodbye(nowMs, incarnation);
   }
 
   /** News of our earlier life also comes from us, so our own incarnation must not be lower. */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
-    this.accuse(nowMs, this.#context.roster.selfSlot, MESSAGE.suspect, incarnation - 1);
+    this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
   }
 
   /** Announces us again after endEarlierLife(). */
   reappear(nowMs: number): void {
     this.#isReturning = false;
     this.announce(nowMs);
-    this.#news.announceSelf(URGENCY.joinOwn);
+    this.#updates.announceSelf(URGENCY.joinOwn);
   }
 
   /**
@@ -258,20 +258,20 @@ export class Membership {
 
   /** We heard from the member itself: it answered, or sent something from its own address. */
   onHeard(slot: number): void {
-    const { roster, strangers, timers } = this.#context;
-    if (!strangers.isStranger(slot)) return;
-    const wasDoubtful = strangers.isDoubtful(slot);
-    strangers.onHeard(slot);
+    const { members, unverified, timers } = this.#context;
+    if (!unverified.isUnverified(slot)) return;
+    const wasLikelyFake = unverified.isLikelyFake(slot);
+    unverified.onHeard(slot);
     // Its join was not passed on, because it looked like one of the invented members. So do it now.
-    if (wasDoubtful && roster.status(slot) === STATUS.alive) {
-      this.#news.announceMember(slot);
+    if (wasLikelyFake && members.status(slot) === STATUS.alive) {
+      this.#updates.announceMember(slot);
       this.#watch(timers.nowMs, slot);
     }
   }
 
   /** Notes an extension word that came from the member itself. */
   noteExt(nowMs: number, slot: number, ext: number): void {
-    if (ext === 0 || ext === this.#context.roster.ext(slot) || !this.#context.config.extensions) return;
+    if (ext === 0 || ext === this.#context.members.ext(slot) || !this.#context.config.extensions) return;
     if (this.#context.kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, OWN);
   }
 
@@ -280,15 +280,15 @@ export class Membership {
    * `isProbed` is true. At the end of the list, old dead members are removed (protocol §11.1, §14.3).
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
-    const { kernels, roster, scope, strangers } = this.#context;
+    const { kernels, members, scope, unverified } = this.#context;
     // Skip members that are not in our scope. While we are wary of strangers, skip them too: Prober probes
     // some of them separately. These may be nearly all, so go round the whole list, but only once.
-    const isSparse = strangers.isWary || scope.isPart;
-    for (let left = isSparse ? roster.count + 1 : steps; left > 0; left--) {
-      left -= strangers.skipDoubtful();
+    const isSparse = unverified.isFlooded || scope.isPart;
+    for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
+      left -= unverified.skipLikelyFakes();
       const slot = this.#walk(nowMs);
       if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, OWN);
-      if (slot >= 0 && !strangers.isDoubtful(slot) && scope.has(slot) && !isProbed(slot)) return slot;
+      if (slot >= 0 && !unverified.isLikelyFake(slot) && scope.has(slot) && !isProbed(slot)) return slot;
     }
     return -1;
   }
@@ -303,7 +303,7 @@ export class Membership {
   /** The timer of a suspicion fired (protocol §9.6). */
   onSuspicionTimeout(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): void {
     if (this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs))
-      this.accuse(nowMs, slot, MESSAGE.dead, this.#context.roster.incarnation(slot));
+      this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot));
   }
 
   /**
@@ -315,9 +315,9 @@ export class Membership {
     const { table } = kernels;
     const count = table.u32[TABLE.outCount >>> 2] as number;
     this.#queue.beginChanges(codec);
-    const isBulk = following >= NEWS_KEPT;
-    const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - NEWS_KEPT;
-    if (isBulk && following > this.#context.roster.count) this.#onBulkChange();
+    const isBulk = following >= UPDATES_KEPT;
+    const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - UPDATES_KEPT;
+    if (isBulk && following > this.#context.members.count) this.#onBulkChange();
     let listed = 0;
     for (let i = 0; i < count; i++) {
       if (i < listedEnd) {
@@ -334,11 +334,11 @@ export class Membership {
       const { slot } = change;
       scope.onMemberChange(slot);
       const record = codec !== undefined && change.record >= 0 ? this.#records.of(codec, change.record) : undefined;
-      this.#applyChange(nowMs, cause, record, change, count - i > NEWS_KEPT || isBulk);
+      this.#applyChange(nowMs, cause, record, change, count - i > UPDATES_KEPT || isBulk);
       this.#watch(nowMs, slot);
     }
     this.#queue.relay();
-    this.namesakes.flush(nowMs);
+    this.nameConflicts.flush(nowMs);
     return count - listed;
   }
 
@@ -398,14 +398,14 @@ export class Membership {
   ): void {
     const urgency = this.#urgency(cause.source, record, change);
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
-    const { roster, stats, strangers, suspicionLog } = this.#context;
-    const news = this.#news;
+    const { members, stats, unverified, suspicionLog } = this.#context;
+    const updates = this.#updates;
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.#suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:
-        if ((flags & CHANGE_FLAG.self) !== 0) news.announceSelf(urgency, cause.token);
+        if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
         else if (cause.source === SOURCE.bulk && isGone(prevStatus)) this.#urgent.noteJoins(nowMs, 1);
-        else if (record !== undefined) news.relayAlive(record, slot, incarnation, urgency, change);
+        else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isNewLife(flags) ? 'failed' : 'answered');
         this.#events.onAlive(nowMs, change, isOneOfMany);
@@ -413,10 +413,10 @@ export class Membership {
       case CHANGE_KIND.suspect: {
         this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
         // This member may not exist, or may be alive. So tell only the suspect and nobody else.
-        if (strangers.isDoubtful(slot)) {
-          if (record === undefined) this.#direct.tellSuspect(slot, incarnation, this.#accuser(record, slot));
+        if (unverified.isLikelyFake(slot)) {
+          if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
         } else if (!cause.isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
-        if (urgency === URGENCY.suspicion && roster.hasAddress(slot))
+        if (urgency === URGENCY.suspicion && members.hasAddress(slot))
           this.#urgent.forwardSuspicion(slot, incarnation, this.#accuser(record, slot));
         this.#events.onSuspect(slot);
         break;
@@ -432,32 +432,32 @@ export class Membership {
         const outcome = status === STATUS.left ? 'left' : 'failed';
         suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot));
         this.#events.onGone(nowMs, change, isOneOfMany);
-        if (record?.kind === MESSAGE.dead && !isGone(prevStatus)) this.#onToldDead?.(slot, record.packet);
+        if (record?.kind === MESSAGE.dead && !isGone(prevStatus)) this.#onDeathReceived?.(slot, record.packet);
         break;
       }
       case CHANGE_KIND.refute:
-        if (this.namesakes.isOfNamesake(record, STATUS.suspect)) {
-          this.namesakes.onContested(record, slot, urgency);
+        if (this.nameConflicts.isOfOtherProcess(record, STATUS.suspect)) {
+          this.nameConflicts.onContested(record, slot, urgency);
           break;
         }
-        if (this.namesakes.isOfNamesake(record, STATUS.dead)) this.namesakes.report(record, STATUS.dead);
+        if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
         // This is our own news that comes back. An answer would now overtake it.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#context.awareness.apply(1);
-        news.announceSelf(urgency);
+        updates.announceSelf(urgency);
         this.#answerAccuser(this.#accuser(record, slot));
         break;
       case CHANGE_KIND.conflict:
         stats.conflicts++;
-        if (record !== undefined) this.namesakes.onConflict(record, slot, urgency);
+        if (record !== undefined) this.nameConflicts.onConflict(record, slot, urgency);
         break;
       case CHANGE_KIND.reap:
         stats.membersReaped++;
         break;
       case CHANGE_KIND.ext:
         if ((flags & CHANGE_FLAG.rebroadcast) !== 0 && record !== undefined)
-          news.relayAlive(record, slot, incarnation, urgency, change);
+          updates.relayAlive(record, slot, incarnation, urgency, change);
         this.#events.onExtension(slot, flags);
         break;
       default:
@@ -469,24 +469,24 @@ export class Membership {
    * push/pull or a probe.
    */
   #accuser(record: RecordView | undefined, slot: number): Uint8Array {
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     if (record === undefined || record.kind === MESSAGE.alive) return self.name;
     if (record.kind !== MESSAGE.pushPull) return record.from;
-    return record.status === STATUS.left ? roster.nameBytes(slot) : self.name;
+    return record.status === STATUS.left ? members.nameBytes(slot) : self.name;
   }
 
   #accuserName(record: RecordView | undefined, slot: number): string {
-    const { config, roster } = this.#context;
+    const { config, members } = this.#context;
     if (record === undefined) return config.name;
-    if (record.kind === MESSAGE.pushPull) return record.status === STATUS.left ? roster.name(slot) : config.name;
-    return roster.textAt(record.bytes, record.fromAt, record.fromLength);
+    if (record.kind === MESSAGE.pushPull) return record.status === STATUS.left ? members.name(slot) : config.name;
+    return members.textAt(record.bytes, record.fromAt, record.fromLength);
   }
 
   /** Passes on the accusation in a record, or announces our own. `kind` is a type of MESSAGE. */
   #passOn(kind: number, record: RecordView | undefined, change: ChangeView, urgency: number, token = 0): void {
-    if (token === 0 && record?.kind === kind && this.#news.relayAccusation(change, urgency)) return;
+    if (token === 0 && record?.kind === kind && this.#updates.relayAccusation(change, urgency)) return;
     const { incarnation, slot } = change;
-    this.#news.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token);
+    this.#updates.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token);
   }
 
   /**
@@ -494,22 +494,22 @@ export class Membership {
    * waits for it.
    */
   #answerAccuser(name: Uint8Array): void {
-    const { roster } = this.#context;
-    const slot = roster.find(name);
-    if (slot >= 0 && !roster.isSelf(slot) && areBothFast(this.#context, slot) && roster.hasAddress(slot))
-      this.#direct.tellAlive(slot);
+    const { members } = this.#context;
+    const slot = members.find(name);
+    if (slot >= 0 && !members.isSelf(slot) && areBothFast(this.#context, slot) && members.hasAddress(slot))
+      this.#direct.sendAlive(slot);
   }
 
   /** Invented members make room for others. Returns false when none of them went. */
   #evict(nowMs: number): boolean {
-    const { roster, strangers } = this.#context;
-    const before = roster.count;
-    for (const slot of strangers.toEvict(nowMs)) {
-      this.accuse(nowMs, slot, MESSAGE.dead, roster.incarnation(slot));
-      strangers.forget(slot);
+    const { members, unverified } = this.#context;
+    const before = members.count;
+    for (const slot of unverified.toEvict(nowMs)) {
+      this.accuse(nowMs, slot, MESSAGE.dead, members.incarnation(slot));
+      unverified.forget(slot);
     }
     this.#walk(nowMs);
     this.#applyChanges(nowMs, OWN);
-    return roster.count < before;
+    return members.count < before;
   }
 }

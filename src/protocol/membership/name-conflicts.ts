@@ -6,7 +6,7 @@ import type { RecordView } from '../table/record-view.ts';
 
 export const INCARNATION_MAX = 0xffffffff;
 
-export interface NamesakeWatcher {
+export interface NameConflictWatcher {
   /** A member knows our name at another address, with this incarnation and STATUS. */
   onOwnName(nowMs: number, other: Address, incarnation: number, status: number): void;
   /** A living member is reported at another address, with a higher incarnation. */
@@ -14,34 +14,34 @@ export interface NamesakeWatcher {
 }
 
 /** Handles records that have a known name and another address. */
-export class Namesakes {
-  watcher: NamesakeWatcher | undefined;
+export class NameConflicts {
+  watcher: NameConflictWatcher | undefined;
   readonly #context: Context;
-  readonly #news: Dissemination;
+  readonly #updates: Dissemination;
   /**
    * Reports for the watcher. They wait until all changes are applied, because they can cause other changes.
    */
   readonly #reports: ((nowMs: number) => void)[] = [];
 
-  constructor(context: Context, news: Dissemination) {
+  constructor(context: Context, updates: Dissemination) {
     this.#context = context;
-    this.#news = news;
+    this.#updates = updates;
   }
 
   /** The table has refused an alive record, because its member lives at another address. */
   onConflict(record: RecordView, slot: number, urgency: number): void {
-    const { config, emit, roster } = this.#context;
-    if (roster.isSelf(slot)) {
+    const { config, emit, members } = this.#context;
+    if (members.isSelf(slot)) {
       this.onContested(record, slot, urgency);
       return;
     }
     const other = record.address(config.address.port);
-    emit({ type: 'conflict', member: roster.info(slot), other });
-    if (record.number > roster.incarnation(slot)) this.#reports.push((now) => this.watcher?.onMoved(now, slot, other));
+    emit({ type: 'conflict', member: members.info(slot), other });
+    if (record.number > members.incarnation(slot)) this.#reports.push((now) => this.watcher?.onMoved(now, slot, other));
   }
 
   /** True when a member sent its state, and in it our name has this status at another address. */
-  isOfNamesake(record: RecordView | undefined, status: number): record is RecordView {
+  isOfOtherProcess(record: RecordView | undefined, status: number): record is RecordView {
     if (record === undefined || record.kind !== MESSAGE.pushPull || record.status !== status) return false;
     const { config, self } = this.#context;
     // A row of a delta exchange that is not alive has no address.
@@ -52,7 +52,7 @@ export class Namesakes {
   onContested(record: RecordView, slot: number, urgency: number): void {
     // Until it is clear who has our name, pass on what the others believe, not our own claim. Our claim would
     // be a conflict for each of them.
-    this.#news.relayAlive(record, slot, this.#incarnationIn(record), urgency);
+    this.#updates.relayAlive(record, slot, this.#incarnationIn(record), urgency);
     this.report(record, STATUS.alive);
   }
 
@@ -72,7 +72,7 @@ export class Namesakes {
    * so that a lie cannot raise us to the largest incarnation.
    */
   #incarnationIn(record: RecordView): number {
-    const { roster } = this.#context;
-    return Math.min(record.number, roster.incarnation(roster.selfSlot) + LEAP_MAX, INCARNATION_MAX);
+    const { members } = this.#context;
+    return Math.min(record.number, members.incarnation(members.selfSlot) + LEAP_MAX, INCARNATION_MAX);
   }
 }

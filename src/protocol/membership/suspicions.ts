@@ -1,7 +1,7 @@
 import { suspicionTimeoutMs } from '../base/math.ts';
 import { pauseLevelOf } from '../base/self.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { Suspicion } from '../table/suspicion.ts';
 import { pauseAllowanceMs } from './pauses.ts';
@@ -30,11 +30,11 @@ const TOLD_SUSPICION_FACTOR = 2;
 /** The running suspicions of an engine, with their timers. */
 export class Suspicions {
   readonly #context: Context;
-  readonly #direct: DirectNews;
+  readonly #direct: DirectUpdates;
   /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
   readonly #running: (Suspicion | undefined)[] = [];
 
-  constructor(context: Context, direct: DirectNews) {
+  constructor(context: Context, direct: DirectUpdates) {
     this.#context = context;
     this.#direct = direct;
   }
@@ -50,16 +50,16 @@ export class Suspicions {
 
   /** With `isWitnessed` only the suspect is told, again and again. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
-    const { config, roster, scope, stats, strangers, suspicionLog } = this.#context;
+    const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
-    const allowanceMs = pauseAllowanceMs(pauseLevelOf(roster.ext(slot)));
+    const allowanceMs = pauseAllowanceMs(pauseLevelOf(members.ext(slot)));
     const n = scope.memberCount;
     let fixedMs =
       areBothFast(this.#context, slot) && scope.isNear(slot)
         ? (accuser === config.name ? ownMs : TOLD_SUSPICION_FACTOR * ownMs) + allowanceMs
         : undefined;
     // Nobody else will confirm that an invented member does not answer: there are too many of them.
-    if (strangers.isDoubtful(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);
+    if (unverified.isLikelyFake(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);
     const suspicion = new Suspicion(nowMs, accuser, n, config, fixedMs);
     suspicion.isOwn = isOwn;
     this.#running[slot] = suspicion;
@@ -122,8 +122,8 @@ export class Suspicions {
   }
 
   #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
-    const { roster, self, timers } = this.#context;
-    this.#direct.tellSuspect(slot, roster.incarnation(slot), self.name);
+    const { members, self, timers } = this.#context;
+    this.#direct.sendSuspect(slot, members.incarnation(slot), self.name);
     suspicion.remindToken = timers.schedule(nowMs + Math.ceil(this.#witnessedMs / REMINDERS), TIMER.remind, slot);
   }
 }

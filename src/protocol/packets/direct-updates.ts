@@ -4,12 +4,12 @@ import type { Context } from '../table/context.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
 /** Most bytes of one piece of membership news: two names and the metadata, 512 bytes each, and the rest. */
-const NEWS_BYTES_MAX = 2048;
+const UPDATE_BYTES_MAX = 2048;
 /** How many members we tell directly that we leave. */
 const GOODBYES = 16;
 
 /** Sends news to a single member in its own packet, because it must not wait for gossip. */
-export class DirectNews {
+export class DirectUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
   /** Members that may still be warned in this turn. */
@@ -21,8 +21,8 @@ export class DirectNews {
   }
 
   /** Tells a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
-  tellSuspect(slot: number, incarnation: number, from: Uint8Array): void {
-    const node = this.#context.roster.nameBytes(slot);
+  sendSuspect(slot: number, incarnation: number, from: Uint8Array): void {
+    const node = this.#context.members.nameBytes(slot);
     this.#tell(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
@@ -40,29 +40,29 @@ export class DirectNews {
 
   /** Tells a member what we have heard of it, so that it can refute. Call mayWarn() before. */
   warn(slot: number): void {
-    this.tellSuspect(slot, this.#context.roster.incarnation(slot), this.#context.self.name);
+    this.sendSuspect(slot, this.#context.members.incarnation(slot), this.#context.self.name);
   }
 
   /** Tells a member that we are alive. */
-  tellAlive(slot: number): void {
-    const { roster, self } = this.#context;
-    this.#tell(slot, (out, at) => self.encodeAlive(out, at, roster.incarnation(roster.selfSlot)));
+  sendAlive(slot: number): void {
+    const { members, self } = this.#context;
+    this.#tell(slot, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
   }
 
   /** Tells a member what we know of another one. */
-  tellOf(slot: number, other: number): void {
-    this.#tell(slot, (out, at) => this.#context.roster.encodeAlive(out, at, other));
+  sendStateOf(slot: number, other: number): void {
+    this.#tell(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));
   }
 
   /**
    * Sends members outside of our scope what we believe of them when others claim something else
    * (protocol §19.22). Members in our scope get it with a ping.
    */
-  askAbroad(): void {
-    const { roster, scope } = this.#context;
+  askRemoteZones(): void {
+    const { members, scope } = this.#context;
     if (!scope.isPart) return;
-    for (let slot = 0; slot < roster.slotsEnd; slot++)
-      if (roster.isUsed(slot) && !scope.has(slot) && roster.takeDispute(slot)) this.tellOf(slot, slot);
+    for (let slot = 0; slot < members.slotsEnd; slot++)
+      if (members.isUsed(slot) && !scope.has(slot) && members.takeDispute(slot)) this.sendStateOf(slot, slot);
   }
 
   /**
@@ -71,22 +71,22 @@ export class DirectNews {
    * small cluster this reaches everybody. In a large one it gives gossip a start.
    */
   sayGoodbye(nowMs: number, incarnation: number): void {
-    const { kernels, roster, scope, self } = this.#context;
+    const { kernels, members, scope, self } = this.#context;
     const { table } = kernels;
     const count = scope.sample(nowMs, GOODBYES, PICK.alive | PICK.suspect, 0, -1);
     for (let i = 0; i < count; i++) {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
-      if (!roster.hasAddress(slot)) continue;
+      if (!members.hasAddress(slot)) continue;
       this.#tell(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
     }
   }
 
   #tell(slot: number, encode: (out: Uint8Array, at: number) => number): void {
     const outbox = this.#outbox;
-    outbox.reserve(NEWS_BYTES_MAX);
+    outbox.reserve(UPDATE_BYTES_MAX);
     outbox.commit(
       encode(outbox.bytes, outbox.top),
-      this.#context.roster.address(slot),
+      this.#context.members.address(slot),
       outbox.flagsOf(slot) & SEND.crc,
     );
   }

@@ -5,7 +5,7 @@ import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import { isAllowed, type Network, parseCidr } from '../base/cidr.ts';
 import type { Context } from '../table/context.ts';
 import { RecordView } from '../table/record-view.ts';
-import { ANSWERS_MAX, type DirectNews } from './direct-updates.ts';
+import { ANSWERS_MAX, type DirectUpdates } from './direct-updates.ts';
 
 const VSN_BYTES = 6;
 /**
@@ -29,7 +29,7 @@ export interface Asker {
  */
 export class Gate {
   readonly #context: Context;
-  readonly #direct: DirectNews;
+  readonly #direct: DirectUpdates;
   readonly #record = new RecordView();
   readonly #networks: readonly Network[];
   /** True when there are networks. */
@@ -43,7 +43,7 @@ export class Gate {
   #packetsLeft = 0;
   #bytesLeft = 0;
 
-  constructor(context: Context, direct: DirectNews) {
+  constructor(context: Context, direct: DirectUpdates) {
     this.#context = context;
     this.#direct = direct;
     const { config } = context;
@@ -99,22 +99,22 @@ export class Gate {
    * same IP as the sender, or when it is the address of the claimed member.
    */
   asker(record: RecordView, from: Address, slot: number): Asker {
-    const { roster } = this.#context;
-    const member = slot < 0 ? undefined : roster.address(slot);
+    const { members } = this.#context;
+    const member = slot < 0 ? undefined : members.address(slot);
     if (member !== undefined && record.hasSource(member)) return { address: member, isMember: true };
     const source = record.source() ?? from;
     if (member !== undefined && sameEndpoint(source, member)) return { address: member, isMember: true };
     const address = sameHost(source.ip, from.ip) ? source : from;
     // Whoever gives a name that we do not know is not worth a search. While thousands join, most askers do.
     const isUnknown = slot < 0 && record.from.length > 0;
-    return { address, isMember: (isUnknown ? roster.recentSlotAt(address) : roster.slotAt(address)) >= 0 };
+    return { address, isMember: (isUnknown ? members.recentSlotAt(address) : members.slotAt(address)) >= 0 };
   }
 
   /** True when the member of this name, or else any other member, has this address. */
   isMember(name: Uint8Array, address: Address): boolean {
-    const { roster } = this.#context;
-    const slot = roster.find(name);
-    return (slot >= 0 && sameEndpoint(roster.address(slot), address)) || roster.slotAt(address) >= 0;
+    const { members } = this.#context;
+    const slot = members.find(name);
+    return (slot >= 0 && sameEndpoint(members.address(slot), address)) || members.slotAt(address) >= 0;
   }
 
   /** Marks the refused records among [first, first + count), which came together. */
@@ -125,16 +125,16 @@ export class Gate {
 
   /** False for an accusation by a member whose word does not count (Scope). */
   #isCounted(record: RecordView): boolean {
-    const { roster, scope } = this.#context;
+    const { members, scope } = this.#context;
     const { kind } = record;
     const isState = kind === MESSAGE.pushPull;
     const isAccusation = isState
       ? record.status === STATUS.suspect || record.status === STATUS.dead
       : kind === MESSAGE.suspect || kind === MESSAGE.dead;
     if (!scope.isPart || !isAccusation) return true;
-    const subject = roster.find(record.name);
+    const subject = members.find(record.name);
     // A list of members does not say who accuses. The members in our scope can defend themselves in time.
-    return subject < 0 || (isState ? scope.has(subject) : scope.believes(kind, subject, roster.find(record.from)));
+    return subject < 0 || (isState ? scope.has(subject) : scope.believes(kind, subject, members.find(record.from)));
   }
 
   /**
@@ -142,13 +142,13 @@ export class Gate {
    * it and refute it. When the accused has done so before, the accuser has missed that, and we tell it.
    */
   #correct(record: RecordView): void {
-    const { roster } = this.#context;
-    const subject = roster.find(record.name);
-    const accuser = roster.find(record.from);
-    if (roster.status(subject) !== STATUS.alive || !this.#direct.mayWarn()) return;
-    if (record.number >= roster.incarnation(subject))
-      this.#direct.tellSuspect(subject, record.number, record.from.slice());
-    else if (accuser >= 0) this.#direct.tellOf(accuser, subject);
+    const { members } = this.#context;
+    const subject = members.find(record.name);
+    const accuser = members.find(record.from);
+    if (members.status(subject) !== STATUS.alive || !this.#direct.mayWarn()) return;
+    if (record.number >= members.incarnation(subject))
+      this.#direct.sendSuspect(subject, record.number, record.from.slice());
+    else if (accuser >= 0) this.#direct.sendStateOf(accuser, subject);
   }
 
   #filterOne(record: RecordView): void {

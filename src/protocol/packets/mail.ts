@@ -59,23 +59,23 @@ export class Mail {
 
   /** Sends a broadcast to one member in a packet: as a rumor if it runs hearsay, else as a user message. */
   sendRumor(slot: number, rumor: Rumor): void {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const outbox = this.#outbox;
     const flags = outbox.flagsOf(slot);
     if ((flags & SEND.extended) === 0) {
-      this.#packet(MESSAGE.user, roster.address(slot), slot, rumor.payload);
+      this.#packet(MESSAGE.user, members.address(slot), slot, rumor.payload);
       return;
     }
     outbox.reserve(rumorPrefixBytes(rumor.origin.length) + rumor.payload.length);
-    outbox.commit(encodeRumor(outbox.bytes, outbox.top, rumor), roster.address(slot), flags);
+    outbox.commit(encodeRumor(outbox.bytes, outbox.top, rumor), members.address(slot), flags);
   }
 
   #packet(type: number, to: Address, slot: number, payload: Uint8Array, isBare = false): void {
     const outbox = this.#outbox;
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     outbox.reserve(1 + payload.length + SENDER_TAG_BYTES);
     let end = encodeUser(outbox.bytes, outbox.top, payload, type);
-    const readsTags = type === MESSAGE.layer && slot >= 0 && (roster.layers(slot) & START_BIT) !== 0;
+    const readsTags = type === MESSAGE.layer && slot >= 0 && (members.layers(slot) & START_BIT) !== 0;
     if (readsTags && payload.length + SENDER_TAG_BYTES <= this.limit(false)) {
       outbox.bytes[outbox.top + 1] = (payload[0] as number) | TAGGED;
       outbox.bytes.set(self.tag, end);

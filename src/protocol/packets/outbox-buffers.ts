@@ -8,7 +8,7 @@ const KEPT_BYTES_MAX = 65536;
  * The messages of an outbox, as columns. The arrays never get shorter: that is slow in V8, and they fill
  * again.
  */
-export class Sheet {
+export class OutboxBuffer {
   bytes = new Uint8Array(8192);
   readonly addresses: Address[] = [];
   /** Messages that are not in `bytes`. */
@@ -20,17 +20,17 @@ export class Sheet {
   sealed: Uint8Array = new Uint8Array(0);
 }
 
-const idle: Sheet[] = [];
+const idle: OutboxBuffer[] = [];
 
 /**
  * All engines of a thread share the sheets, because usually one of them sends at a time. So with thousands of
  * engines it is always the same memory, which stays in the processor's cache.
  */
-export function takeSheet(): Sheet {
-  return idle.pop() ?? new Sheet();
+export function takeBuffer(): OutboxBuffer {
+  return idle.pop() ?? new OutboxBuffer();
 }
 
 /** Nobody may use the sheet and its bytes any more. */
-export function returnSheet(sheet: Sheet): void {
-  if (idle.length < IDLE_MAX && sheet.bytes.length <= KEPT_BYTES_MAX) idle.push(sheet);
+export function returnBuffer(buffer: OutboxBuffer): void {
+  if (idle.length < IDLE_MAX && buffer.bytes.length <= KEPT_BYTES_MAX) idle.push(buffer);
 }

@@ -6,8 +6,8 @@ import type { PacketSeal } from '../../wire/packet.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { Transmit } from '../base/types.ts';
 import type { Context } from '../table/context.ts';
-import { returnSheet, type Sheet, takeSheet } from './outbox-buffers.ts';
-import type { NewsQueue } from './update-queue.ts';
+import { type OutboxBuffer, returnBuffer, takeBuffer } from './outbox-buffers.ts';
+import type { UpdateQueue } from './update-queue.ts';
 
 /** How to send a datagram. */
 export const SEND = {
@@ -32,7 +32,7 @@ const PACKET_SLACK_BYTES = 16;
 const EMPTY = new Uint8Array(0);
 /** Peers with this protocol version or a higher one check a CRC (protocol §16). */
 const CRC_VERSION = 5;
-/** Marks a message that is not in `bytes` but in Sheet.kept. */
+/** Marks a message that is not in `bytes` but in OutboxBuffer.kept. */
 const KEPT = -1;
 
 /**
@@ -42,14 +42,14 @@ const KEPT = -1;
 export class Outbox {
   readonly #context: Context;
   readonly #seal: PacketSeal;
-  readonly #news: NewsQueue;
+  readonly #updates: UpdateQueue;
   readonly #userShare: number;
   readonly #batchMax: number;
 
   /** Encoders write here in `bytes`, from this position on. See reserve() and commit(). */
   top = 0;
   /** The waiting messages. An outbox without messages has no sheet. */
-  #sheet: Sheet | undefined;
+  #buffer: OutboxBuffer | undefined;
   /** Number of messages on the sheet. */
   #size = 0;
   /** Number of messages that were returned or filled so far. */
@@ -62,10 +62,10 @@ export class Outbox {
   #batchCount = 0;
   #batchNext = 0;
 
-  constructor(context: Context, seal: PacketSeal, news: NewsQueue) {
+  constructor(context: Context, seal: PacketSeal, updates: UpdateQueue) {
     this.#context = context;
     this.#seal = seal;
-    this.#news = news;
+    this.#updates = updates;
     // Round up, so that a small share does not become 0. That would block broadcasts of programs.
     this.#userShare = Math.ceil(context.config.userShareRatio * 256);
     const { queue } = context.kernels;
@@ -83,11 +83,11 @@ export class Outbox {
 
   /** Makes room for a message of at most `length` bytes. */
   reserve(length: number): void {
-    const sheet = this.#messages;
-    if (this.top + length <= sheet.bytes.length) return;
-    const larger = new Uint8Array(Math.max(2 * sheet.bytes.length, this.top + length));
-    larger.set(sheet.bytes.subarray(0, this.top));
-    sheet.bytes = larger;
+    const buffer = this.#messages;
+    if (this.top + length <= buffer.bytes.length) return;
+    const larger = new Uint8Array(Math.max(2 * buffer.bytes.length, this.top + length));
+    larger.set(buffer.bytes.subarray(0, this.top));
+    buffer.bytes = larger;
   }
 
   /** Sends the message that was encoded at [top, end) to `to`. `flags` consists of SEND bits. */
@@ -111,7 +111,7 @@ export class Outbox {
   }
 
   /** Bytes for messages in a gossip packet, without the head of the compound. */
-  get newsRoom(): number {
+  get updateRoom(): number {
     return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;
   }
 
@@ -120,11 +120,11 @@ export class Outbox {
    * consists of SEND bits.
    */
   commitToAll(end: number, slots: readonly number[], flags: number): void {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const length = end - this.top;
     let more = 0;
     for (const slot of slots) {
-      this.#push(roster.address(slot), this.top, length, flags | more);
+      this.#push(members.address(slot), this.top, length, flags | more);
       more = SEND.again;
     }
     this.top = end;
@@ -132,76 +132,76 @@ export class Outbox {
 
   /** Sends a packet that contains only news, if there is any (protocol §14.1). */
   gossip(slot: number): void {
-    this.#push(this.#context.roster.address(slot), this.top, 0, this.flagsOf(slot) | SEND.piggyback);
+    this.#push(this.#context.members.address(slot), this.top, 0, this.flagsOf(slot) | SEND.piggyback);
   }
 
   /** SEND bits for what a member understands. */
   flagsOf(slot: number): number {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     return (
-      (roster.protocolMax(slot) >= CRC_VERSION ? SEND.crc : 0) |
-      ((roster.ext(slot) & EXT.present) !== 0 ? SEND.extended : 0)
+      (members.protocolMax(slot) >= CRC_VERSION ? SEND.crc : 0) |
+      ((members.ext(slot) & EXT.present) !== 0 ? SEND.extended : 0)
     );
   }
 
   /** The next sealed datagram. */
   poll(): Transmit | undefined {
-    const sheet = this.#sheet;
-    if (sheet === undefined) return undefined;
+    const buffer = this.#buffer;
+    if (buffer === undefined) return undefined;
     for (;;) {
-      const filled = this.#nextFilled(sheet);
+      const filled = this.#nextFilled(buffer);
       if (filled !== undefined) return this.#count(filled);
       if (this.#next >= this.#size) {
-        this.#reset(sheet);
+        this.#reset(buffer);
         return undefined;
       }
-      const flags = sheet.flags[this.#next] as number;
-      if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(sheet, this.#next++, flags));
-      this.#news.flush();
+      const flags = buffer.flags[this.#next] as number;
+      if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(buffer, this.#next++, flags));
+      this.#updates.flush();
       // Usually there is no news, and then the queue need not be asked.
-      if (!this.#news.isEmpty) this.#fillBatch(sheet);
-      else if (sheet.lengths[this.#next] === 0) this.#next++;
-      else return this.#count(this.#sendAlone(sheet, this.#next++, flags));
+      if (!this.#updates.isEmpty) this.#fillBatch(buffer);
+      else if (buffer.lengths[this.#next] === 0) this.#next++;
+      else return this.#count(this.#sendAlone(buffer, this.#next++, flags));
     }
   }
 
-  get #messages(): Sheet {
-    this.#sheet ??= takeSheet();
-    return this.#sheet;
+  get #messages(): OutboxBuffer {
+    this.#buffer ??= takeBuffer();
+    return this.#buffer;
   }
 
   #push(to: Address, start: number, length: number, flags: number): void {
     // This message fills a packet alone and leaves no room for news (an ack with a very large payload).
     const isTooLong = length > this.#context.config.udpBufferBytes;
-    const sheet = this.#messages;
+    const buffer = this.#messages;
     const at = this.#size++;
-    sheet.addresses[at] = to;
-    sheet.starts[at] = start;
-    sheet.lengths[at] = length;
-    sheet.flags[at] = isTooLong ? flags & ~SEND.piggyback : flags;
+    buffer.addresses[at] = to;
+    buffer.starts[at] = start;
+    buffer.lengths[at] = length;
+    buffer.flags[at] = isTooLong ? flags & ~SEND.piggyback : flags;
   }
 
-  #sendAlone(sheet: Sheet, index: number, flags: number): Transmit {
-    if ((flags & SEND.again) === 0) sheet.sealed = this.#seal.seal(messageOn(sheet, index), (flags & SEND.crc) !== 0);
-    return { to: sheet.addresses[index] as Address, bytes: sheet.sealed };
+  #sendAlone(buffer: OutboxBuffer, index: number, flags: number): Transmit {
+    if ((flags & SEND.again) === 0) buffer.sealed = this.#seal.seal(messageOn(buffer, index), (flags & SEND.crc) !== 0);
+    return { to: buffer.addresses[index] as Address, bytes: buffer.sealed };
   }
 
   /** Lets the queue fill all messages up to the next one that is sent without news. */
-  #fillBatch(sheet: Sheet): void {
+  #fillBatch(buffer: OutboxBuffer): void {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;
     const { u8, u32 } = queue;
     const room = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
     const leadRoom = room - this.#seal.overheadBytes;
-    const gossipRoom = this.newsRoom;
+    const gossipRoom = this.updateRoom;
     let inTop = 0;
     let count = 0;
     this.#batchFirst = this.#next;
     while (count < this.#batchMax && this.#next < this.#size) {
-      const flags = sheet.flags[this.#next] as number;
+      const flags = buffer.flags[this.#next] as number;
       if ((flags & SEND.piggyback) === 0) break;
-      const length = sheet.lengths[this.#next] as number;
-      if (length > 0) u8.set(messageOn(sheet, this.#next), queue.inOffset + inTop);
+      const length = buffer.lengths[this.#next] as number;
+      if (length > 0) u8.set(messageOn(buffer, this.#next), queue.inOffset + inTop);
       const request = (queue.requestsOffset + count * QUEUE_REQUEST.stride) >>> 2;
       u32[request + (QUEUE_REQUEST.leadOffset >>> 2)] = inTop;
       u32[request + (QUEUE_REQUEST.leadLength >>> 2)] = length;
@@ -214,10 +214,10 @@ export class Outbox {
     this.#batchCount = count;
     this.#batchNext = 0;
     queue.fill(count, transmitLimit(config.retransmitMult, scope.memberCount), this.#userShare);
-    this.#news.collectFinished();
+    this.#updates.collectFinished();
   }
 
-  #nextFilled(sheet: Sheet): Transmit | undefined {
+  #nextFilled(buffer: OutboxBuffer): Transmit | undefined {
     while (this.#batchNext < this.#batchCount) {
       const { queue } = this.#context.kernels;
       const index = this.#batchNext++;
@@ -226,10 +226,10 @@ export class Outbox {
       if (length === 0) continue;
       const offset = queue.u32[packet + (QUEUE_PACKET.offset >>> 2)] as number;
       const message = this.#batchFirst + index;
-      if (sheet.lengths[message] === 0) this.#context.stats.gossipPackets++;
-      const hasCrc = ((sheet.flags[message] as number) & SEND.crc) !== 0;
+      if (buffer.lengths[message] === 0) this.#context.stats.gossipPackets++;
+      const hasCrc = ((buffer.flags[message] as number) & SEND.crc) !== 0;
       const bytes = this.#seal.seal(queue.u8.subarray(offset, offset + length), hasCrc);
-      return { to: sheet.addresses[message] as Address, bytes };
+      return { to: buffer.addresses[message] as Address, bytes };
     }
     this.#batchCount = 0;
     this.#batchNext = 0;
@@ -243,23 +243,23 @@ export class Outbox {
     return transmit;
   }
 
-  #reset(sheet: Sheet): void {
-    returnSheet(sheet);
-    this.#sheet = undefined;
+  #reset(buffer: OutboxBuffer): void {
+    returnBuffer(buffer);
+    this.#buffer = undefined;
     this.top = 0;
     this.#next = 0;
     this.#size = 0;
   }
 }
 
-function messageOn(sheet: Sheet, index: number): Uint8Array {
-  const start = sheet.starts[index] as number;
-  if (start === KEPT) return sheet.kept[index] as Uint8Array;
-  const length = sheet.lengths[index] as number;
-  return length === 0 ? EMPTY : sheet.bytes.subarray(start, start + length);
+function messageOn(buffer: OutboxBuffer, index: number): Uint8Array {
+  const start = buffer.starts[index] as number;
+  if (start === KEPT) return buffer.kept[index] as Uint8Array;
+  const length = buffer.lengths[index] as number;
+  return length === 0 ? EMPTY : buffer.bytes.subarray(start, start + length);
 }
 
 /** Longest message that fits into a packet of news. */
-export function largestNews(udpBufferBytes: number, overheadBytes: number): number {
+export function largestUpdate(udpBufferBytes: number, overheadBytes: number): number {
   return udpBufferBytes - overheadBytes - COMPOUND_HEADER_BYTES - PART_BYTES;
 }

@@ -6,7 +6,7 @@ import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.t
 const WAITING_BYTES_MAX = 65536;
 
 /** Messages that wait for the same receivers. */
-export class NewsBatch {
+export class UpdateBatch {
   readonly #parts: Uint8Array[] = [];
   #bytes = 0;
 
@@ -27,7 +27,7 @@ export class NewsBatch {
    * the number of packets.
    */
   send(outbox: Outbox, slots: readonly number[]): number {
-    const room = outbox.newsRoom;
+    const room = outbox.updateRoom;
     const parts = this.#parts;
     let packets = 0;
     for (let first = 0, next = 0; first < parts.length && slots.length > 0; first = next) {

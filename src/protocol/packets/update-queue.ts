@@ -9,10 +9,10 @@ export const ENTRIES_MAX = 8192;
 const ENTRY_BYTES = 256;
 const GROWTH = 3;
 /** Usual length of a piece of news. */
-const NEWS_BYTES = 100;
+const UPDATE_BYTES = 100;
 
 /** Puts news into the broadcast queue. The news of one turn is encoded here and queued together. */
-export class NewsQueue {
+export class UpdateQueue {
   readonly #context: Context;
   readonly #onFinished: (token: number) => void;
   #staged = 0;
@@ -25,7 +25,7 @@ export class NewsQueue {
   /**
    * False when the queue is surely empty. Most members have no news, and then need not look into its memory.
    */
-  #mayHoldNews = false;
+  #mayHoldUpdates = false;
 
   /**
    * `onFinished` is called for each broadcast with a token that was sent often enough, replaced or evicted.
@@ -37,8 +37,8 @@ export class NewsQueue {
 
   get isEmpty(): boolean {
     if (this.#staged > 0) return false;
-    if (this.#mayHoldNews) this.#mayHoldNews = this.size !== 0;
-    return !this.#mayHoldNews;
+    if (this.#mayHoldUpdates) this.#mayHoldUpdates = this.size !== 0;
+    return !this.#mayHoldUpdates;
   }
 
   /** Number of entries, without the news of the present turn. */
@@ -79,7 +79,7 @@ export class NewsQueue {
 
   /** Makes room for the news of many new members at once, so that the queue does not grow step by step. */
   expect(members: number): void {
-    this.#makeRoom(members, members * NEWS_BYTES, members + this.#context.roster.count);
+    this.#makeRoom(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }
 
   /** The table has listed new changes. `codec` has the records that caused them. */
@@ -91,7 +91,7 @@ export class NewsQueue {
 
   /** Leaves the news of a change to relay(). `transmits` count as already made. */
   mark(change: ChangeView, transmits: number): void {
-    change.markNews(transmits);
+    change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;
   }
 
@@ -106,14 +106,14 @@ export class NewsQueue {
     const end = this.#markedEnd;
     let next = this.#relayFrom(codec, this.#markedFrom, false);
     this.#markedFrom = end;
-    while (next < end && this.#makeRoom(end - next, (end - next) * NEWS_BYTES + BLOCK_BYTES_MAX))
+    while (next < end && this.#makeRoom(end - next, (end - next) * UPDATE_BYTES + BLOCK_BYTES_MAX))
       next = this.#relayFrom(codec, next, false);
     if (next < end) this.#relayFrom(codec, next, true);
   }
 
   #relayFrom(codec: PacketCodec, first: number, mayEvict: boolean): number {
     const { queue, table } = this.#context.kernels;
-    this.#mayHoldNews = true;
+    this.#mayHoldUpdates = true;
     const next = queue.relay(table, codec, first, mayEvict);
     this.collectFinished();
     return next;
@@ -125,7 +125,7 @@ export class NewsQueue {
    */
   flush(): void {
     if (this.#staged === 0) return;
-    this.#mayHoldNews = true;
+    this.#mayHoldUpdates = true;
     this.#makeRoom(this.#staged, this.#inTop);
     this.#context.kernels.queue.enqueue(this.#staged);
     this.#staged = 0;
@@ -151,7 +151,7 @@ export class NewsQueue {
    * Lets the queue grow with the cluster, up to a limit. Otherwise the news of a large join would evict
    * itself. Returns false when it did not grow.
    */
-  #makeRoom(newEntries: number, newBytes: number, members = this.#context.roster.count): boolean {
+  #makeRoom(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {
     const { queue } = this.#context.kernels;
     const word = (offset: number): number => queue.u32[offset >>> 2] as number;
     const entries = word(HEADER.live) + newEntries;

@@ -13,10 +13,10 @@ import { RecordView } from '../table/record-view.ts';
 import { PING_BYTES_MAX } from './prober.ts';
 
 /** Most newcomers that we ask at the same time. News of more is ignored. */
-export const NEWCOMERS_MAX = 1024;
+export const VALIDATIONS_MAX = 1024;
 
 /** Pings to a newcomer that does not answer. */
-export const NEWCOMER_PINGS = 2;
+export const VALIDATION_PINGS = 2;
 
 /** On average, a search for a sender looks at so many rows of the member table for each datagram. */
 const ROWS_PER_DATAGRAM = 64;
@@ -35,7 +35,7 @@ interface Sender extends Address {
 let engines = 0;
 
 /** A newcomer that we have asked. */
-interface Newcomer {
+interface Candidate {
   readonly to: Address;
   readonly ping: Uint8Array;
   /** Pings that we may still send. */
@@ -52,7 +52,7 @@ interface Newcomer {
  *
  * An honest newcomer is seldom asked: the member through which it joins tells of it, and is no stranger.
  */
-export class Newcomers {
+export class AddressValidation {
   readonly #context: Context;
   readonly #membership: Membership;
   readonly #outbox: Outbox;
@@ -60,7 +60,7 @@ export class Newcomers {
   readonly #record = new RecordView();
   readonly #engine = ++engines;
   /** Newcomers by the number of our ping, and their addresses. */
-  readonly #asked = new Map<number, Newcomer>();
+  readonly #asked = new Map<number, Candidate>();
   readonly #addresses = new Set<string>();
   /** Datagrams by unknown senders since the last search for one. */
   #unsearched = 0;
@@ -77,27 +77,27 @@ export class Newcomers {
    * it.
    */
   screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
-    const { config, roster } = this.#context;
+    const { config, members } = this.#context;
     // A stranger has no key.
     if (config.verifyIncoming && config.keyring !== undefined && config.keyring.size > 0) return;
-    if (from.changeCount === roster.changeCount && from.memberOf === this.#engine) return;
-    if (roster.recentSlotAt(from) >= 0 || this.#findsSender(from)) {
+    if (from.changeCount === members.changeCount && from.memberOf === this.#engine) return;
+    if (members.recentSlotAt(from) >= 0 || this.#findsSender(from)) {
       from.memberOf = this.#engine;
-      from.changeCount = roster.changeCount;
+      from.changeCount = members.changeCount;
       return;
     }
-    const isCrowded = this.#context.joinBurst.phase(nowMs) >= BURST.batched || this.#context.joinBurst.STAGE1(nowMs);
+    const isBurst = this.#context.joinBurst.phase(nowMs) >= BURST.batched || this.#context.joinBurst.STAGE1(nowMs);
     let left = ANSWERS_MAX;
-    for (let i = first, isStranger = false; i < first + count; i++) {
+    for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
-      if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isNewcomer(record)) continue;
+      if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isUnvalidated(record)) continue;
       // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
       // member that is back at another address.
-      const isListed = isCrowded && roster.find(record.name) < 0;
-      isStranger ||= isListed && sameEndpoint(record.address(config.address.port), from);
+      const isListed = isBurst && members.find(record.name) < 0;
+      isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);
       // Only now search all members for the sender. A member that has just come back is in the table as dead.
-      if (!isStranger && roster.slotAt(from) >= 0) return;
-      isStranger = true;
+      if (!isUnverified && members.slotAt(from) >= 0) return;
+      isUnverified = true;
       record.refuse();
       if (left > 0 && !isListed && this.#ask(nowMs, record)) left--;
       else this.#context.stats.newcomersRefused++;
@@ -110,34 +110,34 @@ export class Newcomers {
    * are.
    */
   #findsSender(from: Address): boolean {
-    const { roster } = this.#context;
-    if (++this.#unsearched * ROWS_PER_DATAGRAM < roster.slotsEnd) return false;
+    const { members } = this.#context;
+    if (++this.#unsearched * ROWS_PER_DATAGRAM < members.slotsEnd) return false;
     this.#unsearched = 0;
-    return roster.slotAt(from) >= 0;
+    return members.slotAt(from) >= 0;
   }
 
   /** The time for an answer is over, or the newcomer has just answered. */
   onTimer(nowMs: number, seqNo: number): void {
-    const newcomer = this.#asked.get(seqNo);
-    if (newcomer === undefined) return;
-    if (!newcomer.isThere && newcomer.pingsLeft > 0) {
-      this.#ping(nowMs, seqNo, newcomer);
+    const candidate = this.#asked.get(seqNo);
+    if (candidate === undefined) return;
+    if (!candidate.isThere && candidate.pingsLeft > 0) {
+      this.#ping(nowMs, seqNo, candidate);
       return;
     }
     this.#asked.delete(seqNo);
-    this.#addresses.delete(formatAddress(newcomer.to));
+    this.#addresses.delete(formatAddress(candidate.to));
     this.#sequences.release(seqNo);
-    if (newcomer.isThere) this.#membership.learn(nowMs, newcomer.news);
+    if (candidate.isThere) this.#membership.learn(nowMs, candidate.news);
     else this.#context.stats.newcomersRefused++;
   }
 
   /** True when this alive message would make us send packets to an address where no member was until now. */
-  #isNewcomer(record: RecordView): boolean {
-    const { config, roster } = this.#context;
-    const slot = roster.find(record.name);
+  #isUnvalidated(record: RecordView): boolean {
+    const { config, members } = this.#context;
+    const slot = members.find(record.name);
     if (slot < 0) return true;
     return (
-      roster.status(slot) > STATUS.suspect && !sameEndpoint(roster.address(slot), record.address(config.address.port))
+      members.status(slot) > STATUS.suspect && !sameEndpoint(members.address(slot), record.address(config.address.port))
     );
   }
 
@@ -146,36 +146,36 @@ export class Newcomers {
     const { config, self, timers } = this.#context;
     const to = record.address(config.address.port);
     const address = formatAddress(to);
-    if (this.#asked.size >= NEWCOMERS_MAX || this.#addresses.has(address)) return false;
+    if (this.#asked.size >= VALIDATIONS_MAX || this.#addresses.has(address)) return false;
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const { ext, layers, number } = record;
-    const newsEnd = encodeAliveAgain(outbox.bytes, outbox.top, record, number, to.port, ext, layers);
-    const news = outbox.bytes.slice(outbox.top, newsEnd);
+    const updatesEnd = encodeAliveAgain(outbox.bytes, outbox.top, record, number, to.port, ext, layers);
+    const news = outbox.bytes.slice(outbox.top, updatesEnd);
     const waiting: Waiting = {
       // The codec still holds the datagram with the ack, so we learn of the newcomer in the next turn.
       onAck: (ackMs) => {
-        if (!newcomer.isThere) timers.schedule(ackMs, TIMER.newcomer, seqNo);
-        newcomer.isThere = true;
+        if (!candidate.isThere) timers.schedule(ackMs, TIMER.addressValidation, seqNo);
+        candidate.isThere = true;
       },
       onNack: () => {},
     };
     const seqNo = this.#sequences.allocate(waiting);
     const ping = outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, seqNo, record.name));
-    const newcomer: Newcomer = { to, ping, news, isThere: false, pingsLeft: NEWCOMER_PINGS };
-    this.#asked.set(seqNo, newcomer);
+    const candidate: Candidate = { to, ping, news, isThere: false, pingsLeft: VALIDATION_PINGS };
+    this.#asked.set(seqNo, candidate);
     this.#addresses.add(address);
-    this.#ping(nowMs, seqNo, newcomer);
+    this.#ping(nowMs, seqNo, candidate);
     return true;
   }
 
-  #ping(nowMs: number, seqNo: number, newcomer: Newcomer): void {
-    const { to, ping } = newcomer;
-    newcomer.pingsLeft--;
+  #ping(nowMs: number, seqNo: number, candidate: Candidate): void {
+    const { to, ping } = candidate;
+    candidate.pingsLeft--;
     const outbox = this.#outbox;
     outbox.reserve(ping.length);
     outbox.bytes.set(ping, outbox.top);
     outbox.commit(outbox.top + ping.length, to, 0);
-    this.#context.timers.schedule(nowMs + 2 * this.#context.config.probeTimeoutMs, TIMER.newcomer, seqNo);
+    this.#context.timers.schedule(nowMs + 2 * this.#context.config.probeTimeoutMs, TIMER.addressValidation, seqNo);
   }
 }

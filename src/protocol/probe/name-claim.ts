@@ -99,7 +99,7 @@ export class NameClaim implements Waiting {
     // half a minute or longer.
     const isDead = status === STATUS.dead;
     if (isDead && this.#stage === STAGE.taken) this.#stage = STAGE.settled;
-    if (isDead && !this.#hasMembers((slot) => (this.#context.roster.ext(slot) & EXT.present) === 0)) return;
+    if (isDead && !this.#hasMembers((slot) => (this.#context.members.ext(slot) & EXT.present) === 0)) return;
     this.#incarnation = Math.max(this.#incarnation, incarnation);
     if (this.#isUndecided) return;
     this.#isDead = isDead;
@@ -125,9 +125,9 @@ export class NameClaim implements Waiting {
     if (this.#stage !== STAGE.asking) return;
     this.#answeredMs = nowMs;
     this.#stopAsking();
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const other = this.#other as Address;
-    this.#context.emit({ type: 'conflict', member: roster.info(roster.selfSlot), other });
+    this.#context.emit({ type: 'conflict', member: members.info(members.selfSlot), other });
     this.#decide(nowMs, STAGE.taken);
   }
 
@@ -179,7 +179,7 @@ export class NameClaim implements Waiting {
   }
 
   #askThroughOthers(nowMs: number, other: Address): void {
-    const { config, kernels, roster, self } = this.#context;
+    const { config, kernels, members, self } = this.#context;
     const { table } = kernels;
     const picked = table.sample(nowMs, config.indirectChecks, PICK.alive, 0, -1);
     for (let i = 0; i < picked; i++) {
@@ -195,7 +195,7 @@ export class NameClaim implements Waiting {
         sourcePort: self.address.port,
         sourceNode: self.name,
       });
-      this.#outbox.commit(end, roster.address(slot), this.#outbox.flagsOf(slot) & SEND.crc);
+      this.#outbox.commit(end, members.address(slot), this.#outbox.flagsOf(slot) & SEND.crc);
     }
   }
 
@@ -249,17 +249,17 @@ export class NameClaim implements Waiting {
    * our earlier life.
    */
   #spreadMs(): number {
-    const { config, roster } = this.#context;
-    const gossipMs = Math.ceil(pushGossipRounds(roster.count, config.gossipNodes)) * config.gossipIntervalMs;
+    const { config, members } = this.#context;
+    const gossipMs = Math.ceil(pushGossipRounds(members.count, config.gossipNodes)) * config.gossipIntervalMs;
     const isUrgent = config.urgentNews && !this.#hasMembers((slot) => !areBothFast(this.#context, slot));
     return isUrgent ? FAST_SPREAD_MS : gossipMs;
   }
 
   /** True when there is an alive or suspected member for which `isMeant` is true. */
   #hasMembers(isMeant: (slot: number) => boolean): boolean {
-    const { roster } = this.#context;
-    for (let slot = 0; slot < roster.slotsEnd; slot++) {
-      if (roster.isUsed(slot) && roster.status(slot) <= STATUS.suspect && isMeant(slot)) return true;
+    const { members } = this.#context;
+    for (let slot = 0; slot < members.slotsEnd; slot++) {
+      if (members.isUsed(slot) && members.status(slot) <= STATUS.suspect && isMeant(slot)) return true;
     }
     return false;
   }

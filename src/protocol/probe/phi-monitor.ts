@@ -70,14 +70,14 @@ export class PhiMonitor {
   /** How sure we are that a member is gone; undefined when we do not watch it. */
   phi(nowMs: number, name: string): number | undefined {
     for (const watch of this.#watches.values()) {
-      if (this.#context.roster.name(watch.slot) === name) return this.#phi(nowMs, watch);
+      if (this.#context.members.name(watch.slot) === name) return this.#phi(nowMs, watch);
     }
     return undefined;
   }
 
   /** Starts a period. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    const { config, roster, stats, timers } = this.#context;
+    const { config, members, stats, timers } = this.#context;
     timers.schedule(nowMs + config.probeIntervalMs, TIMER.probeTick, 0);
     // We do not need the next member to probe. But at the end of the probe list, old dead members are
     // removed.
@@ -85,7 +85,7 @@ export class PhiMonitor {
     this.#tick++;
     const ring = this.#ring();
     for (const slot of ring) {
-      const generation = roster.generation(slot);
+      const generation = members.generation(slot);
       let watch = this.#watches.get(slot);
       if (watch?.generation !== generation) {
         if (watch) this.#sequences.release(watch.seqNo);
@@ -103,11 +103,11 @@ export class PhiMonitor {
   }
 
   handleAck(nowMs: number, watch: Watch, ext: number): void {
-    const { config, roster, stats } = this.#context;
+    const { config, members, stats } = this.#context;
     this.#sequences.release(watch.seqNo);
     watch.seqNo = 0;
     stats.probesAcked++;
-    if (roster.generation(watch.slot) !== watch.generation) return;
+    if (members.generation(watch.slot) !== watch.generation) return;
     this.#membership.onHeard(watch.slot);
     if (ext !== 0) this.#membership.noteExt(nowMs, watch.slot, ext);
     watch.window.heartbeat(nowMs, (1 + PAUSE_PERIODS) * config.probeIntervalMs);
@@ -120,10 +120,10 @@ export class PhiMonitor {
   }
 
   #convict(nowMs: number, watch: Watch): void {
-    const { roster, stats } = this.#context;
+    const { members, stats } = this.#context;
     stats.probesFailed++;
     this.#forget(watch);
-    this.#membership.accuse(nowMs, watch.slot, MESSAGE.dead, roster.incarnation(watch.slot));
+    this.#membership.accuse(nowMs, watch.slot, MESSAGE.dead, members.incarnation(watch.slot));
   }
 
   #forget(watch: Watch): void {
@@ -132,25 +132,29 @@ export class PhiMonitor {
   }
 
   #ping(watch: Watch): void {
-    const { roster, self, stats } = this.#context;
+    const { members, self, stats } = this.#context;
     // An ack that comes after the next ping does not count: it would be a late heartbeat.
     if (watch.seqNo !== 0) this.#sequences.release(watch.seqNo);
     watch.seqNo = this.#sequences.allocate(watch);
     stats.probesSent++;
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
-    const end = self.encodePing(outbox.bytes, outbox.top, watch.seqNo, roster.nameBytes(watch.slot));
-    outbox.commit(end, roster.address(watch.slot), SEND.piggyback | (this.#outbox.flagsOf(watch.slot) & SEND.extended));
+    const end = self.encodePing(outbox.bytes, outbox.top, watch.seqNo, members.nameBytes(watch.slot));
+    outbox.commit(
+      end,
+      members.address(watch.slot),
+      SEND.piggyback | (this.#outbox.flagsOf(watch.slot) & SEND.extended),
+    );
   }
 
   /** The members after us on the ring, nearest first. */
   #ring(): number[] {
-    const { roster } = this.#context;
-    const own = roster.ringPosition(roster.selfSlot);
+    const { members } = this.#context;
+    const own = members.ringPosition(members.selfSlot);
     const nearest: { readonly slot: number; readonly distance: number }[] = [];
-    for (const slot of roster.slots()) {
-      if (roster.isSelf(slot) || roster.status(slot) > STATUS.suspect || !roster.hasAddress(slot)) continue;
-      const distance = (roster.ringPosition(slot) - own) >>> 0;
+    for (const slot of members.slots()) {
+      if (members.isSelf(slot) || members.status(slot) > STATUS.suspect || !members.hasAddress(slot)) continue;
+      const distance = (members.ringPosition(slot) - own) >>> 0;
       const last = nearest.at(-1);
       if (nearest.length === PHI_WATCHED && last && distance >= last.distance) continue;
       let at = nearest.length;

@@ -33,15 +33,15 @@ export class ProbePace {
 
   /** Plans the next period. Returns true when we rest until then. */
   next(nowMs: number): boolean {
-    const { awareness, config, prng, roster, self, strangers } = this.#context;
+    const { awareness, config, prng, members, self, unverified } = this.#context;
     const periodMs = scaledProbeIntervalMs(config.probeIntervalMs, awareness.score);
     this.#beganMs = nowMs;
     const wasResting = this.#isResting;
     this.#isResting =
       self.isFast &&
       awareness.score === 0 &&
-      !strangers.isWary &&
-      roster.hasTargets &&
+      !unverified.isFlooded &&
+      members.hasTargets &&
       (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs ||
         this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;

@@ -1,6 +1,6 @@
 import type { Sequences } from '../base/sequences.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import type { ProbePace } from './probe-pace.ts';
@@ -11,6 +11,6 @@ export interface ProbeParts {
   readonly membership: Membership;
   readonly outbox: Outbox;
   readonly sequences: Sequences;
-  readonly direct: DirectNews;
+  readonly direct: DirectUpdates;
   readonly pace: ProbePace;
 }

@@ -13,7 +13,7 @@ import type { Membership } from '../membership/membership.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import { areBothFast, type Context } from '../table/context.ts';
-import { STRANGERS_PER_PERIOD } from '../table/unverified-members.ts';
+import { UNVERIFIED_PER_PERIOD } from '../table/unverified-members.ts';
 import { type ProbePace, REST_PERIODS } from './probe-pace.ts';
 import type { ProbeParts } from './probe-parts.ts';
 
@@ -165,10 +165,10 @@ export class Prober {
 
   /** Starts a protocol period. `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
-    const { roster, stats, strangers } = this.#context;
+    const { members, stats, unverified } = this.#context;
     const isResting = this.#pace.next(nowMs);
     this.#notePackets(nowMs);
-    strangers.tick();
+    unverified.tick();
     // Only the member through which we have joined knows us, and we wait for its list.
     const awaited = this.#context.joinBurst.awaitedSlot(nowMs);
     if (awaited >= 0) {
@@ -180,14 +180,14 @@ export class Prober {
       return;
     }
     if (this.#shedding.sheds(lateMs)) return;
-    if (!roster.hasTargets) {
+    if (!members.hasTargets) {
       // There is nobody to probe, but at the end of the probe list old dead members are removed.
       this.#membership.nextProbe(nowMs);
       return;
     }
-    if (strangers.isWary) {
+    if (unverified.isFlooded) {
       stats.waryPeriods++;
-      this.#probeStrangers(nowMs);
+      this.#probeUnverified(nowMs);
     }
     // One step for each member that is being probed, and one for the end of the list. Without that, a cluster
     // of two would not use every second period.
@@ -201,7 +201,7 @@ export class Prober {
    * probed as always, and end the rest. So are members whose ack a layer needs.
    */
   #rest(nowMs: number): void {
-    const { strangers } = this.#context;
+    const { unverified } = this.#context;
     let isWalkDue = ++this.#rests % WALK_RESTS === 0;
     for (let i = 0; i < REST_PERIODS; i++) {
       const slot = this.#membership.nextProbe(nowMs, 1, (one) => this.#isProbed(one));
@@ -214,7 +214,7 @@ export class Prober {
         return;
       }
       // Two others watch it, and nobody has news of it. So it exists, although we may never have heard it.
-      if (strangers.isStranger(slot)) strangers.vouchFor(slot);
+      if (unverified.isUnverified(slot)) unverified.vouchFor(slot);
     }
     this.#probePredecessor(nowMs);
   }
@@ -230,20 +230,20 @@ export class Prober {
   }
 
   /** Most members that we have never heard do not answer. So they are probed separately from the walk. */
-  #probeStrangers(nowMs: number): void {
-    const { kernels, scope, strangers } = this.#context;
+  #probeUnverified(nowMs: number): void {
+    const { kernels, scope, unverified } = this.#context;
     const { table } = kernels;
-    const picked = scope.sample(nowMs, STRANGERS_PER_PERIOD, PICK.alive, 0, -1);
+    const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);
     const slots = table.u32.slice(table.picksOffset >>> 2, (table.picksOffset >>> 2) + picked);
-    const found = slots.filter((slot) => strangers.isStranger(slot));
-    if (found.length === 0) strangers.onNoneFound();
+    const found = slots.filter((slot) => unverified.isUnverified(slot));
+    if (found.length === 0) unverified.onNoneFound();
     for (const slot of found) if (!this.#isProbed(slot)) this.probe(nowMs, slot, 0);
   }
 
   /** Probes a member now. When `request` is not 0, the outcome is reported as its 'done' event. */
   probe(nowMs: number, slot: number, request: number): void {
-    const { awareness, config, roster, stats, timers } = this.#context;
-    if (!roster.hasAddress(slot)) return;
+    const { awareness, config, members, stats, timers } = this.#context;
+    if (!members.hasAddress(slot)) return;
     const periodMs = scaledProbeIntervalMs(
       Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1),
       awareness.score,
@@ -251,8 +251,8 @@ export class Prober {
     const probe = new Probe(
       this,
       slot,
-      roster.generation(slot),
-      roster.incarnation(slot),
+      members.generation(slot),
+      members.incarnation(slot),
       nowMs,
       this.#nowUs(nowMs),
       periodMs,
@@ -263,8 +263,8 @@ export class Prober {
     probe.timeoutToken = timers.schedule(nowMs + config.probeTimeoutMs, TIMER.probeTimeout, probe.seqNo);
     probe.endToken = timers.schedule(probe.endMs, TIMER.probeEnd, probe.seqNo);
     stats.probesSent++;
-    if (roster.status(slot) === STATUS.suspect) this.#pingSuspect(probe);
-    else if (roster.takeDispute(slot)) this.#pingWith(probe, roster.encodeAlive(this.#scratch, 0, slot));
+    if (members.status(slot) === STATUS.suspect) this.#pingSuspect(probe);
+    else if (members.takeDispute(slot)) this.#pingWith(probe, members.encodeAlive(this.#scratch, 0, slot));
     else this.#ping(probe);
   }
 
@@ -283,7 +283,7 @@ export class Prober {
       if (config.probeEvents && this.#isSameMember(probe)) {
         this.#context.emit({
           type: 'probe',
-          member: this.#context.roster.info(probe.slot),
+          member: this.#context.members.info(probe.slot),
           rttMs: nowMs - probe.startMs,
         });
       }
@@ -322,7 +322,7 @@ export class Prober {
     for (let i = 0; i < this.#probes.size; i++) {
       const probe = this.#probes.at(i);
       if (probe.stage !== STAGE.direct || !this.#isSameMember(probe)) continue;
-      if (!sameEndpoint(this.#context.roster.address(probe.slot), address)) continue;
+      if (!sameEndpoint(this.#context.members.address(probe.slot), address)) continue;
       probe.isUnreachable = true;
       this.#context.timers.cancel(probe.timeoutToken);
       this.#askOthers(nowMs, probe);
@@ -333,7 +333,7 @@ export class Prober {
   onEnd(nowMs: number, timer: Timer): void {
     const probe = this.#sequences.get(timer.subject) as Probe | undefined;
     if (probe === undefined) return;
-    const { awareness, config, roster, scope, stats, strangers, timers } = this.#context;
+    const { awareness, config, members, scope, stats, unverified, timers } = this.#context;
     assert(
       probe.stage === STAGE.indirect,
       'a probe ended without asking others: a bug in the driver, which must hand in timeouts in order of time',
@@ -355,7 +355,7 @@ export class Prober {
     }
     this.#forget(probe);
     this.#report(probe, false, 'no answer');
-    const isThere = this.#isSameMember(probe) && roster.status(probe.slot) <= STATUS.suspect;
+    const isThere = this.#isSameMember(probe) && members.status(probe.slot) <= STATUS.suspect;
     // One of us may have moved to another zone.
     if (!isThere || !scope.has(probe.slot)) {
       stats.probesMoot++;
@@ -363,9 +363,9 @@ export class Prober {
     }
     // When a stranger does not answer, this says nothing about our own health: it may not exist, and the
     // members that we asked may not know it.
-    if (!strangers.isStranger(probe.slot))
+    if (!unverified.isUnverified(probe.slot))
       awareness.apply(probe.nacksExpected > 0 ? probe.nacksExpected - probe.nacksReceived : 1);
-    strangers.onSilence(probe.slot);
+    unverified.onSilence(probe.slot);
     if (this.#isOurFault(nowMs, probe)) {
       stats.probesDoubted++;
       return;
@@ -405,13 +405,13 @@ export class Prober {
   }
 
   #ping(probe: Probe): void {
-    const { roster, strangers } = this.#context;
+    const { members, unverified } = this.#context;
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const end = this.#encodePing(outbox.bytes, outbox.top, probe);
     // News in a packet counts as sent, so do not waste it on a member that probably does not exist.
-    const piggyback = strangers.isDoubtful(probe.slot) ? 0 : SEND.piggyback;
-    outbox.commit(end, roster.address(probe.slot), piggyback | (this.#outbox.flagsOf(probe.slot) & SEND.extended));
+    const piggyback = unverified.isLikelyFake(probe.slot) ? 0 : SEND.piggyback;
+    outbox.commit(end, members.address(probe.slot), piggyback | (this.#outbox.flagsOf(probe.slot) & SEND.extended));
   }
 
   /**
@@ -419,9 +419,9 @@ export class Prober {
    * System).
    */
   #pingSuspect(probe: Probe): void {
-    const { roster, self } = this.#context;
+    const { members, self } = this.#context;
     const { incarnation, slot } = probe;
-    const suspicion = { incarnation, node: roster.nameBytes(slot), from: self.name };
+    const suspicion = { incarnation, node: members.nameBytes(slot), from: self.name };
     this.#pingWith(probe, encodeSuspect(this.#scratch, 0, suspicion));
   }
 
@@ -434,46 +434,46 @@ export class Prober {
     const ping = new Uint8Array(PING_BYTES_MAX);
     const parts = [ping.subarray(0, this.#encodePing(ping, 0, probe)), this.#scratch.subarray(0, end)];
     outbox.reserve(2 * PING_BYTES_MAX);
-    const to = this.#context.roster.address(probe.slot);
+    const to = this.#context.members.address(probe.slot);
     outbox.commit(encodeCompound(outbox.bytes, outbox.top, parts), to, outbox.flagsOf(probe.slot) & SEND.crc);
   }
 
   #encodePing(out: Uint8Array, at: number, probe: Probe): number {
-    const { roster, self } = this.#context;
-    return self.encodePing(out, at, probe.seqNo, roster.nameBytes(probe.slot));
+    const { members, self } = this.#context;
+    return self.encodePing(out, at, probe.seqNo, members.nameBytes(probe.slot));
   }
 
   #askOthers(nowMs: number, probe: Probe): void {
     probe.stage = STAGE.indirect;
-    const { config, kernels, roster, scope, self, strangers } = this.#context;
+    const { config, kernels, members, scope, self, unverified } = this.#context;
     if (!this.#isSameMember(probe)) return;
     // A member that probably does not exist gets two packets and no more, because its address may belong to
     // somebody else.
-    if (strangers.isDoubtful(probe.slot) && probe.request === 0) {
+    if (unverified.isLikelyFake(probe.slot) && probe.request === 0) {
       this.#ping(probe);
       return;
     }
-    const target = roster.address(probe.slot);
+    const target = members.address(probe.slot);
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
-      const nack = roster.protocolMax(slot) >= NACK_VERSION;
+      const nack = members.protocolMax(slot) >= NACK_VERSION;
       if (nack) probe.nacksExpected++;
       this.#outbox.reserve(PING_BYTES_MAX);
       const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
         seqNo: probe.seqNo,
         target: target.ip,
         port: target.port,
-        node: roster.nameBytes(probe.slot),
+        node: members.nameBytes(probe.slot),
         nack,
         sourceAddr: self.address.ip,
         sourcePort: self.address.port,
         sourceNode: self.name,
       });
-      this.#outbox.commit(end, roster.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
+      this.#outbox.commit(end, members.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
     }
-    if (config.disableTcpPings || roster.protocolMax(probe.slot) < STREAM_PING_VERSION) return;
+    if (config.disableTcpPings || members.protocolMax(probe.slot) < STREAM_PING_VERSION) return;
     const ping = this.#scratch.slice(0, this.#encodePing(this.#scratch, 0, probe));
     this.#streamPing(nowMs, target, ping, probe.seqNo, probe.endMs, (ok) => {
       if (ok) probe.isAckedByStream = true;
@@ -500,6 +500,6 @@ export class Prober {
 
   /** False when the slot has another member by now, or another life of this one. */
   #isSameMember(probe: Probe): boolean {
-    return this.#context.roster.generation(probe.slot) === probe.generation;
+    return this.#context.members.generation(probe.slot) === probe.generation;
   }
 }

@@ -3,11 +3,11 @@ import { EXT, STATUS } from '../../wire/constants.ts';
 import { encodeAck, encodeNack } from '../../wire/messages.ts';
 import { nackDelayMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
-import { BEAT } from '../base/sequences.ts';
+import { HEARTBEAT } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import { ACK_BYTES_MAX, type Layers } from '../layer-host/layers.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { DirectNews } from '../packets/direct-updates.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Asker, Gate } from '../packets/gate.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { areBothFast, type Context } from '../table/context.ts';
@@ -64,26 +64,26 @@ type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => 
 export class Responder {
   readonly #context: Context;
   readonly #membership: Membership;
-  readonly #direct: DirectNews;
+  readonly #direct: DirectUpdates;
   readonly #gate: Gate;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #layers: Layers;
-  readonly #beat: (nowMs: number, slot: number) => void;
+  readonly #heartbeat: (nowMs: number, slot: number) => void;
   readonly #relays = new Map<number, Relay>();
   #onUnknownPeer: UnknownPeerReport | undefined;
 
   constructor(
     context: Context,
     membership: Membership,
-    direct: DirectNews,
+    direct: DirectUpdates,
     gate: Gate,
     outbox: Outbox,
     sequences: Sequences,
     layers: Layers,
-    beat: (nowMs: number, slot: number) => void,
+    heartbeat: (nowMs: number, slot: number) => void,
   ) {
-    this.#beat = beat;
+    this.#heartbeat = heartbeat;
     this.#layers = layers;
     this.#context = context;
     this.#membership = membership;
@@ -100,7 +100,7 @@ export class Responder {
 
   /** Returns the slot of the member when this was its beat, else -1. */
   ping(nowMs: number, record: RecordView, from: Address): number {
-    const { roster, self, stats } = this.#context;
+    const { members, self, stats } = this.#context;
     if (!record.isNamed(self.name) && record.name.length > 0) {
       stats.pingsForOthers++;
       return -1;
@@ -114,17 +114,17 @@ export class Responder {
       }
     }
     const ext = record.ext;
-    const slot = roster.find(record.from);
+    const slot = members.find(record.from);
     this.#context.reachability.onPinged();
-    if (slot >= 0 && roster.status(slot) === STATUS.dead) this.#tellDead(slot, record, from);
+    if (slot >= 0 && members.status(slot) === STATUS.dead) this.#tellDead(slot, record, from);
     if (ext !== 0) {
       // Members behind a changed address announce these facts in their alive messages and acks too.
-      if (slot >= 0 && sameHost(roster.address(slot).ip, from.ip)) {
+      if (slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
         this.#membership.onHeard(slot);
         this.#membership.noteExt(nowMs, slot, ext);
       }
-      if (seqNo === BEAT) {
-        this.#beat(nowMs, slot);
+      if (seqNo === HEARTBEAT) {
+        this.#heartbeat(nowMs, slot);
         return slot;
       }
     }
@@ -150,7 +150,7 @@ export class Responder {
    * we would learn that it is alive only with an exchange of state, up to a minute later.
    */
   #tellDead(slot: number, ping: RecordView, from: Address): void {
-    const address = this.#context.roster.address(slot);
+    const address = this.#context.members.address(slot);
     if ((ping.hasSource(address) || sameHost(address.ip, from.ip)) && this.#direct.mayWarn()) this.#direct.warn(slot);
   }
 
@@ -163,14 +163,14 @@ export class Responder {
   }
 
   indirectPing(nowMs: number, record: RecordView, from: Address): void {
-    const { config, roster, self, stats, timers } = this.#context;
+    const { config, members, self, stats, timers } = this.#context;
     stats.relaysAsked++;
     if (!this.#gate.mayAsk()) {
       stats.relaysRefused++;
       return;
     }
     const target = record.address(self.address.port);
-    const asker = this.#gate.asker(record, from, roster.find(record.from));
+    const asker = this.#gate.asker(record, from, members.find(record.from));
     if (this.#isElsewhere(record.name, target)) {
       this.#denyAddress(record, asker);
       return;
@@ -204,7 +204,7 @@ export class Responder {
 
   /** True when we know this member, but at another address, and no member is at this one. */
   #isElsewhere(name: Uint8Array, address: Address): boolean {
-    return this.#context.roster.find(name) >= 0 && !this.#gate.isMember(name, address);
+    return this.#context.members.find(name) >= 0 && !this.#gate.isMember(name, address);
   }
 
   /**
@@ -251,15 +251,15 @@ export class Responder {
    * one would see each as a new message.
    */
   #piggyback(name: Uint8Array): number {
-    const { roster } = this.#context;
-    const slot = roster.find(name);
-    const isExtended = slot >= 0 && (roster.ext(slot) & EXT.present) !== 0;
+    const { members } = this.#context;
+    const slot = members.find(name);
+    const isExtended = slot >= 0 && (members.ext(slot) & EXT.present) !== 0;
     return isExtended ? SEND.piggyback | SEND.extended : SEND.piggyback;
   }
 
   /** True when the member of this name and we both run the fast profile (protocol §24). */
   #isFast(name: Uint8Array): boolean {
-    const slot = this.#context.roster.find(name);
+    const slot = this.#context.members.find(name);
     return slot >= 0 && areBothFast(this.#context, slot);
   }
 

@@ -5,7 +5,7 @@ import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
-import { countReject, countStranger } from '../base/stats.ts';
+import { countReject, countUnverified } from '../base/stats.ts';
 import type { WantedState } from '../base/types.ts';
 import type { Layers } from '../layer-host/layers.ts';
 import type { Context } from '../table/context.ts';
@@ -73,8 +73,8 @@ export class Acceptor {
   #layer(nowMs: number, from: Address, message: Uint8Array): void {
     const mail = this.#open(message);
     if (mail === undefined) return;
-    const slot = this.#context.roster.find(bytesOf(this.#sender(mail.claimed, from)));
-    if (slot < 0 && !this.#layers.takesStrangers(mail.payload)) countStranger(this.#context.stats);
+    const slot = this.#context.members.find(bytesOf(this.#sender(mail.claimed, from)));
+    if (slot < 0 && !this.#layers.takesStrangers(mail.payload)) countUnverified(this.#context.stats);
     else this.#layers.receive(nowMs, slot, mail.payload, true);
   }
 
@@ -93,10 +93,10 @@ export class Acceptor {
    * the only member with its IP. '' when there is no such member.
    */
   #sender(claimed: Uint8Array, from: Address): string {
-    const { roster, timers } = this.#context;
-    if (claimed.length === 0) return roster.nameAtIp(timers.nowMs, from.ip);
-    const slot = roster.find(claimed);
-    return slot < 0 ? '' : roster.name(slot);
+    const { members, timers } = this.#context;
+    if (claimed.length === 0) return members.nameAtIp(timers.nowMs, from.ip);
+    const slot = members.find(claimed);
+    return slot < 0 ? '' : members.name(slot);
   }
 
   /** Answers a ping that came over a stream because packets failed. This ack never has a payload. */

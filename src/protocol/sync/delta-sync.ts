@@ -31,7 +31,7 @@ const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
 /** Rows in a block of a crowd. The records of a larger block would not stay in the processor's cache. */
-const CROWD_ROWS = 1024;
+const LIST_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
 /** Members of a larger table that get new hashes in one turn. */
@@ -52,7 +52,7 @@ type Draft = { -readonly [Field in keyof SyncMessage]: SyncMessage[Field] };
 export interface Announcement {
   readonly key: Uint32Array;
   readonly salt: number;
-  readonly crowd: Uint32Array;
+  readonly batch: Uint32Array;
   /**
    * The first message of each exchange: a description of our table, and the rows of the crowd. By
    * SYNC_VERSION; each is written when the first exchange in that version begins.
@@ -118,9 +118,10 @@ export class DeltaSync {
 
   /** True when the periodic exchange with this member can be a delta exchange. */
   accepts(slot: number): boolean {
-    const { config, roster, self } = this.#context;
-    if (!config.deltaSync || (self.ext & EXT.deltaSync) === 0 || (roster.ext(slot) & EXT.deltaSync) === 0) return false;
-    return !this.#distrusted.delete(formatAddress(roster.address(slot)));
+    const { config, members, self } = this.#context;
+    if (!config.deltaSync || (self.ext & EXT.deltaSync) === 0 || (members.ext(slot) & EXT.deltaSync) === 0)
+      return false;
+    return !this.#distrusted.delete(formatAddress(members.address(slot)));
   }
 
   /** Opens an exchange with a member. `report` is called with its outcome. */
@@ -130,11 +131,11 @@ export class DeltaSync {
     report: (nowMs: number, error: string | undefined) => void,
     announcement = this.announcement(NO_WORDS),
   ): void {
-    const { config, roster, stats } = this.#context;
-    const to = roster.address(slot);
+    const { config, members, stats } = this.#context;
+    const to = members.address(slot);
     stats.pushPullsStarted++;
     stats.syncsStarted++;
-    const version = (roster.layers(slot) & START_BIT) === 0 ? SYNC_VERSION.plain : SYNC_VERSION.withStarts;
+    const version = (members.layers(slot) & START_BIT) === 0 ? SYNC_VERSION.plain : SYNC_VERSION.withStarts;
     const conversation = { with: slot, version, key: announcement.key, salt: announcement.salt };
     const preparation = this.#prepare(conversation, announcement);
     this.#streams.start({
@@ -174,14 +175,14 @@ export class DeltaSync {
   /**
    * Prepares to tell several members of the crowd in these slots. It is written only once for all of them.
    */
-  announcement(crowd: Uint32Array): Announcement {
-    return { key: this.#key.slice(), salt: this.#context.prng.next(), crowd, openings: new Map() };
+  announcement(batch: Uint32Array): Announcement {
+    return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };
   }
 
   *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
     const { version } = conversation;
     if (announcement.openings.has(version)) return;
-    const blocks = yield* this.#rows.encode(announcement.crowd, version, CROWD_ROWS);
+    const blocks = yield* this.#rows.encode(announcement.batch, version, LIST_ROWS);
     yield* this.#hashInTurns(conversation);
     if (!announcement.openings.has(version))
       announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
@@ -314,7 +315,7 @@ export class DeltaSync {
     this.#updateEstimate(ITEMS_MIN);
     message.parts |= SYNC_PART.rows | SYNC_PART.wantsAll;
     if (message.items > HASHED_ROWS) yield;
-    message.blocks = yield* this.#rows.encode(this.#context.roster.slots(), message.version);
+    message.blocks = yield* this.#rows.encode(this.#context.members.slots(), message.version);
     return message;
   }
 
@@ -401,7 +402,7 @@ export class DeltaSync {
   *#hashInTurns(conversation: Conversation): Turns<void> {
     const { sync, table } = this.#context.kernels;
     const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
-    const { hasLongRows } = this.#context.roster;
+    const { hasLongRows } = this.#context.members;
     if (rowTop <= (hasLongRows ? LONG_STEP_ROWS : HASHED_ROWS)) {
       this.#hash(conversation);
       return;

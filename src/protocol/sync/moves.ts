@@ -31,19 +31,19 @@ export class Moves {
 
   /** The member at `slot` is reported at `other` with a higher incarnation than we know. */
   check(nowMs: number, slot: number, other: Address): void {
-    const { roster } = this.#context;
-    if (this.#checking.size >= MOVE_CHECKS_MAX || this.#checking.has(slot) || !roster.isUsed(slot)) return;
-    const name = roster.nameBytes(slot).slice();
-    const old = roster.address(slot);
-    const generation = roster.generation(slot);
+    const { members } = this.#context;
+    if (this.#checking.size >= MOVE_CHECKS_MAX || this.#checking.has(slot) || !members.isUsed(slot)) return;
+    const name = members.nameBytes(slot).slice();
+    const old = members.address(slot);
+    const generation = members.generation(slot);
     const askOld = (atMs: number, left: number): void => {
-      const isSame = roster.generation(slot) === generation && roster.status(slot) <= STATUS.suspect;
+      const isSame = members.generation(slot) === generation && members.status(slot) <= STATUS.suspect;
       if (isSame && left > 0) {
         this.#pings.send(atMs, name, old, 0, (ms, ack) => (ack ? this.#checking.delete(slot) : askOld(ms, left - 1)));
         return;
       }
       this.#checking.delete(slot);
-      if (isSame) this.#membership.accuse(atMs, slot, MESSAGE.dead, roster.incarnation(slot));
+      if (isSame) this.#membership.accuse(atMs, slot, MESSAGE.dead, members.incarnation(slot));
       this.#pushPull.exchange(atMs, other, false, () => {});
     };
     this.#checking.add(slot);

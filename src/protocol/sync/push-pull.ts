@@ -26,7 +26,7 @@ const EARLY_PERIOD_MS = 1000;
  * Number of additional exchanges after a crowd of joins or failures: about 2, 6 and 14 periods later, if none
  * of them brings news.
  */
-const CROWD_EXCHANGES = 3;
+const REPAIR_EXCHANGES = 3;
 /**
  * Number of failed exchanges after a crowd that are repeated at once. When half of the members are gone, one
  * member in a thousand needs more.
@@ -129,7 +129,7 @@ export class PushPull {
       this.#exchangeIn(nowMs, EARLY_PERIOD_MS);
       return;
     }
-    const { roster } = this.#context;
+    const { members } = this.#context;
     this.#earlyToken = 0;
     const isInsisting = this.#forcedExchanges > 0;
     this.#earlyStep++;
@@ -155,7 +155,7 @@ export class PushPull {
         this.#exchangeIn(atMs, 0);
         return;
       }
-      const learned = roster.aliveCount - aliveBefore;
+      const learned = members.aliveCount - aliveBefore;
       if (learned === 0 || (learned < 0 && !isInsisting)) return;
       if (learned < 0) {
         // This member knew of failures, so the next one may know of more. Plan one more exchange, even if it
@@ -178,27 +178,27 @@ export class PushPull {
    * Plans exchanges after a crowd of joins or failures. The first comes after one to two times `delayMs`, so
    * that not all members begin at once. Some more follow at growing distances.
    */
-  planCrowdExchanges(nowMs: number, delayMs: number, count = CROWD_EXCHANGES): void {
+  planRepairExchanges(nowMs: number, delayMs: number, count = REPAIR_EXCHANGES): void {
     this.#earlyStep = 0;
     this.#forcedExchanges = count;
-    this.#retriesLeft = count < CROWD_EXCHANGES ? 0 : RETRIES;
+    this.#retriesLeft = count < REPAIR_EXCHANGES ? 0 : RETRIES;
     const spreadMs = delayMs + this.#context.prng.below(delayMs);
     // Crowds can follow each other. Do not postpone an exchange that is already planned, or it would never
     // take place. Fewer exchanges are enough for whoever has just been told of a crowd, and later.
-    const isDueSooner = count === CROWD_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
+    const isDueSooner = count === REPAIR_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
 
   /** The list that we awaited will not come, so ask others soon. */
   planWithoutList(nowMs: number): void {
-    this.planCrowdExchanges(nowMs, LIST_LOST_MS);
+    this.planRepairExchanges(nowMs, LIST_LOST_MS);
   }
 
   /** Plans one exchange for the time after a crowd of which a list has told us. */
   planAfterList(nowMs: number): void {
     // It must come before the regular one, which is skipped meanwhile.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
-    this.planCrowdExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
+    this.planRepairExchanges(nowMs, Math.max(EXPECTED_MS, Math.floor(delayMs)), 1);
   }
 
   /**
@@ -215,12 +215,12 @@ export class PushPull {
   }
 
   #exchangeWithAnyone(nowMs: number, report: ExchangeReport): void {
-    const { kernels, prng, roster, scope, strangers } = this.#context;
+    const { kernels, prng, members, scope, unverified } = this.#context;
     const { table } = kernels;
     // Now and then somebody asks a member of any zone. So news crosses even if all relays are liars.
-    const isAbroad = scope.isPart && prng.unit() * scope.memberCount < 1;
-    const from = isAbroad ? table : scope;
-    if (!roster.hasCompany || from.sample(nowMs, 1, PICK.alive | strangers.pick, 0, -1) === 0) return;
+    const isRemote = scope.isPart && prng.unit() * scope.memberCount < 1;
+    const from = isRemote ? table : scope;
+    if (!members.hasCompany || from.sample(nowMs, 1, PICK.alive | unverified.pick, 0, -1) === 0) return;
     const slot = table.u32[table.picksOffset >>> 2] as number;
     this.exchangeWith(nowMs, slot, report);
   }
@@ -236,13 +236,13 @@ export class PushPull {
 
   /** Exchanges state with a member, as a delta exchange if both can. */
   exchangeWith(nowMs: number, slot: number, report: ExchangeReport, announcement?: Announcement): void {
-    const { roster } = this.#context;
-    const to = roster.address(slot);
+    const { members } = this.#context;
+    const to = members.address(slot);
     if (!this.#sync.accepts(slot)) {
       this.exchange(nowMs, to, false, report);
       return;
     }
-    const aliveBefore = roster.aliveCount;
+    const aliveBefore = members.aliveCount;
     this.#sync.exchange(
       nowMs,
       slot,
@@ -260,15 +260,15 @@ export class PushPull {
   }
 
   #exchanged(nowMs: number, to: Address, isJoin: boolean): void {
-    const slot = this.#onExchanged === undefined ? -1 : this.#context.roster.slotAt(to);
+    const slot = this.#onExchanged === undefined ? -1 : this.#context.members.slotAt(to);
     if (slot >= 0) this.#onExchanged?.(nowMs, slot, isJoin);
   }
 
   /** Exchanges the full state with an address. `report` is called with the outcome. */
   exchange(nowMs: number, to: Address, join: boolean, report: ExchangeReport): void {
-    const { config, roster, stats } = this.#context;
+    const { config, members, stats } = this.#context;
     const state = join ? 'join' : 'exchange';
-    const { changeCount } = roster;
+    const { changeCount } = members;
     stats.pushPullsStarted++;
     this.#streams.start({
       to,
@@ -277,9 +277,9 @@ export class PushPull {
       message: () => this.draft(state).finish(),
       state,
       finish: (atMs, reply, error) => {
-        const aliveBefore = roster.aliveCount;
-        const source = sourceOf(join, roster.hasCompany);
-        const isUnchanged = roster.changeCount === changeCount;
+        const aliveBefore = members.aliveCount;
+        const source = sourceOf(join, members.hasCompany);
+        const isUnchanged = members.changeCount === changeCount;
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
@@ -290,7 +290,7 @@ export class PushPull {
             source === SOURCE.bulk &&
             this.#context.joinBurst.phase(endMs) === BURST.listAwaited
           )
-            this.#membership.dropOwnNews();
+            this.#membership.dropOwnUpdate();
           report(endMs, problem, aliveBefore);
         };
         if (reply === undefined) merged(atMs, error);
@@ -324,16 +324,16 @@ export class PushPull {
     if (head.nodes !== 1 || this.#context.joinBurst.batch === undefined) return 'join';
     const record = this.#merger.peek(message, head);
     const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
-    return readsLists && this.#context.roster.find(record.name) < 0 ? 'crowd' : 'join';
+    return readsLists && this.#context.members.find(record.name) < 0 ? 'crowd' : 'join';
   }
 
   /** Our state as a push/pull message, written in several turns. */
   draft(state: WantedState): StateDraft {
-    const { config, kernels, strangers } = this.#context;
+    const { config, kernels, unverified } = this.#context;
     const join = state !== 'exchange';
     const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
     const crowd = state === 'crowd' ? this.#context.joinBurst.batch : undefined;
-    return new StateDraft(kernels.table, strangers, userState, join, undefined, crowd);
+    return new StateDraft(kernels.table, unverified, userState, join, undefined, crowd);
   }
 
   /**

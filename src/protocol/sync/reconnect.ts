@@ -44,10 +44,10 @@ export class Reconnect {
   }
 
   #join(nowMs: number, name: Uint8Array, to: Address, mayRepeat: boolean): void {
-    const { roster } = this.#context;
-    const slot = roster.find(name);
-    const isBack = slot >= 0 && roster.status(slot) <= STATUS.suspect;
-    if (isBack || roster.status(roster.selfSlot) === STATUS.left) return;
+    const { members } = this.#context;
+    const slot = members.find(name);
+    const isBack = slot >= 0 && members.status(slot) <= STATUS.suspect;
+    if (isBack || members.status(members.selfSlot) === STATUS.left) return;
     this.#isJoining = true;
     this.#pushPull.exchange(nowMs, to, true, (atMs, error) => {
       this.#isJoining = false;

@@ -3,7 +3,7 @@ import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
 import { bytesEqual, COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
 import { encodePushPullHeader } from '../../wire/messages.ts';
 import type { JoinBatch } from '../table/join-burst.ts';
-import type { Strangers } from '../table/unverified-members.ts';
+import type { UnverifiedMembers } from '../table/unverified-members.ts';
 
 /** Members per turn: 1 to 4 ms of work. */
 const SLOTS_PER_TURN = 2048;
@@ -25,11 +25,11 @@ const SPARE = 1.1;
  */
 export class StateDraft {
   readonly #table: MemberTable;
-  readonly #strangers: Strangers;
-  readonly #isWary: boolean;
+  readonly #unverified: UnverifiedMembers;
+  readonly #isFlooded: boolean;
   readonly #userState: () => Uint8Array;
   readonly #join: boolean;
-  readonly #crowd: JoinBatch | undefined;
+  readonly #batch: JoinBatch | undefined;
   readonly #changeCount: number;
   readonly #ownUserState: Uint8Array;
   /** Limit without the user state. */
@@ -40,23 +40,23 @@ export class StateDraft {
   #nodes = 0;
 
   /**
-   * `userState` returns the state of the application. A `crowd` is left out, and the message says that a list
+   * `userState` returns the state of the application. A `batch` is left out, and the message says that a list
    * of it follows.
    */
   constructor(
     table: MemberTable,
-    strangers: Strangers,
+    unverified: UnverifiedMembers,
     userState: () => Uint8Array,
     join: boolean,
     bytesMax = STATE_BYTES_MAX,
-    crowd?: JoinBatch,
+    batch?: JoinBatch,
   ) {
     this.#table = table;
-    this.#strangers = strangers;
-    this.#isWary = strangers.isWary;
+    this.#unverified = unverified;
+    this.#isFlooded = unverified.isFlooded;
     this.#userState = userState;
     this.#join = join;
-    this.#crowd = crowd;
+    this.#batch = batch;
     this.#changeCount = this.#changes();
     this.#ownUserState = userState();
     this.#bytesMax = bytesMax;
@@ -64,21 +64,21 @@ export class StateDraft {
 
   /** True while the table has not changed since the draft was begun. */
   get isCurrent(): boolean {
-    if (this.#isWary !== this.#strangers.isWary) return false;
+    if (this.#isFlooded !== this.#unverified.isFlooded) return false;
     return this.#changeCount === this.#changes() && bytesEqual(this.#userState(), this.#ownUserState);
   }
 
   /** Writes the next members. Returns false when none are left. */
   advance(): boolean {
     const table = this.#table;
-    const top = this.#crowd?.slotsBefore ?? (table.u32[TABLE.rowTop >>> 2] as number);
+    const top = this.#batch?.slotsBefore ?? (table.u32[TABLE.rowTop >>> 2] as number);
     const last = Math.min(top, this.#slot + SLOTS_PER_TURN);
     while (this.#slot < last) {
-      if (this.#isWary && this.#strangers.isStranger(this.#slot)) {
+      if (this.#isFlooded && this.#unverified.isUnverified(this.#slot)) {
         this.#slot++;
         continue;
       }
-      const next = this.#isWary ? this.#slot + 1 : last;
+      const next = this.#isFlooded ? this.#slot + 1 : last;
       const end = table.encodeState(this.#out, this.#at, this.#slot, next - this.#slot);
       if (end < 0) {
         if (this.#grow(-end, top)) return true;
@@ -102,8 +102,8 @@ export class StateDraft {
     const out = this.#out;
     this.#out = new Uint8Array(0);
     out.set(userState, this.#at);
-    const crowd = this.#crowd?.size ?? 0;
-    const head = { nodes: this.#nodes, userStateLength: userState.length, join: this.#join, crowd };
+    const batch = this.#batch?.size ?? 0;
+    const head = { nodes: this.#nodes, userStateLength: userState.length, join: this.#join, batch };
     const headBytes = encodePushPullHeader(out, 0, head);
     out.copyWithin(HEADER_BYTES_MAX - headBytes, 0, headBytes);
     return out.subarray(HEADER_BYTES_MAX - headBytes, end);

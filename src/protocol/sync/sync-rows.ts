@@ -61,7 +61,7 @@ export class SyncRows {
    * make us do this with a hundred thousand.
    */
   union(...lists: readonly ArrayLike<number>[]): Uint32Array {
-    const isIn = new Uint8Array(this.#context.roster.slotsEnd);
+    const isIn = new Uint8Array(this.#context.members.slotsEnd);
     const slots = new Uint32Array(lists.reduce((sum, { length }) => sum + length, 0));
     let count = 0;
     for (const list of lists) {
@@ -77,10 +77,10 @@ export class SyncRows {
 
   /** Slots that are not in `heard`, without members that are gone. */
   unheard(heard: readonly number[]): Turns<Uint32Array> {
-    const { roster } = this.#context;
-    const isHeard = new Uint8Array(roster.slotsEnd);
+    const { members } = this.#context;
+    const isHeard = new Uint8Array(members.slotsEnd);
     for (const slot of heard) isHeard[slot] = 1;
-    return chosen(roster.slots(), (slot) => isHeard[slot] === 0 && roster.status(slot) <= STATUS.suspect);
+    return chosen(members.slots(), (slot) => isHeard[slot] === 0 && members.status(slot) <= STATUS.suspect);
   }
 
   /**
@@ -160,8 +160,8 @@ export class SyncRows {
       }
       for (let i = first; i < first + count; i++) {
         const record = this.#record.of(codec, i);
-        if (record.isRefused) this.#acceptVerdict(record, from);
-        const slot = record.isRefused ? -1 : this.#context.roster.find(record.name);
+        if (record.isRefused) this.#acceptDeath(record, from);
+        const slot = record.isRefused ? -1 : this.#context.members.find(record.name);
         if (slot < 0) continue;
         heard.push(slot);
         if (this.#isBetter(record, slot)) better.push(slot);
@@ -174,9 +174,9 @@ export class SyncRows {
    * Members of other zones cannot defend themselves in time, so a list of members does not make us suspect
    * them. But when we know the sender, it can tell us the verdict of their zone.
    */
-  #acceptVerdict({ name, number, status }: RecordView, from: number): void {
-    const { roster, scope, timers } = this.#context;
-    const slot = from < 0 || status !== STATUS.dead ? -1 : roster.find(name);
+  #acceptDeath({ name, number, status }: RecordView, from: number): void {
+    const { members, scope, timers } = this.#context;
+    const slot = from < 0 || status !== STATUS.dead ? -1 : members.find(name);
     if (slot < 0 || scope.has(slot) || !scope.believes(MESSAGE.dead, slot, from)) return;
     this.#membership.accuse(timers.nowMs, slot, MESSAGE.dead, number);
   }
@@ -186,8 +186,8 @@ export class SyncRows {
    * exist.
    */
   *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
-    const { kernels, stats, strangers } = this.#context;
-    const slots = strangers.isWary ? yield* chosen(wanted, (slot) => !strangers.isStranger(slot)) : wanted;
+    const { kernels, stats, unverified } = this.#context;
+    const slots = unverified.isFlooded ? yield* chosen(wanted, (slot) => !unverified.isUnverified(slot)) : wanted;
     const { delta } = kernels.sync;
     const blocks: Uint8Array[] = [];
     let room = SYNC_BYTES_MAX - OTHER_BYTES;
@@ -215,15 +215,15 @@ export class SyncRows {
 
   /** True when, after merging this record, we know something newer about the member than the record says. */
   #isBetter(record: RecordView, slot: number): boolean {
-    const { roster } = this.#context;
+    const { members } = this.#context;
     const said = record.status;
-    const known = roster.status(slot);
-    const isSameIncarnation = record.number === roster.incarnation(slot);
+    const known = members.status(slot);
+    const isSameIncarnation = record.number === members.incarnation(slot);
     // From a push/pull, a dead member only becomes suspected here (protocol §7.6). If both sides know a
     // member as gone, neither has news.
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
-    const isSameExt = said !== STATUS.alive || record.ext === roster.ext(slot);
+    const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);
     return said !== known || !isSameIncarnation || !isSameExt;
   }
 }

@@ -44,7 +44,7 @@ export class ChangeView {
   /**
    * Leaves it to BroadcastQueue.relay() to pass this change on. `transmits` count as already made.
    */
-  markNews(transmits: number): void {
+  markUpdates(transmits: number): void {
     this.#u32[(this.#at + CHANGE.news) >>> 2] = 1 + transmits;
   }
   /** Index of the record that caused the change, or -1. */

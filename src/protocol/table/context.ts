@@ -12,9 +12,9 @@ import type { GossipEvent, MemberEventName } from '../base/types.ts';
 import type { JoinBurst } from './join-burst.ts';
 import type { Scope } from './scope.ts';
 import type { SuspicionLog } from './suspicion-log.ts';
-import type { Roster } from './table-view.ts';
-import type { Strangers } from './unverified-members.ts';
-import type { NewsMemory } from './update-memory.ts';
+import type { TableView } from './table-view.ts';
+import type { UnverifiedMembers } from './unverified-members.ts';
+import type { UpdateMemory } from './update-memory.ts';
 import type { ZoneTraffic } from './zone-traffic.ts';
 
 /**
@@ -24,9 +24,9 @@ import type { ZoneTraffic } from './zone-traffic.ts';
 export interface Context {
   readonly config: EngineConfig;
   readonly kernels: EngineKernels;
-  readonly roster: Roster;
+  readonly members: TableView;
   readonly self: Self;
-  readonly strangers: Strangers;
+  readonly unverified: UnverifiedMembers;
   readonly scope: Scope;
   readonly joinBurst: JoinBurst;
   readonly timers: Timers;
@@ -34,7 +34,7 @@ export interface Context {
   readonly awareness: Awareness;
   readonly reachability: Reachability;
   readonly stats: EngineStats;
-  readonly newsMemory: NewsMemory;
+  readonly updateMemory: UpdateMemory;
   readonly suspicionLog: SuspicionLog;
   /** undefined for a member without a zone. */
   readonly zoneTraffic: ZoneTraffic | undefined;
@@ -49,6 +49,6 @@ export interface Context {
  * True when this member and we both run the fast profile (protocol §24). Other members are treated as
  * memberlist treats them.
  */
-export function areBothFast({ roster, self }: Context, slot: number): boolean {
-  return (self.ext & roster.ext(slot) & EXT.fast) !== 0;
+export function areBothFast({ members, self }: Context, slot: number): boolean {
+  return (self.ext & members.ext(slot) & EXT.fast) !== 0;
 }

@@ -75,7 +75,7 @@ function isTextAt(text: string, bytes: Uint8Array, at: number, length: number): 
 }
 
 /** Data of a member that engines need often. Shared: do not change it. */
-export interface Profile {
+export interface MemberAttributes {
   readonly address: Address;
   readonly vsn: readonly number[];
 }
@@ -84,7 +84,7 @@ export interface Profile {
  * Words 1 to 4 of the profile show that it is still the same. They contain its versions, its port and an IPv4
  * address. They are fields with signed numbers, because V8 reads those fastest.
  */
-interface KnownProfile extends Profile {
+interface KnownAttributes extends MemberAttributes {
   readonly word1: number;
   readonly word2: number;
   readonly word3: number;
@@ -94,14 +94,14 @@ interface KnownProfile extends Profile {
 /** Keeps profiles as objects, by id. So thousands of engines in a thread share one object per member. */
 export class Profiles {
   readonly #profiles: Interner;
-  readonly #known: (KnownProfile | undefined)[] = [];
+  readonly #known: (KnownAttributes | undefined)[] = [];
   #lastVsn: readonly number[] = NO_VSN;
 
   constructor(profiles: Interner) {
     this.#profiles = profiles;
   }
 
-  of(id: number): Profile {
+  of(id: number): MemberAttributes {
     const profiles = this.#profiles;
     const at = stringOffset(profiles, id);
     if (at === 0) return { address: NOWHERE, vsn: NO_VSN };
@@ -118,7 +118,7 @@ export class Profiles {
     }
     const port = ((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number);
     const end = at + PROFILE.ip + (u8[at + PROFILE.ipLength] as number);
-    const made: KnownProfile = {
+    const made: KnownAttributes = {
       address: { ip: u8.slice(at + PROFILE.ip, end), port },
       vsn: this.#vsnAt(u8, at),
       word1,
@@ -147,7 +147,7 @@ function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): vo
 }
 
 /** The words contain the whole address of IPv4. */
-function isIpAt(profile: Profile, u8: Uint8Array, at: number): boolean {
+function isIpAt(profile: MemberAttributes, u8: Uint8Array, at: number): boolean {
   if (u8[at + PROFILE.ipLength] === 4) return true;
   const { ip } = profile.address;
   for (let i = 0; i < ip.length; i++) if (u8[at + PROFILE.ip + i] !== ip[i]) return false;

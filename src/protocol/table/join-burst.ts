@@ -1,5 +1,5 @@
 import { type Address, sameEndpoint } from '../../util/address.ts';
-import type { Roster } from './table-view.ts';
+import type { TableView } from './table-view.ts';
 
 /** The phases of a join burst (protocol §24.5). Each phase implies the effects of those before it. */
 export const BURST = {
@@ -45,7 +45,7 @@ export class JoinBurst {
   expectedMs = Number.NEGATIVE_INFINITY;
   /** What our next list will contain. The fast profile sets it. */
   batch: JoinBatch | undefined;
-  readonly #roster: Roster;
+  readonly #members: TableView;
   readonly #listener: JoinBurstListener;
   #settledMs = Number.NEGATIVE_INFINITY;
   #isBatched = false;
@@ -53,8 +53,8 @@ export class JoinBurst {
   #from: Address | undefined;
   STAGE1: (nowMs: number) => boolean = () => false; //STAGE1
 
-  constructor(roster: Roster, listener: JoinBurstListener) {
-    this.#roster = roster;
+  constructor(members: TableView, listener: JoinBurstListener) {
+    this.#members = members;
     this.#listener = listener;
   }
 
@@ -67,7 +67,7 @@ export class JoinBurst {
 
   /** The slot of the member whose list we await, -1 = none. */
   awaitedSlot(nowMs: number): number {
-    return this.#from !== undefined && nowMs < this.expectedMs ? this.#roster.slotAt(this.#from) : -1;
+    return this.#from !== undefined && nowMs < this.expectedMs ? this.#members.slotAt(this.#from) : -1;
   }
 
   /** Members are joining at a high rate. `isBatched`: this cluster spreads them as lists. */
@@ -95,7 +95,7 @@ export class JoinBurst {
   /** A member has failed or left. */
   onGone(nowMs: number, slot: number): void {
     if (this.#from === undefined || nowMs >= this.expectedMs) return;
-    if (!sameEndpoint(this.#roster.address(slot), this.#from)) return;
+    if (!sameEndpoint(this.#members.address(slot), this.#from)) return;
     this.expectedMs = nowMs;
     this.#listener.onListLost(nowMs);
   }

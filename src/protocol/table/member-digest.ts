@@ -3,20 +3,20 @@ import { mixBits } from '../../util/hash.ts';
 import { STATUS } from '../../wire/constants.ts';
 import type { MemberDigest } from '../layer.ts';
 import { ringPosition } from './ring.ts';
-import type { Roster } from './table-view.ts';
-import type { NewsMemory } from './update-memory.ts';
+import type { TableView } from './table-view.ts';
+import type { UpdateMemory } from './update-memory.ts';
 
 /** It makes the second sum independent of the first. */
 const OTHER = 0x9e3779b9;
 
 /** Sums over the names of all living members. Two members with the same list have the same sums. */
-export function digestOf(roster: Roster): MemberDigest {
+export function digestOf(members: TableView): MemberDigest {
   let count = 0;
   let first = 0;
   let second = 0;
-  for (let slot = 0; slot < roster.slotsEnd; slot++) {
-    if (!roster.isUsed(slot) || roster.status(slot) > STATUS.suspect) continue;
-    const position = roster.ringPosition(slot);
+  for (let slot = 0; slot < members.slotsEnd; slot++) {
+    if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) continue;
+    const position = members.ringPosition(slot);
     count++;
     first = (first + position) >>> 0;
     second = (second + mixBits(position ^ OTHER)) >>> 0;
@@ -28,10 +28,10 @@ export function digestOf(roster: Roster): MemberDigest {
  * The present digest, and the digest before each change since `ms`. Returns undefined when there were too
  * many changes.
  */
-export function digestsSince(roster: Roster, memory: NewsMemory, ms: number): MemberDigest[] | undefined {
+export function digestsSince(members: TableView, memory: UpdateMemory, ms: number): MemberDigest[] | undefined {
   const changes = memory.changesSince(ms);
   if (changes === undefined) return undefined;
-  let digest = digestOf(roster);
+  let digest = digestOf(members);
   const digests = [digest];
   for (const { about, more } of changes) {
     const position = ringPosition(bytesOf(about));

@@ -1,6 +1,6 @@
 import type { EngineKernels } from '../../kernels/contract.ts';
-import type { Roster } from './table-view.ts';
-import type { Strangers } from './unverified-members.ts';
+import type { TableView } from './table-view.ts';
+import type { UnverifiedMembers } from './unverified-members.ts';
 
 /**
  * The members that this node deals with by itself: it probes them, gossips to them, exchanges states with
@@ -57,21 +57,21 @@ export class Everybody implements Scope {
   readonly isPart = false;
   readonly isRelay = false;
   readonly #kernels: EngineKernels;
-  readonly #roster: Roster;
-  readonly #strangers: Strangers;
+  readonly #members: TableView;
+  readonly #unverified: UnverifiedMembers;
 
-  constructor(kernels: EngineKernels, roster: Roster, strangers: Strangers) {
+  constructor(kernels: EngineKernels, members: TableView, unverified: UnverifiedMembers) {
     this.#kernels = kernels;
-    this.#roster = roster;
-    this.#strangers = strangers;
+    this.#members = members;
+    this.#unverified = unverified;
   }
 
   get memberCount(): number {
-    return this.#strangers.memberCount;
+    return this.#unverified.memberCount;
   }
 
   get aliveCount(): number {
-    return this.#roster.aliveCount;
+    return this.#members.aliveCount;
   }
 
   has(): boolean {

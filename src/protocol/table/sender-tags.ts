@@ -1,38 +1,38 @@
 import type { Address } from '../../util/address.ts';
 import { nameCheck } from '../../wire/sender-tag.ts';
 import { Summary } from './summary.ts';
-import type { Roster } from './table-view.ts';
+import type { TableView } from './table-view.ts';
 
 /** Finds the member that a sender's tag names (src/wire/sender-tag.ts). */
 export class SenderTags {
-  readonly #roster: Roster;
+  readonly #members: TableView;
   /** Slots by ring position. Built only when a tag and its source address disagree. */
   readonly #index: Summary<Map<number, number[]>>;
 
-  constructor(roster: Roster) {
-    this.#roster = roster;
-    this.#index = new Summary(roster, () => this.#build());
+  constructor(members: TableView) {
+    this.#members = members;
+    this.#index = new Summary(members, () => this.#build());
   }
 
   /** The slot of the member whose tag is at `at`; -1 when we do not know it. */
   slotOf(nowMs: number, from: Address, bytes: Uint8Array, at: number): number {
-    const roster = this.#roster;
+    const members = this.#members;
     const position = wordAt(bytes, at);
-    const there = roster.slotAt(from);
-    if (there >= 0 && roster.ringPosition(there) === position) return there;
+    const there = members.slotAt(from);
+    if (there >= 0 && members.ringPosition(there) === position) return there;
     const check = wordAt(bytes, at + 4);
     // The index may be a second old, so a slot may have another member by now.
     const isNamed = (slot: number): boolean =>
-      roster.isUsed(slot) && roster.ringPosition(slot) === position && nameCheck(roster.nameBytes(slot)) === check;
+      members.isUsed(slot) && members.ringPosition(slot) === position && nameCheck(members.nameBytes(slot)) === check;
     return this.#index.read(nowMs).get(position)?.find(isNamed) ?? -1;
   }
 
   #build(): Map<number, number[]> {
-    const roster = this.#roster;
+    const members = this.#members;
     const index = new Map<number, number[]>();
-    for (let slot = 0; slot < roster.slotsEnd; slot++) {
-      if (!roster.isUsed(slot)) continue;
-      const position = roster.ringPosition(slot);
+    for (let slot = 0; slot < members.slotsEnd; slot++) {
+      if (!members.isUsed(slot)) continue;
+      const position = members.ringPosition(slot);
       const known = index.get(position);
       if (known === undefined) index.set(position, [slot]);
       else if (known.length < SHARED_MAX) known.push(slot);

@@ -1,5 +1,5 @@
 import type { Suspicion, SuspicionOutcome, SuspicionStep } from './suspicion.ts';
-import type { Roster } from './table-view.ts';
+import type { TableView } from './table-view.ts';
 
 /** This many suspicions are remembered, for this long. */
 export const SUSPICIONS_KEPT = 128;
@@ -30,11 +30,11 @@ export class SuspicionLog {
   #count = 0;
   /** True when a suspicion has ended since keepNames(). */
   #hasUnnamed = false;
-  readonly #roster: Pick<Roster, 'name'>;
+  readonly #members: Pick<TableView, 'name'>;
 
-  constructor(self: string, roster: Pick<Roster, 'name'>) {
+  constructor(self: string, members: Pick<TableView, 'name'>) {
     this.#self = self;
-    this.#roster = roster;
+    this.#members = members;
   }
 
   began(slot: number, suspicion: Suspicion): void {
@@ -67,7 +67,7 @@ export class SuspicionLog {
   ): void {
     if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
       if (outcome !== 'failed') return;
-      const name = this.#roster.name(slot);
+      const name = this.#members.name(slot);
       this.failed(nowMs, name, by ?? name);
       return;
     }
@@ -85,7 +85,7 @@ export class SuspicionLog {
     if (!this.#hasUnnamed) return;
     this.#hasUnnamed = false;
     for (const entry of this.#entries)
-      if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#roster.name(entry.slot);
+      if (typeof entry === 'object' && entry.outcome !== 'waiting') entry.name ||= this.#members.name(entry.slot);
   }
 
   /** A member was declared dead without a suspicion here. */
@@ -121,7 +121,7 @@ export class SuspicionLog {
 
   #recordOf(suspicion: Suspicion): SuspicionRecord {
     const { slot, startMs, accuser: by, minMs: shortestMs, longestMs } = suspicion;
-    const name = suspicion.name || this.#roster.name(slot);
+    const name = suspicion.name || this.#members.name(slot);
     const { steps: confirmations = [], outcome, endMs, endedBy } = suspicion;
     const kind = by === this.#self ? 'unanswered' : 'suspected';
     const steps: SuspicionStep[] = [{ atMs: startMs, kind, by, leftMs: Math.ceil(longestMs) }, ...confirmations];

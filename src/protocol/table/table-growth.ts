@@ -15,7 +15,7 @@ const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, si
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
 
 /** Enlarges what a merge needs (NEED). Returns false when the limit of members is reached. */
-export function growTable({ config, kernels, strangers }: Context, need: number): boolean {
+export function growTable({ config, kernels, unverified }: Context, need: number): boolean {
   const { table, names, profiles } = kernels;
   if (need === NEED.out) {
     table.rehome(
@@ -25,7 +25,7 @@ export function growTable({ config, kernels, strangers }: Context, need: number)
   }
   if (need === NEED.rows) {
     const wanted = Math.max(2 * table.capacity, table.capacity >= LARGE.rows ? LEAP.members : 0);
-    const capacity = Math.min(strangers.membersMax(config.membersMax), wanted);
+    const capacity = Math.min(unverified.membersMax(config.membersMax), wanted);
     if (capacity <= table.capacity) return false;
     table.rehome(grownMemberTableArena(table.arena, { capacity }));
   } else if (need === NEED.profiles) {

@@ -18,7 +18,7 @@ import {
 } from './interned.ts';
 import { type NamePositions, positionsOf } from './name-positions.ts';
 import { Summary } from './summary.ts';
-import type { Strangers } from './unverified-members.ts';
+import type { UnverifiedMembers } from './unverified-members.ts';
 
 /** There is always room for the addresses of this many members. */
 const ADDRESSES_MIN = 4096;
@@ -36,9 +36,9 @@ const NO_META = new Uint8Array(0);
  * Reads the member table. Only here does the engine know the layout of a row. It changes nothing that
  * others can see, and copies or decodes nothing until it is asked to.
  */
-export class Roster {
+export class TableView {
   readonly #kernels: EngineKernels;
-  readonly #strangers: Strangers;
+  readonly #unverified: UnverifiedMembers;
   /** Members that were found by address. Checked again before use. */
   readonly #nameByAddress: Map<number | string, number>;
   /** Addresses of nodes that are no members (noteGuest). */
@@ -61,9 +61,9 @@ export class Roster {
   #arena: Arena;
   #f64: Float64Array;
 
-  constructor(kernels: EngineKernels, strangers: Strangers) {
+  constructor(kernels: EngineKernels, unverified: UnverifiedMembers) {
     this.#kernels = kernels;
-    this.#strangers = strangers;
+    this.#unverified = unverified;
     this.#positions = positionsOf(kernels.names);
     this.#texts = textsOf(kernels.names);
     this.#nameByAddress = namesByAddress(kernels.names);
@@ -204,7 +204,7 @@ export class Roster {
   /** True for another member that announced the fast profile and has an address, whatever its status. */
   isFastPeer(slot: number): boolean {
     const isFast = this.isUsed(slot) && (this.ext(slot) & EXT.fast) !== 0;
-    return isFast && !this.isSelf(slot) && this.hasAddress(slot) && !this.#strangers.isDoubtful(slot);
+    return isFast && !this.isSelf(slot) && this.hasAddress(slot) && !this.#unverified.isLikelyFake(slot);
   }
 
   /**

@@ -2,7 +2,7 @@ import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 
 /** We become wary when this many more probes of strangers fail than succeed. */
-const WARY_FROM = 3;
+const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
 /** There is always room for this many strangers, if the table has room at all. */
 const ROOM_MIN = 1024;
@@ -10,7 +10,7 @@ const ROOM_MIN = 1024;
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
 /** While we are wary: probes of strangers per protocol period, in addition to the regular probe. */
-export const STRANGERS_PER_PERIOD = 16;
+export const UNVERIFIED_PER_PERIOD = 16;
 
 /**
  * Strangers are members that others told us of, and that we have never heard ourselves. In a new cluster
@@ -22,11 +22,11 @@ export const STRANGERS_PER_PERIOD = 16;
  * only members that we have heard, and strangers are probed separately. A member that answers is no stranger
  * any more.
  */
-export class Strangers {
+export class UnverifiedMembers {
   readonly #kernels: EngineKernels;
   /** Strangers that did not answer, minus those that did, within limits. */
   #score = 0;
-  #isWary = false;
+  #isFlooded = false;
   /** Number of members that we have heard. Counted once a period while we are wary. */
   #heard = 0;
   #watch: (() => void) | undefined;
@@ -37,29 +37,29 @@ export class Strangers {
   }
 
   /** `watch` is called when we become wary, and when that ends. */
-  onWary(watch: () => void): void {
+  onFlood(watch: () => void): void {
     this.#watch = watch;
   }
 
   /** True while most strangers do not answer. */
-  get isWary(): boolean {
-    return this.#isWary;
+  get isFlooded(): boolean {
+    return this.#isFlooded;
   }
 
   /** A PICK bit for sample(). While we are wary it selects only members that we have heard. */
   get pick(): number {
-    return this.#isWary ? PICK.heardFirst : 0;
+    return this.#isFlooded ? PICK.heardFirst : 0;
   }
 
   /** The number of members for all calculations. While we are wary, at most half of them may be strangers. */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
-    return this.#isWary ? Math.min(count, 2 * this.#heard) : count;
+    return this.#isFlooded ? Math.min(count, 2 * this.#heard) : count;
   }
 
   /** The most members that we may know. While we are wary, strangers get a quarter of the room. */
   membersMax(configured: number): number {
-    if (!this.#isWary) return configured;
+    if (!this.#isFlooded) return configured;
     return Math.min(configured, this.#heard + Math.max(ROOM_MIN, configured >> 2));
   }
 
@@ -67,11 +67,11 @@ export class Strangers {
    * True for a member that probably does not exist: we have never heard it, and most such members do not
    * answer.
    */
-  isDoubtful(slot: number): boolean {
-    return this.#isWary && this.isStranger(slot);
+  isLikelyFake(slot: number): boolean {
+    return this.#isFlooded && this.isUnverified(slot);
   }
 
-  isStranger(slot: number): boolean {
+  isUnverified(slot: number): boolean {
     return ((this.#kernels.table.u8[this.#flagsAt(slot)] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) === 0;
   }
 
@@ -98,7 +98,7 @@ export class Strangers {
 
   /** A member did not answer a probe. */
   onSilence(slot: number): void {
-    if (this.isStranger(slot)) this.#rate(1);
+    if (this.isUnverified(slot)) this.#rate(1);
   }
 
   /**
@@ -106,7 +106,7 @@ export class Strangers {
    * forgotten.
    */
   mayEvict(nowMs: number): boolean {
-    return this.#isWary && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;
+    return this.#isFlooded && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;
   }
 
   /** Strangers that should go now. Call MemberTable.nextProbe() when they are dead: it removes them. */
@@ -118,7 +118,7 @@ export class Strangers {
     table.u32[TABLE.probeIndex >>> 2] = count;
     const first = table.orderOffset >>> 2;
     // The list is in random order.
-    return table.u32.slice(first, first + Math.min(count, EVICTED)).filter((slot) => this.isStranger(slot));
+    return table.u32.slice(first, first + Math.min(count, EVICTED)).filter((slot) => this.isUnverified(slot));
   }
 
   /** This stranger has just been declared dead. It need not be remembered, so its row can be used again. */
@@ -128,20 +128,20 @@ export class Strangers {
   }
 
   /** While we are wary, moves the walk of probes past the next strangers. Returns their number. */
-  skipDoubtful(): number {
-    if (!this.#isWary) return 0;
+  skipLikelyFakes(): number {
+    if (!this.#isFlooded) return 0;
     const { orderOffset, u32 } = this.#kernels.table;
     const count = u32[HEADER.live >>> 2] as number;
     const first = u32[TABLE.probeIndex >>> 2] as number;
     let next = first;
-    while (next < count && this.isStranger(u32[(orderOffset >>> 2) + next] as number)) next++;
+    while (next < count && this.isUnverified(u32[(orderOffset >>> 2) + next] as number)) next++;
     u32[TABLE.probeIndex >>> 2] = next;
     return next - first;
   }
 
   /** A protocol period begins. */
   tick(): void {
-    if (this.#isWary) this.countHeard();
+    if (this.#isFlooded) this.countHeard();
   }
 
   /** The number of members that we have heard, ourselves included. */
@@ -157,24 +157,24 @@ export class Strangers {
 
   #rate(change: number): void {
     this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + change));
-    const wasWary = this.#isWary;
+    const wasFlooded = this.#isFlooded;
     // We stay wary until the score is back at 0, so that a real member among the invented ones changes
     // nothing.
-    this.#isWary = this.#score >= WARY_FROM || (wasWary && this.#score > 0);
-    if (this.#isWary === wasWary) return;
-    if (this.#isWary) this.#becomeWary();
+    this.#isFlooded = this.#score >= FLOOD_FROM || (wasFlooded && this.#score > 0);
+    if (this.#isFlooded === wasFlooded) return;
+    if (this.#isFlooded) this.#enterFlood();
     this.#watch?.();
   }
 
   /** By now the queue is full of news of invented members, before the news of real ones. */
-  #becomeWary(): void {
+  #enterFlood(): void {
     this.countHeard();
     const { queue, table } = this.#kernels;
     const entries = queue.u32[QUEUE.entryTop >>> 2] as number;
     for (let i = 0; i < entries; i++) {
       const nameId = queue.u32[(queue.entriesOffset + i * QUEUE_ENTRY.stride + QUEUE_ENTRY.key) >>> 2] as number;
       const slot = table.slotOf(nameId);
-      if (slot >= 0 && this.isStranger(slot)) queue.invalidate(nameId);
+      if (slot >= 0 && this.isUnverified(slot)) queue.invalidate(nameId);
     }
   }
 

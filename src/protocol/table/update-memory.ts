@@ -1,21 +1,21 @@
-import type { RecentNews } from '../layer.ts';
+import type { RecentUpdate } from '../layer.ts';
 
 /** This many changes of members are remembered, and as many broadcasts. */
-export const NEWS_KEPT = 64;
+export const UPDATES_KEPT = 64;
 
 /** Values of a change: its kind, the name of the member, when we heard it, and `more`. */
 const STRIDE = 4;
-const REST_OF_RING = Array.from({ length: (NEWS_KEPT - 1) * STRIDE }, () => '');
-type Change = [kind: Exclude<RecentNews['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
+const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
+type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
 
 /** The latest news that this member has received, with their times. */
-export class NewsMemory {
+export class UpdateMemory {
   /**
-   * These are rings: entry n is at index n modulo NEWS_KEPT. A change is STRIDE values and no object, because
-   * each member notes each change of each other one.
+   * These are rings: entry n is at index n modulo UPDATES_KEPT. A change is STRIDE values and no object,
+   * because each member notes each change of each other one.
    */
   #changes: (string | number)[] = [];
-  readonly #broadcasts: RecentNews[] = [];
+  readonly #broadcasts: RecentUpdate[] = [];
   #changeCount = 0;
   #broadcastCount = 0;
   /** When a change was last not remembered. */
@@ -28,7 +28,7 @@ export class NewsMemory {
     if (more !== 0) this.changedMs = nowMs;
     // The first change is our own start. Many simulated members never see another one.
     if (this.#changeCount === 1) this.#changes = this.#changes.concat(REST_OF_RING);
-    const at = (this.#changeCount++ % NEWS_KEPT) * STRIDE;
+    const at = (this.#changeCount++ % UPDATES_KEPT) * STRIDE;
     this.#changes[at] = kind;
     this.#changes[at + 1] = about;
     this.#changes[at + 2] = nowMs;
@@ -43,13 +43,13 @@ export class NewsMemory {
 
   /** Call this when our program sends a broadcast, or when one arrives for the first time. */
   noteBroadcast(nowMs: number, id: string, from: string): void {
-    this.#broadcasts[this.#broadcastCount++ % NEWS_KEPT] = { kind: 'broadcast', about: from, id, heardMs: nowMs };
+    this.#broadcasts[this.#broadcastCount++ % UPDATES_KEPT] = { kind: 'broadcast', about: from, id, heardMs: nowMs };
   }
 
   /** All news, the latest first. */
-  list(): RecentNews[] {
-    const news: RecentNews[] = [];
-    for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - NEWS_KEPT); n--) {
+  list(): RecentUpdate[] {
+    const news: RecentUpdate[] = [];
+    for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - UPDATES_KEPT); n--) {
       const [kind, about, heardMs] = this.#change(n);
       news.push({ kind, about, id: '', heardMs });
     }
@@ -64,7 +64,7 @@ export class NewsMemory {
     if (this.#forgottenMs >= ms) return undefined;
     const found: { about: string; more: number }[] = [];
     for (let n = this.#changeCount - 1; n >= 0; n--) {
-      if (n < this.#changeCount - NEWS_KEPT) return undefined;
+      if (n < this.#changeCount - UPDATES_KEPT) return undefined;
       const [, about, heardMs, more] = this.#change(n);
       if (heardMs < ms) break;
       if (more !== 0) found.push({ about, more });
@@ -73,7 +73,7 @@ export class NewsMemory {
   }
 
   #change(n: number): Change {
-    const at = (n % NEWS_KEPT) * STRIDE;
+    const at = (n % UPDATES_KEPT) * STRIDE;
     return this.#changes.slice(at, at + STRIDE) as Change;
   }
 }

@@ -1,31 +1,31 @@
 import type { Address } from '../../util/address.ts';
 import type { ZoneBytes } from '../base/stats.ts';
 import { ZONES_MAX, type ZoneScope } from './scope.ts';
-import type { Roster } from './table-view.ts';
+import type { TableView } from './table-view.ts';
 
 /**
  * Counts what this member sends to the other zones and gets from there: packets, and the streams that it
  * opened.
  */
 export class ZoneTraffic {
-  readonly #roster: Roster;
+  readonly #members: TableView;
   readonly #zones: ZoneScope;
   readonly #byZone: Record<string, ZoneBytes>;
 
   /** Writes to `byZone`. */
-  constructor(roster: Roster, zones: ZoneScope, byZone: Record<string, ZoneBytes>) {
-    this.#roster = roster;
+  constructor(members: TableView, zones: ZoneScope, byZone: Record<string, ZoneBytes>) {
+    this.#members = members;
     this.#zones = zones;
     this.#byZone = byZone;
   }
 
   /** We are about to deal with this member. Afterwards its address is found without a search. */
   expect(slot: number): void {
-    if (!this.#zones.has(slot)) this.#roster.slotAt(this.#roster.address(slot));
+    if (!this.#zones.has(slot)) this.#members.slotAt(this.#members.address(slot));
   }
 
   count(address: Address, sent: number, received: number): void {
-    const zone = this.#zones.zoneAt(this.#roster.recentSlotAt(address));
+    const zone = this.#zones.zoneAt(this.#members.recentSlotAt(address));
     if (zone === '' || zone === this.#zones.own) return;
     const bytes = this.#of(zone);
     bytes.sent += sent;

@@ -1,7 +1,7 @@
 import { MESSAGE } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { NewsBatch } from '../packets/update-batch.ts';
+import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import type { Zones } from './zones.ts';
 
@@ -20,12 +20,12 @@ const COPIES = 2;
  * Tells the other zones what happens in ours. Each relay does its part: the name of the member that the news
  * is about decides which relays send it, and to whom. A receiver treats it like news of its own.
  */
-export class ZoneNews {
+export class ZoneUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #zones: Zones;
   /** Waiting news by the slot of its receiver. */
-  readonly #waiting = new Map<number, NewsBatch>();
+  readonly #waiting = new Map<number, UpdateBatch>();
   #isPaused = false;
   /** How many messages we may still pass on, at this time. */
   #left = MESSAGES_AT_ONCE;
@@ -39,20 +39,20 @@ export class ZoneNews {
 
   /** Sends the message bytes[start, end) about a member to the other zones, if that is our part. */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
-    const { roster, timers } = this.#context;
+    const { members, timers } = this.#context;
     // A suspicion concerns only the member's own zone. News of another zone has come from there.
     if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
     const ours = this.#zones.relays(this.#zones.own);
-    const rank = ours.indexOf(roster.selfSlot);
+    const rank = ours.indexOf(members.selfSlot);
     if (rank < 0 || !this.#mayPass(timers.nowMs)) return;
-    const first = roster.ringPosition(slot);
+    const first = members.ringPosition(slot);
     for (const theirs of this.#zones.others().values()) {
       for (let copy = 0; copy < Math.min(COPIES, Math.max(ours.length, theirs.length)); copy++) {
         if ((first + copy) % ours.length !== rank) continue;
         const to = theirs[(first + copy) % theirs.length] as number;
         let batch = this.#waiting.get(to);
         if (batch === undefined) {
-          batch = new NewsBatch();
+          batch = new UpdateBatch();
           this.#waiting.set(to, batch);
         }
         batch.add(bytes, start, end);
@@ -60,7 +60,7 @@ export class ZoneNews {
     }
     if (this.#waiting.size > 0 && !this.#isPaused) {
       this.#isPaused = true;
-      timers.schedule(timers.nowMs, TIMER.zoneNews, 0);
+      timers.schedule(timers.nowMs, TIMER.zoneUpdates, 0);
     }
   }
 
@@ -82,6 +82,6 @@ export class ZoneNews {
     if (!this.#isPaused) return;
     for (const [slot, batch] of this.#waiting) batch.send(this.#outbox, [slot]);
     this.#waiting.clear();
-    this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.zoneNews, 0);
+    this.#context.timers.schedule(nowMs + PAUSE_MS, TIMER.zoneUpdates, 0);
   }
 }

@@ -3,8 +3,8 @@ import type { Prng } from '../../util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
-import type { Roster } from '../table/table-view.ts';
-import type { Strangers } from '../table/unverified-members.ts';
+import type { TableView } from '../table/table-view.ts';
+import type { UnverifiedMembers } from '../table/unverified-members.ts';
 
 /** So many members of each zone pass on news to the other zones. */
 export const RELAYS = 3;
@@ -39,8 +39,8 @@ interface Place {
 export class Zones implements ZoneScope {
   readonly isPart = true;
   readonly #kernels: EngineKernels;
-  readonly #roster: Roster;
-  readonly #strangers: Strangers;
+  readonly #members: TableView;
+  readonly #unverified: UnverifiedMembers;
   readonly #prng: Prng;
   /** The bit of the layer that all members with a zone have. */
   readonly #layerBit: number;
@@ -52,10 +52,10 @@ export class Zones implements ZoneScope {
   readonly #nearAt: (number | undefined)[] = [];
   #own: Zone | undefined;
 
-  constructor(kernels: EngineKernels, roster: Roster, strangers: Strangers, prng: Prng, layerId: number) {
+  constructor(kernels: EngineKernels, members: TableView, unverified: UnverifiedMembers, prng: Prng, layerId: number) {
     this.#kernels = kernels;
-    this.#roster = roster;
-    this.#strangers = strangers;
+    this.#members = members;
+    this.#unverified = unverified;
     this.#prng = prng;
     this.#layerBit = 1 << layerId;
   }
@@ -65,12 +65,12 @@ export class Zones implements ZoneScope {
   }
 
   get memberCount(): number {
-    return Math.min(this.#near.length, this.#strangers.memberCount);
+    return Math.min(this.#near.length, this.#unverified.memberCount);
   }
 
   get aliveCount(): number {
     let count = 0;
-    for (const slot of this.#near) if (this.#roster.status(slot) === STATUS.alive) count++;
+    for (const slot of this.#near) if (this.#members.status(slot) === STATUS.alive) count++;
     return count;
   }
 
@@ -94,7 +94,7 @@ export class Zones implements ZoneScope {
       this.#swap(i, i + this.#prng.below(near.length - i));
       const slot = near[i] as number;
       if (slot === exceptSlot || !this.#qualifies(nowMs, slot, mask, deadForMs)) continue;
-      if ((mask & PICK.heardFirst) !== 0 && this.#strangers.isStranger(slot)) others.push(slot);
+      if ((mask & PICK.heardFirst) !== 0 && this.#unverified.isUnverified(slot)) others.push(slot);
       else table.u32[picks + found++] = slot;
     }
     for (const slot of others) if (found < count) table.u32[picks + found++] = slot;
@@ -109,14 +109,14 @@ export class Zones implements ZoneScope {
     const zone = this.#places[subject]?.zone;
     if (zone === undefined || this.#own === undefined || subject === accuser) return true;
     // We refute it.
-    if (subject === this.#roster.selfSlot) return true;
+    if (subject === this.#members.selfSlot) return true;
     if (kind === MESSAGE.suspect && zone !== this.#own) return false;
     const place = this.#places[accuser];
     return place === undefined || (place.zone !== undefined && (zone !== this.#own || place.zone === this.#own));
   }
 
   get isRelay(): boolean {
-    return this.#own !== undefined && this.#relaysOf(this.#own).includes(this.#roster.selfSlot);
+    return this.#own !== undefined && this.#relaysOf(this.#own).includes(this.#members.selfSlot);
   }
 
   others(): Map<string, readonly number[]> {
@@ -144,19 +144,19 @@ export class Zones implements ZoneScope {
 
   onMemberChange(slot: number): void {
     const known = this.#places[slot];
-    const generation = this.#roster.generation(slot);
-    const isSame = known?.generation === generation && known.incarnation === this.#roster.incarnation(slot);
-    if (isSame && known.profileId === this.#roster.profileId(slot)) {
+    const generation = this.#members.generation(slot);
+    const isSame = known?.generation === generation && known.incarnation === this.#members.incarnation(slot);
+    if (isSame && known.profileId === this.#members.profileId(slot)) {
       this.#updateRelays(known.zone, slot);
       return;
     }
     if (known !== undefined) this.#remove(slot, known);
     if (generation !== 0) this.#add(slot);
-    if (this.#roster.selfSlot === slot && this.#places[slot]?.zone !== this.#own) this.reset();
+    if (this.#members.selfSlot === slot && this.#places[slot]?.zone !== this.#own) this.reset();
   }
 
   reset(): void {
-    const { slotsEnd, selfSlot } = this.#roster;
+    const { slotsEnd, selfSlot } = this.#members;
     this.#zones.clear();
     this.#places.length = 0;
     this.#near.length = 0;
@@ -164,7 +164,7 @@ export class Zones implements ZoneScope {
     this.#own = undefined;
     // Our own zone first, because it decides who is in our scope.
     if (selfSlot >= 0) this.#own = this.#read(selfSlot).zone;
-    for (let slot = 0; slot < slotsEnd; slot++) if (this.#roster.isUsed(slot)) this.#add(slot);
+    for (let slot = 0; slot < slotsEnd; slot++) if (this.#members.isUsed(slot)) this.#add(slot);
   }
 
   #add(slot: number): void {
@@ -175,7 +175,7 @@ export class Zones implements ZoneScope {
     this.#updateRelays(zone, slot);
     if (zone === undefined || this.#own === undefined || zone === this.#own)
       this.#nearAt[slot] = this.#near.push(slot) - 1;
-    else this.#strangers.vouchFor(slot);
+    else this.#unverified.vouchFor(slot);
   }
 
   #remove(slot: number, { zone }: Place): void {
@@ -193,11 +193,11 @@ export class Zones implements ZoneScope {
   }
 
   #read(slot: number): Place {
-    const generation = this.#roster.generation(slot);
-    const incarnation = this.#roster.incarnation(slot);
-    const profileId = this.#roster.profileId(slot);
-    const hasLayer = (this.#roster.layers(slot) & this.#layerBit) !== 0;
-    const found = hasLayer ? zoneOf(this.#roster.meta(slot)) : undefined;
+    const generation = this.#members.generation(slot);
+    const incarnation = this.#members.incarnation(slot);
+    const profileId = this.#members.profileId(slot);
+    const hasLayer = (this.#members.layers(slot) & this.#layerBit) !== 0;
+    const found = hasLayer ? zoneOf(this.#members.meta(slot)) : undefined;
     if (found === undefined) return { generation, incarnation, profileId, zone: undefined, startedS: 0 };
     let zone = this.#zones.get(found.name);
     if (zone === undefined) {
@@ -232,19 +232,19 @@ export class Zones implements ZoneScope {
   }
 
   #canRelay(slot: number): boolean {
-    const isRunning = this.#roster.status(slot) === STATUS.alive && (this.#roster.ext(slot) & EXT.stalled) === 0;
-    return isRunning && this.#roster.hasAddress(slot);
+    const isRunning = this.#members.status(slot) === STATUS.alive && (this.#members.ext(slot) & EXT.stalled) === 0;
+    return isRunning && this.#members.hasAddress(slot);
   }
 
   #isOlder(slot: number, other: number): boolean {
     const difference = (this.#places[slot] as Place).startedS - (this.#places[other] as Place).startedS;
-    return difference === 0 ? this.#roster.ringPosition(slot) < this.#roster.ringPosition(other) : difference < 0;
+    return difference === 0 ? this.#members.ringPosition(slot) < this.#members.ringPosition(other) : difference < 0;
   }
 
   #qualifies(nowMs: number, slot: number, mask: number, deadForMs: number): boolean {
-    const status = this.#roster.status(slot);
-    if (((1 << status) & mask) === 0 || this.#roster.isSelf(slot)) return false;
-    return status <= STATUS.suspect || nowMs - this.#roster.statusSinceMs(slot) <= deadForMs;
+    const status = this.#members.status(slot);
+    if (((1 << status) & mask) === 0 || this.#members.isSelf(slot)) return false;
+    return status <= STATUS.suspect || nowMs - this.#members.statusSinceMs(slot) <= deadForMs;
   }
 
   #swap(i: number, j: number): void {

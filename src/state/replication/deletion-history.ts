@@ -1,6 +1,6 @@
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { readGraves, writeGraves } from '../store/purged-tombstones.ts';
+import { readPurged, writePurged } from '../store/purged-tombstones.ts';
 
 /** A member that has not answered is asked again after this time, ms, and this often in all. */
 const RETRY_MS = 250;
@@ -68,7 +68,7 @@ export class DeletionHistory {
       if (nowMs - request.askedMs > ANSWER_MS) this.#requests.delete(peer);
       else if (nowMs >= request.askedMs + request.tries * RETRY_MS && request.tries++ < TRIES) {
         const out = new MessageWriter(8);
-        out.word(this.#store.graves.checksum);
+        out.word(this.#store.purged.checksum);
         this.#ask(peer, out.toBytes());
       }
     }
@@ -76,23 +76,23 @@ export class DeletionHistory {
 
   /** The answer to a member's request. It has no graves when the member has the same. */
   answer(nowMs: number, request: Uint8Array): Uint8Array {
-    const { graves, index } = this.#store;
+    const { purged, index } = this.#store;
     const out = new MessageWriter();
     out.word(index.keyId);
     out.varint(nowMs - this.sinceMs);
-    writeGraves(out, new MessageReader(request).word() === graves.checksum ? [] : graves);
+    writePurged(out, new MessageReader(request).word() === purged.checksum ? [] : purged);
     return out.toBytes();
   }
 
   /** Takes a member's answer. Returns false when it cannot be read. */
   hear(nowMs: number, peer: string, answer: Uint8Array): boolean {
     const input = new MessageReader(answer);
-    const [keyId, ageMs, theirs] = [input.word(), input.varint(), readGraves(input)];
+    const [keyId, ageMs, theirs] = [input.word(), input.varint(), readPurged(input)];
     if (!input.isWhole()) return false;
-    const { graves, index, limitMs } = this.#store;
+    const { purged, index, limitMs } = this.#store;
     // With another secret, the places are those of other keys.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;
-    graves.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
+    purged.restore(theirs.filter(([, timeMs]) => timeMs <= limitMs));
     this.sinceMs = Math.min(this.sinceMs, nowMs - ageMs);
     return true;
   }

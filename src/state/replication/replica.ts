@@ -11,10 +11,10 @@ import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
-import { Certificates } from './tombstone-collector.ts';
+import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** First byte of a message about one map, after its name (docs/internals/wire.md §11). */
-const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, gravesWanted: 6, graves: 7 } as const;
+const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, purgedWanted: 6, purged: 7 } as const;
 
 /** Most packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -32,7 +32,7 @@ const SOON_MS = 1000;
 const RETRANSMIT_MULT = 4;
 const TOLD_ALL_MAX = 8;
 /** How often a new record is sent to each other zone, to another member each time. */
-const COPIES_ABROAD = 2;
+const REMOTE_COPIES = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
@@ -69,7 +69,7 @@ export interface ReplicaOptions {
   readonly packetBytes: number;
   /** How long the records of a node are kept after it is gone, ms. */
   readonly ownerTtlMs: number;
-  readonly certificates: ConstructorParameters<typeof Certificates>[1];
+  readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
   /** Only the members of one zone share the map. */
   readonly isLocal: boolean;
   /** Distance of members, to prefer near ones for exchanges. */
@@ -122,7 +122,7 @@ export class Replica {
   readonly #prng: Prng;
   readonly #send: Send;
   readonly #exchanges: Exchanges;
-  readonly #certificates: Certificates;
+  readonly #collector: TombstoneCollector;
   readonly #catchUp: CatchUp;
   readonly #history: DeletionHistory;
   readonly #clock: ClusterClock;
@@ -149,7 +149,7 @@ export class Replica {
   readonly #asked = new Map<string, number>();
   #gossipAtMs: number;
   #exchangeAtMs: number;
-  #certificatesAtMs: number;
+  #collectAtMs: number;
   #wantsFull = false;
   #writtenBefore = 0;
   #isHandedOver = true;
@@ -185,8 +185,8 @@ export class Replica {
       repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
       finished: (report, atMs) => this.#finished(atMs, report),
     });
-    this.#certificates = new Certificates(store, options.certificates);
-    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.gravesWanted, body, false, 0));
+    this.#collector = new TombstoneCollector(store, options.collector);
+    this.#history = new DeletionHistory(nowMs, store, (to, body) => this.#say(to, BODY.purgedWanted, body, false, 0));
     this.#catchUp = new CatchUp(prng, {
       exchange: (atMs, peer, report) => this.exchange(atMs, peer, report, 'pushPull'),
       activeMs: (peer) => this.#exchanges.activeMs(peer),
@@ -195,7 +195,7 @@ export class Replica {
     // A random start, so that nodes that start together do not send at the same moments.
     this.#gossipAtMs = nowMs + Math.floor(prng.unit() * options.gossipMs);
     this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
-    this.#certificatesAtMs = nowMs + Math.floor(prng.unit() * options.certificates.intervalMs);
+    this.#collectAtMs = nowMs + Math.floor(prng.unit() * options.collector.intervalMs);
   }
 
   /** Known members that share the map, without this node. */
@@ -210,7 +210,7 @@ export class Replica {
     // The node that writes a record tells the other zones. Then it travels once over each line, and again if
     // that is lost.
     if (this.#abroad.size > 0 && nodeOf(this.store.read(slot).writer) === this.store.node)
-      for (const { rumors } of this.#abroad.values()) rumors.add(slot, COPIES_ABROAD);
+      for (const { rumors } of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2 || this.rumors.add(slot, times)) return;
     // There is more news than rumors can carry. Then comparing is cheaper.
     this.#exchangeSoon();
@@ -296,10 +296,10 @@ export class Replica {
       case BODY.repeated:
         this.#exchanges.receive(nowMs, from, body, message[0] === BODY.repeated);
         break;
-      case BODY.gravesWanted:
-        this.#sendGraves(nowMs, from, body);
+      case BODY.purgedWanted:
+        this.#sendPurged(nowMs, from, body);
         break;
-      case BODY.graves:
+      case BODY.purged:
         if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
         break;
       case BODY.unknown:
@@ -328,12 +328,12 @@ export class Replica {
   /** When tick() is due. */
   get dueMs(): number {
     const gossipMs = this.#hasNews() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
-    return Math.min(gossipMs, this.#exchangeAtMs, this.#certificatesAtMs, this.#exchanges.dueMs, this.#history.dueMs);
+    return Math.min(gossipMs, this.#exchangeAtMs, this.#collectAtMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
   /** Does everything that is due. */
   tick(nowMs: number): void {
-    const { gossipMs, intervalMs, certificates } = this.#options;
+    const { gossipMs, intervalMs, collector } = this.#options;
     this.store.sweep();
     this.#exchanges.tick(nowMs, (peer) => this.#liveSet.has(peer));
     this.#history.tick(nowMs);
@@ -343,10 +343,10 @@ export class Replica {
       this.#given = 0;
       this.#gossip();
     }
-    if (nowMs >= this.#certificatesAtMs) {
-      this.#certificatesAtMs = nowMs + Math.max(1, Math.floor(certificates.intervalMs / 4));
+    if (nowMs >= this.#collectAtMs) {
+      this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
       this.#expireOwners(nowMs);
-      this.#certificates.tick(this.#live);
+      this.#collector.tick(this.#live);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
@@ -414,9 +414,9 @@ export class Replica {
   #partner(): string | undefined {
     const { distance } = this.#options;
     // All members of a zone together compare about once per interval with another zone.
-    const isAbroad = this.#abroad.size > 0 && this.#prng.unit() * (this.#near.length + 1) < 1;
-    const zones = isAbroad ? [...this.#abroad.values()] : [];
-    const peers = isAbroad ? (zones[this.#prng.below(zones.length)] as Abroad).members : this.#near;
+    const isRemote = this.#abroad.size > 0 && this.#prng.unit() * (this.#near.length + 1) < 1;
+    const zones = isRemote ? [...this.#abroad.values()] : [];
+    const peers = isRemote ? (zones[this.#prng.below(zones.length)] as Abroad).members : this.#near;
     const choice = distance && {
       exponent: distance.exponent,
       distance: (i: number) => distance.of(peers[i] as string),
@@ -532,11 +532,11 @@ export class Replica {
     if (entries.length > 0) this.#say(from, BODY.rumors, writeEntries(entries), true, 0);
   }
 
-  #sendGraves(nowMs: number, to: string, request: Uint8Array): void {
+  #sendPurged(nowMs: number, to: string, request: Uint8Array): void {
     if (this.#given > GIVEN_BYTES_MAX) return;
     const answer = this.#history.answer(nowMs, request);
     this.#given += answer.length;
-    this.#say(to, BODY.graves, answer, answer.length > this.#options.packetBytes, 0);
+    this.#say(to, BODY.purged, answer, answer.length > this.#options.packetBytes, 0);
   }
 
   /** One member folds for all, and only when all members understand a fold. */
@@ -566,7 +566,7 @@ export class Replica {
 
   /** A member without a certificate may not have the map. An exchange will show it. */
   #askMissing(nowMs: number): void {
-    const { missing } = this.#certificates;
+    const { missing } = this.#collector;
     if (missing.length === 0) return;
     const peer = missing[this.#prng.below(missing.length)] as string;
     if (peer !== this.store.node && this.#options.intervalMs > 0) this.exchange(nowMs, peer);

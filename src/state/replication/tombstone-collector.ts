@@ -42,7 +42,7 @@ interface Horizon {
  * that comes back with an old version can restore it, if it meets no member that covers the version. This is
  * the limit of the method.
  */
-export class Certificates {
+export class TombstoneCollector {
   readonly #store: MapStore;
   readonly #options: CertificateOptions;
   #published: Horizon | undefined;

@@ -7,7 +7,7 @@ import type { Dormant } from './store-types.ts';
  * Tombstones that all live members have seen. They are kept separately, by key (Demers et al. 1987, §2.3:
  * dormant death certificates).
  */
-export class Dormants {
+export class DormantTombstones {
   /** By key as latin1, oldest first. */
   readonly #byKey = new Map<string, Dormant>();
   readonly #max: number;

@@ -12,11 +12,11 @@ import type {
 } from '../reconcile/port.ts';
 import { HybridClock, type Stamp } from './clock.ts';
 import { CounterFolds, writerOfPart } from './counter-folds.ts';
-import { Dormants } from './dormant-tombstones.ts';
+import { DormantTombstones } from './dormant-tombstones.ts';
 import { checkRoom, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
 import { OwnWriters } from './own-writers.ts';
 import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
-import { Graves } from './purged-tombstones.ts';
+import { PurgedTombstones } from './purged-tombstones.ts';
 import {
   copyEntry,
   decodeValue,
@@ -72,11 +72,11 @@ export class MapStore implements ReconcileStore {
     awakened: 0,
   };
   readonly table: RecordTable;
-  readonly dormants: Dormants;
-  readonly graves = new Graves();
+  readonly dormants: DormantTombstones;
+  readonly purged = new PurgedTombstones();
   readonly restamper: Restamper;
   readonly folds: CounterFolds;
-  /** Which collected tombstones this node keeps as dormant. Set by Certificates. */
+  /** Which collected tombstones this node keeps as dormant. Set by TombstoneCollector. */
   isKeptHere: (key: Uint8Array) => boolean = () => false;
   readonly #options: StoreOptions;
   readonly #writers: OwnWriters;
@@ -88,7 +88,7 @@ export class MapStore implements ReconcileStore {
   constructor(options: StoreOptions) {
     this.#options = options;
     this.table = new RecordTable(options.hashKey);
-    this.dormants = new Dormants(options.dormantMax);
+    this.dormants = new DormantTombstones(options.dormantMax);
     this.index = this.table.index;
     this.log = this.table.log;
     this.#writers = new OwnWriters(options.node, options.generation, this.log);
@@ -288,7 +288,7 @@ export class MapStore implements ReconcileStore {
    * True when we have seen this write, and the deletion of its key. Call it after table.find() of the key.
    */
   #isObsolete({ writer, sequence, timeMs }: StateEntry): boolean {
-    return this.graves.has(this.table.hash.position, timeMs) && this.table.log.isCovered(writer, sequence);
+    return this.purged.has(this.table.hash.position, timeMs) && this.table.log.isCovered(writer, sequence);
   }
 
   #cover({ writer, sequence }: StateEntry): 'stale' {
@@ -370,7 +370,7 @@ export class MapStore implements ReconcileStore {
       return;
     }
     const previous = this.#payload(slot);
-    this.graves.note(this.table.position(slot), held.timeMs);
+    this.purged.note(this.table.position(slot), held.timeMs);
     this.#drop(slot);
     this.#reportChange(parseKey(key) as RecordKey, 'expire', -1, previous, writer, false);
   }
@@ -486,7 +486,7 @@ export class MapStore implements ReconcileStore {
     const isOwned = writer.endsWith('!') || key[0] === SPACE.counter;
     if (!isOwned && this.isKeptHere(key))
       this.dormants.keep(latin1(key), { timeMs, counter, writer, keptMs: this.wallMs });
-    this.graves.note(this.table.position(slot), timeMs);
+    this.purged.note(this.table.position(slot), timeMs);
     this.#drop(slot);
     this.table.log.collect(writer, sequence);
   }

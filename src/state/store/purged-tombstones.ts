@@ -11,7 +11,7 @@ const PLACES = 1 << PLACE_BITS;
  * delete their records. To keep it small, all keys with the same place in a hash table share one number. That
  * is enough, because it is only asked about writes that this node covers.
  */
-export class Graves {
+export class PurgedTombstones {
   #deletedMs = new Float64Array(0);
 
   /** A key was deleted at this time. `position` is its position in the hash index. */
@@ -39,13 +39,13 @@ export class Graves {
   }
 
   /** Adds the graves of a snapshot or of another member. Invalid places are ignored. */
-  restore(graves: Iterable<readonly [place: number, timeMs: number]>): void {
-    for (const [place, timeMs] of graves) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
+  restore(purged: Iterable<readonly [place: number, timeMs: number]>): void {
+    for (const [place, timeMs] of purged) if (place < PLACES) this.note(place << (32 - PLACE_BITS), timeMs);
   }
 }
 
-export function writeGraves(out: MessageWriter, graves: Iterable<readonly [place: number, timeMs: number]>): void {
-  const all = [...graves];
+export function writePurged(out: MessageWriter, purged: Iterable<readonly [place: number, timeMs: number]>): void {
+  const all = [...purged];
   out.varint(all.length);
   for (const [place, timeMs] of all) {
     out.varint(place);
@@ -53,9 +53,9 @@ export function writeGraves(out: MessageWriter, graves: Iterable<readonly [place
   }
 }
 
-export function readGraves(input: MessageReader): [place: number, timeMs: number][] {
-  const graves: [number, number][] = [];
+export function readPurged(input: MessageReader): [place: number, timeMs: number][] {
+  const purged: [number, number][] = [];
   for (let left = input.count(2); left > 0 && input.refused === undefined; left--)
-    graves.push([input.varint(), input.varint()]);
-  return graves;
+    purged.push([input.varint(), input.varint()]);
+  return purged;
 }

@@ -5,7 +5,7 @@ import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../recon
 import type { StateEntry, WriterVersion } from '../reconcile/port.ts';
 import { checkRoom, checkValue } from './limits.ts';
 import type { MapStore } from './map-store.ts';
-import { readGraves, writeGraves } from './purged-tombstones.ts';
+import { readPurged, writePurged } from './purged-tombstones.ts';
 import { decodeValue, parseKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 import type { Dormant } from './store-types.ts';
@@ -22,7 +22,7 @@ const SNAPSHOT_VERSION = 1;
 const MAGIC = bytesOf(`hearsay map ${SNAPSHOT_VERSION}\n`);
 /** The first line of a snapshot of any version is at most this long. */
 export const MAGIC_BYTES_MAX = 32;
-const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, graves: 6 } as const;
+const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, purged: 6 } as const;
 const HEAD_BYTES = 5;
 const HASH_BYTES = 8;
 const FRAME_BYTES = 65_536;
@@ -71,10 +71,10 @@ export function* snapshotChunks(
   }
   if (count > 0) yield frames.frame(FRAME.entries, counted(count, body));
   // After the records, because a tombstone that was deleted in the meantime is in neither of the other parts.
-  const graves = new MessageWriter();
-  writeGraves(graves, keys ? [] : store.graves);
+  const purged = new MessageWriter();
+  writePurged(purged, keys ? [] : store.purged);
   // The first readers of this format do not know the frame, so it is left out when it has only its count.
-  if (graves.length > 1) yield frames.frame(FRAME.graves, graves.toBytes());
+  if (purged.length > 1) yield frames.frame(FRAME.purged, purged.toBytes());
   yield frames.frame(FRAME.end, new Uint8Array(0));
 }
 
@@ -88,7 +88,7 @@ export function restoreSnapshot(
   nowMs: number,
   bytes: Uint8Array,
 ): RestoredSnapshot & { readonly latestMs: number } {
-  const { entries, versions, dormant, graves, holder } = read(bytes);
+  const { entries, versions, dormant, purged, holder } = read(bytes);
   if (holder !== name) throw invalid(`it belongs to map ${JSON.stringify(holder)}, not ${JSON.stringify(name)}`);
   checkFits(store, entries);
   for (const entry of entries) {
@@ -103,7 +103,7 @@ export function restoreSnapshot(
     if (gc > 0) store.table.log.collect(writer, gc);
   }
   for (const [key, value] of dormant) store.dormants.keep(key, value);
-  store.graves.restore(graves);
+  store.purged.restore(purged);
   store.adopt();
   const latestMs = entries.reduce((latest, { timeMs }) => Math.max(latest, timeMs), 0);
   return { records: entries.length, bytes: bytes.length, latestMs };
@@ -143,11 +143,11 @@ interface Contents {
   readonly entries: StateEntry[];
   readonly versions: WriterVersion[];
   readonly dormant: [string, Dormant][];
-  readonly graves: [place: number, timeMs: number][];
+  readonly purged: [place: number, timeMs: number][];
 }
 
 function read(bytes: Uint8Array): Contents {
-  const contents: Contents = { holder: '', entries: [], versions: [], dormant: [], graves: [] };
+  const contents: Contents = { holder: '', entries: [], versions: [], dormant: [], purged: [] };
   if (latin1(bytes.subarray(0, MAGIC.length)) !== latin1(MAGIC))
     throw invalid(newerVersionProblem(bytes) ?? 'it does not begin like a snapshot');
   const frames = new Frames();
@@ -178,7 +178,7 @@ function addPart(contents: Contents, kind: number, body: Uint8Array, at: number)
   if (kind === FRAME.versions) contents.versions.push(...new EntryReader(input).versions());
   else if (kind === FRAME.entries) contents.entries.push(...new EntryReader(input).entries());
   else if (kind === FRAME.dormant) contents.dormant.push(...decodeDormant(input));
-  else if (kind === FRAME.graves) contents.graves.push(...readGraves(input));
+  else if (kind === FRAME.purged) contents.purged.push(...readPurged(input));
   else if (kind !== FRAME.end) throw invalid(`the frame at byte ${at} is of an unknown kind`);
   if (!input.isWhole()) throw invalid(`the frame at byte ${at} cannot be read`);
 }
