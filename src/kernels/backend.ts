@@ -106,7 +106,7 @@ const QUEUE_SIZES = {
  * The same for thousands of engines in one process: a tenth of the memory. An engine that needs more grows.
  */
 const COMPACT_QUEUE_SIZES = {
-  // Not smaller: growing costs as much as a dozen pieces of news, and all engines would grow at the same
+  // Not smaller: growing costs as much as a dozen updates, and all engines would grow at the same
   // moment.
   capacity: 128,
   heapBytes: 8 * 1024,

@@ -48,7 +48,7 @@ export const CHANGE_KIND = {
 } as const;
 
 export const CHANGE_FLAG = {
-  /** The news should be passed on. */
+  /** The update should be passed on. */
   rebroadcast: 1,
   /** A suspicion of this member has ended. */
   suspicionEnded: 2,
@@ -234,7 +234,7 @@ export interface MemberTable extends Kernel {
 }
 
 /**
- * News that waits to be sent, each piece at most `transmitLimit` times (protocol §10). Order inside a lane:
+ * Updates that wait to be sent, each at most `transmitLimit` times (protocol §10). Order inside a lane:
  *   1. fewer transmits first, 2. longer first, 3. newer first.
  * To fill a packet, the queue goes through the messages in this order and takes each one that still fits. A
  * packet contains a message at most once.
@@ -262,10 +262,11 @@ export interface BroadcastQueue extends Kernel {
   enqueue(count: number): number;
 
   /**
-   * Passes on changes that merge() has listed: encodes and queues the news of those that the engine has
+   * Passes on changes that merge() has listed: encodes and queues the updates of those that the engine has
    * marked (CHANGE.news), from change `first` on. `codec` has the records that caused them. An alive message
    * is written from the row, an accusation names the accuser of its record. Uses the section `in`. Stops
-   * before news that does not fit, unless it `mayEvict` others. Returns the first change that is not done.
+   * before an update that does not fit, unless it `mayEvict` others. Returns the first change that is not
+   * done.
    */
   relay(table: MemberTable, codec: PacketCodec, first: number, mayEvict: boolean): number;
 

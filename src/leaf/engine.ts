@@ -125,7 +125,7 @@ export class LeafEngine {
   #patientMs = 0;
   /** When a core member took us for the first time. */
   #startedMs: number | undefined;
-  /** The last answer to a beat. */
+  /** The last answer to a heartbeat. */
   #heardMs: number | undefined;
 
   constructor(name: string, seeds: readonly Address[], seal: PacketSeal, port: LeafPort) {

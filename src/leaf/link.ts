@@ -13,16 +13,16 @@ import type { Address } from '../util/address.ts';
 /** A leaf tells its core members so often that it is there, ms. */
 export const HEARTBEAT_MS = 2000;
 /**
- * A beat without an answer is repeated after this time, or later, ms. After so many beats the core member is
- * lost.
+ * A heartbeat without an answer is repeated after this time, or later, ms. After so many heartbeats the core
+ * member is lost.
  */
 const REPEAT_MS = 500;
 const HEARTBEATS_MAX = 5;
-/** A full answer does not tell all ids. The next beat asks for the rest after this time, ms. */
+/** A full answer does not tell all ids. The next heartbeat asks for the rest after this time, ms. */
 const MORE_MS = 100;
-/** The list of other core members is renewed after so many beats. */
+/** The list of other core members is renewed after so many heartbeats. */
 const PLACES_HEARTBEATS = 30;
-/** Longest letter to a leaf: the longest broadcast, and its header. */
+/** Longest frame to a leaf: the longest broadcast, and its header. */
 const LETTER_BYTES_MAX = 17 * 1024 * 1024;
 
 export interface LinkPort {
@@ -47,10 +47,10 @@ export class CoreLink {
   #position: number;
   #beats = 0;
   #unanswered = 0;
-  /** So many beats without an answer did not ask for broadcasts. */
+  /** So many heartbeats without an answer did not ask for broadcasts. */
   #outdated = 0;
   #heartbeatMs: number;
-  /** When the first beat was sent that has no answer yet. */
+  /** When the first heartbeat was sent that has no answer yet. */
   #askedMs = 0;
 
   constructor(nowMs: number, address: Address, core: number, welcome: LeafMessage, port: LinkPort) {
@@ -96,7 +96,8 @@ export class CoreLink {
   }
 
   /**
-   * The core member has answered a beat. Returns the ids of the broadcasts that it has got in the meantime.
+   * The core member has answered a heartbeat. Returns the ids of the broadcasts that it has got in the
+   * meantime.
    */
   onPulse(nowMs: number, message: LeafMessage): Uint8Array {
     this.#position = message.word(0);
@@ -106,7 +107,7 @@ export class CoreLink {
     this.#unanswered = 0;
     const ids = message.after(1);
     this.#heartbeatMs = nowMs + (ids.length < ID_BYTES * PULSE_IDS_MAX ? HEARTBEAT_MS : MORE_MS);
-    // The beat that asks for broadcasts may have been lost, and this answer would hide it.
+    // The heartbeat that asks for broadcasts may have been lost, and this answer would hide it.
     if (this.#outdated > 0) {
       this.#outdated--;
       this.#heartbeatMs = nowMs;

@@ -2,7 +2,7 @@ import type { HeartbeatKeeper } from '../protocol/base/heartbeat-keeper.ts';
 import type { Address } from '../util/address.ts';
 import type { RawPacket } from '../util/raw-packet.ts';
 
-/** Longest packet that a board takes. Beats of members with longer names reach the engine. */
+/** Longest packet that a board takes. Heartbeats of members with longer names reach the engine. */
 const PACKET_BYTES_MAX = 232;
 /** The packet that a member expects, after some numbers. One row has few cache lines. */
 const ROW = { length: 0, fromIp: 4, fromPort: 8, patienceMs: 12, heardMs: 16, packet: 24, stride: 256 } as const;
@@ -21,20 +21,21 @@ export interface HeartbeatWork {
 }
 
 /**
- * Keeps the beats of many members. In a process with thousands of engines none is in the processor's cache
- * when its turn comes, and that costs more than the work. A beat needs only some bytes of this board.
+ * Keeps the heartbeats of many members. In a process with thousands of engines none is in the processor's
+ * cache when its turn comes, and that costs more than the work. A heartbeat needs only some bytes of this
+ * board.
  */
 export class HeartbeatBoard {
   readonly #bytes: Uint8Array;
   readonly #i32: Int32Array;
   readonly #f64: Float64Array;
-  /** By row: when the next beat has to be sent, and when a beat must have come. */
+  /** By row: when the next heartbeat has to be sent, and when a heartbeat must have come. */
   readonly #sendMs: Float64Array;
   readonly #dueMs: Float64Array;
   readonly #everyMs: Float64Array;
   readonly #sent: Float64Array;
   readonly #taken: Float64Array;
-  /** When tend() was last called, and how far the machine was behind lately. Beats may be as late. */
+  /** When tend() was last called, and how far the machine was behind lately. Heartbeats may be as late. */
   #tendedMs = NEVER;
   #lagMs = 0;
   readonly #packets: Uint8Array[] = [];
@@ -135,8 +136,9 @@ export class HeartbeatBoard {
   /**
    * Does what is due. Call this every few ms, and after the packets that have arrived.
    *
-   * When the machine falls behind, thousands of beats are late at once. To probe all their senders would make
-   * more beats late, without an end. So a call reports only the longest silences: those of the dead.
+   * When the machine falls behind, thousands of heartbeats are late at once. To probe all their senders would
+   * make more heartbeats late, without an end. So a call reports only the longest silences: those of the
+   * dead.
    */
   tend(nowMs: number, work: HeartbeatWork): void {
     const { length } = this.#sendMs;
@@ -162,7 +164,7 @@ export class HeartbeatBoard {
 
   #send(row: number, nowMs: number, work: HeartbeatWork): void {
     const everyMs = this.#everyMs[row] as number;
-    // Keep the rhythm, unless this is more than a beat late.
+    // Keep the rhythm, unless this is more than a heartbeat late.
     const nextMs = (this.#sendMs[row] as number) + everyMs;
     this.#sendMs[row] = nextMs > nowMs ? nextMs : nowMs + everyMs;
     this.#sent[row] = (this.#sent[row] as number) + 1;

@@ -24,7 +24,7 @@ export interface LoadNode {
   /** When each wheel of the scheduler will check the node. This may be earlier. */
   urgentMs: number;
   periodicMs: number;
-  /** True when the engine passed on urgent news at its last timer. */
+  /** True when the engine passed on urgent updates at its last timer. */
   isLeader: boolean;
   socket: PacketSocket;
   /** Members that the node tries to reach again. */

@@ -140,7 +140,7 @@ class LoadFleet implements Stage {
     this.#lastPackets = 0;
     this.#cpu = process.cpuUsage();
     const measuredFromMs = performance.now();
-    // The nodes stand still while their counters are read, and then have to catch up.
+    // The nodes pause while their counters are read, and then have to catch up.
     await this.wait(RESET_MS);
     await scenario.run(this, durationMs);
     const samples = await this.#sample(true);

@@ -14,7 +14,7 @@ const TURNS_MAX = 64;
 /** Periodic work that has waited for so long gets one of so many turns. */
 const PATIENCE_MS = 1000;
 const OVERDUE_TURNS = 8;
-/** A leader that runs within this time anyway reads its news then, ms. */
+/** A leader that runs within this time anyway reads its updates then, ms. */
 const SOON_MS = 200;
 /** Bytes before the content of a packet with a CRC. */
 const CRC_BYTES = 5;
@@ -24,7 +24,7 @@ const CRC_BYTES = 5;
  * when the thread cannot keep up:
  *
  *   1. work that other members wait for: answers, the steps of a verdict, the packets of leaders
- *   2. nodes with unread news; each reads all of its packets in one turn
+ *   2. nodes with unread updates; each reads all of its packets in one turn
  *   3. periodic work
  *
  * A node always reads its packets in their order, and before its timers fire.

@@ -5,7 +5,7 @@ import { indexOfWord } from './addresses.ts';
 import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
 import type { ShardInput } from './types.ts';
 
-/** The beats of all nodes of a shard. The nodes are given by their index in the load test. */
+/** The heartbeats of all nodes of a shard. The nodes are given by their index in the load test. */
 export class ShardHeartbeats {
   readonly #board: HeartbeatBoard;
   readonly #first: number;

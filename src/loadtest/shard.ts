@@ -192,7 +192,7 @@ export class Shard {
 
   /**
    * Makes all nodes know each other at once: one node merges all others, and the rest get copies of its
-   * table. This takes long, so the clock of the nodes stands still until go(), and none of their timers is
+   * table. This takes long, so the clock of the nodes is paused until go(), and none of their timers is
    * late.
    */
   acquaint(): void {

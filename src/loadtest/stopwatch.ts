@@ -2,7 +2,7 @@ import type { Clock } from '../util/clock.ts';
 import { LongWork } from './long-work.ts';
 
 /**
- * The time of the nodes of a shard, ms. It can stand still while something takes long that is not measured.
+ * The time of the nodes of a shard, ms. It can pause while something takes long that is not measured.
  */
 export class Stopwatch {
   readonly #read: () => number;
@@ -19,7 +19,7 @@ export class Stopwatch {
     return this.#stoppedMs ?? this.#read() - this.#startedMs;
   }
 
-  /** Stands still at this time from now on. */
+  /** Is paused at this time from now on. */
   stop(atMs: number): void {
     this.#stoppedMs = atMs;
   }

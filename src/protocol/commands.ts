@@ -200,7 +200,7 @@ export class Commands {
     return request;
   }
 
-  /** A broadcast with a token was sent often enough, or newer news has replaced it. */
+  /** A broadcast with a token was sent often enough, or a newer update has replaced it. */
   onFinished(token: number): void {
     const done = this.#awaited.get(token);
     this.#awaited.delete(token);

@@ -155,7 +155,7 @@ export class GossipEngine {
       this.#fire(nowMs, timer);
   }
 
-  /** `config.beats` has not heard the successor's beat, which was due at `dueMs`. */
+  /** `config.beats` has not heard the successor's heartbeat, which was due at `dueMs`. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.onSilence(dueMs);
@@ -174,7 +174,7 @@ export class GossipEngine {
   }
 
   /**
-   * Tells the others that we leave. The request is done when the news was sent often enough, or when there
+   * Tells the others that we leave. The request is done when the update was sent often enough, or when there
    * are no other members. Then stop driving the engine.
    */
   leave(nowMs: number): number {
@@ -315,14 +315,14 @@ export class GossipEngine {
     return this.#parts.timers.urgentUntilMs;
   }
 
-  /** True when other members wait for us to pass on urgent news (protocol §24.4). */
+  /** True when other members wait for us to pass on urgent updates (protocol §24.4). */
   get isLeader(): boolean {
     return this.#parts.fast?.leaders.isLeader ?? false;
   }
 
   /** The next event. */
   pollEvent(): GossipEvent | undefined {
-    // Queue the remaining news now, so that the broadcasts that it replaces are reported in this turn.
+    // Queue the remaining updates now, so that the broadcasts that they replace are reported in this turn.
     this.#parts.queue.flush();
     const event = this.#events[this.#nextEvent];
     if (event === undefined) {
@@ -404,7 +404,7 @@ export class GossipEngine {
   }
 
   /**
-   * Messages that wait to be gossiped, for the first time or again: news of members, and broadcasts of
+   * Messages that wait to be gossiped, for the first time or again: membership updates, and broadcasts of
    * programs.
    */
   get queued(): { news: number; broadcasts: number } {

@@ -32,7 +32,7 @@ export interface InboxParts {
   readonly ring: RingProber;
 }
 
-/** For so long we believe that somebody is still the member, or the stranger, that it was. */
+/** For so long we believe that somebody is still the member, or the unknown sender, that it was. */
 const SENDER_MS = 1000;
 
 const allSenders = new WeakMap<PacketCodec, Address[]>();
@@ -48,7 +48,7 @@ function sendersOf(codec: PacketCodec): Address[] {
  * Handles received datagrams: opens them, collects them in the inbox of the codec, validates them together,
  * then applies them (protocol §5.4). A datagram is accepted as a whole or not at all.
  *
- * News is merged before pings are answered and acks are handled. So when a ping also says "you are
+ * Updates are merged before pings are answered and acks are handled. So when a ping also says "you are
  * suspected", our answer already contains the refutation.
  */
 export class Inbox {
@@ -70,7 +70,7 @@ export class Inbox {
   #sender: Address | undefined;
   #senderMs = 0;
   #isSenderUnknown = false;
-  /** True when the neighbour's beat has come again with the same bytes. Then it need not be decoded. */
+  /** True when the neighbour's heartbeat has come again with the same bytes. Then it need not be decoded. */
   #hasRepeatedHeartbeat = false;
 
   constructor(parts: InboxParts) {
@@ -122,7 +122,7 @@ export class Inbox {
     const isFollowed = count > 0 || this.#wasFull;
     this.#wasFull = false;
     const { codec } = this.#context.kernels;
-    // The codec stops when it is full. This can happen with honest news when many datagrams come at once.
+    // The codec stops when it is full. This can happen with honest updates when many datagrams come at once.
     for (let first = 0; first < count; first = codec.u32[CODEC.packetsRead >>> 2] as number)
       this.#apply(nowMs, first, codec.index(count, first));
     this.#count = 0;
@@ -187,7 +187,7 @@ export class Inbox {
 
   /**
    * A member suspects us at an old incarnation, or holds us for dead. It has missed our refutation, and
-   * gossip does not repeat news. So we tell it again; otherwise we would soon be dead for it, and stay so.
+   * gossip does not repeat updates. So we tell it again; otherwise we would soon be dead for it, and stay so.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;
@@ -203,8 +203,8 @@ export class Inbox {
 
   /**
    * We believe that a member is dead, whoever says so, as memberlist does. But members hear of deaths from
-   * members. When a stranger says it, it is probably a lie, so we tell the accused at once. Otherwise its
-   * refutation would have to wait until gossip has reached it.
+   * members. When an unknown sender says it, it is probably a lie, so we tell the accused at once. Otherwise
+   * its refutation would have to wait until gossip has reached it.
    */
   #warn(slot: number, from: Address): void {
     const { members, timers } = this.#context;

@@ -16,7 +16,8 @@ export interface Layer {
   /** Something happened to a member. Called at most once per member and turn. */
   memberChanged?(nowMs: number, member: MemberRef, change: MemberChange): void;
   /**
-   * Something happened to one member or more. Called at most once per turn, so it costs little in a crowd.
+   * Something happened to one member or more. Called at most once per turn, so it costs little in a join
+   * burst.
    */
   membersChanged?(nowMs: number): void;
   /** The part of our acks for this layer, at most limits.ackBytes. */
@@ -122,18 +123,18 @@ export interface SendOptions {
   readonly isReliable?: boolean;
   /** Compression would not make it shorter, so a stream carries it as it is. Default false. */
   readonly isDense?: boolean;
-  /** Do not add news of members to the packet. Default false. */
+  /** Do not add membership updates to the packet. Default false. */
   readonly isBare?: boolean;
   /** Called with the result. `problem` is undefined when the message was written. */
   readonly done?: (problem: string | undefined) => void;
 }
 
-/** A piece of news that this member has received recently. */
+/** An update that this member has received recently. */
 export interface RecentUpdate {
   readonly kind: 'join' | 'update' | 'dead' | 'leave' | 'broadcast';
-  /** The member that the news is about, or the sender of the broadcast. */
+  /** The member that the update is about, or the sender of the broadcast. */
   readonly about: string;
-  /** For a broadcast: an id that is the same at all members. For all other news: ''. */
+  /** For a broadcast: an id that is the same at all members. For all other updates: ''. */
   readonly id: string;
   readonly heardMs: number;
 }
@@ -171,14 +172,14 @@ export interface LayerView {
   digest(): MemberDigest;
   /**
    * All values of digest() since `ms`, the latest first. undefined if the list has changed too often. If
-   * another member has one of these digests, it only has not received the latest news yet.
+   * another member has one of these digests, it only has not received the latest update yet.
    */
   digestsSince(ms: number): readonly MemberDigest[] | undefined;
   /** The last changes of members and the last broadcasts that we have received, the latest first. */
   news(): readonly RecentUpdate[];
   /** When a living member last joined, failed or left. */
   readonly membersChangedMs: number;
-  /** How long news usually takes to reach all members, in ms. */
+  /** How long an update usually takes to reach all members, in ms. */
   readonly newsMs: number;
   /**
    * How long to wait for a member's answer, in ms. It is based on our probes, and undefined before the first

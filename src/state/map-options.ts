@@ -61,7 +61,7 @@ export interface MapOptions {
   readonly retentionMs?: number;
   readonly retentionMax?: number;
   /**
-   * Secret for the hashes of the map. Set it, the same on all nodes, when strangers can choose keys.
+   * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.
    * Otherwise they could choose keys with the same hash, which makes the map slow.
    */
   readonly secret?: Uint8Array | string;

@@ -59,7 +59,7 @@ export const EXT = {
   fast: 16,
   /** Has opened a replicated map. */
   state: 32,
-  /** Bits 6 and 7: how long its process stands still at times (protocol §24.7). */
+  /** Bits 6 and 7: how long its process is paused at times (protocol §24.7). */
   pauseShift: 6,
   /**
    * Bits 8..31: the member increments them whenever it changes the word, so that receivers know the newest.
@@ -119,7 +119,7 @@ export const NAME_BYTES_MAX = 512;
 export const META_BYTES_MAX = 512;
 
 /**
- * How far an incarnation in the news may be above the known one. Honest members raise theirs by one, so a
+ * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a
  * larger step is a lie, or the answer of a member to a lie. If we believed any step, a single datagram could
  * bring a member to the largest incarnation, and then it could refute nothing any more. The limit allows one
  * change per second for half a year.

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { encodeLines, HEARTBEAT, type LineReport, parseZoneMessage } from '../../src/layers/zones/message.ts';
+import { encodeLines, type LineReport, parseZoneMessage, ZONE_MESSAGE } from '../../src/layers/zones/message.ts';
 import type { Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
@@ -147,12 +147,15 @@ test('only messages of the right length tell of lines, and no number in them is 
     [2, unknown],
   ]);
   const lines = encodeLines({ reports });
-  expect(parseZoneMessage(lines)).toEqual({ kind: HEARTBEAT.lines, reports });
+  expect(parseZoneMessage(lines)).toEqual({ kind: ZONE_MESSAGE.lines, reports });
   for (const sent of [-5, Number.NaN, Number.POSITIVE_INFINITY]) {
     const lie = encodeLines({ reports: new Map([[1, { ...report, sent }]]) });
-    expect(parseZoneMessage(lie)).toEqual({ kind: HEARTBEAT.lines, reports: new Map([[1, { ...report, sent: 0 }]]) });
+    expect(parseZoneMessage(lie)).toEqual({
+      kind: ZONE_MESSAGE.lines,
+      reports: new Map([[1, { ...report, sent: 0 }]]),
+    });
   }
-  expect(parseZoneMessage(Uint8Array.of(HEARTBEAT.ask))).toEqual({ kind: HEARTBEAT.ask });
-  for (const wrong of [lines.subarray(0, -1), Uint8Array.of(HEARTBEAT.ask, 0), Uint8Array.of(5), new Uint8Array(0)])
+  expect(parseZoneMessage(Uint8Array.of(ZONE_MESSAGE.ask))).toEqual({ kind: ZONE_MESSAGE.ask });
+  for (const wrong of [lines.subarray(0, -1), Uint8Array.of(ZONE_MESSAGE.ask, 0), Uint8Array.of(5), new Uint8Array(0)])
     expect(parseZoneMessage(wrong)).toBeUndefined();
 });

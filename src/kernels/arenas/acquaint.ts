@@ -48,7 +48,7 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
 
 /**
  * Copies the members of `source` to other tables. All tables must share its interners, and their own members
- * must be rows of `source`. Afterwards nobody has news to pass on.
+ * must be rows of `source`. Afterwards nobody has updates to pass on.
  */
 export function acquaintLike(source: EngineKernels, others: readonly EngineKernels[]): void {
   const { table: from, names, profiles } = source;

@@ -51,12 +51,12 @@ const USER_CREDIT = QUEUE.userCredit >> 2;
  * The TypeScript twin of the broadcast queue, and its specification: `native/kernels/broadcast_queue.hpp`
  * must leave the same bytes.
  *
- * How the two lanes share a packet: membership news comes first, and user messages get the rest, as in
- * memberlist. But busy membership news must not block user messages. So while a user message waits that fits
- * into a packet, each packet adds its share, limit x userShare / 256, to a credit (at most the limit). When
- * the credit covers the smallest waiting message, this many bytes are first kept free of membership news.
- * What the user lane then uses is subtracted from the credit, and what it does not use goes back to
- * membership news. So at least one user message leaves per (smallest length + 2) / share packets, however
+ * How the two lanes share a packet: membership updates come first, and user messages get the rest, as in
+ * memberlist. But busy membership updates must not block user messages. So while a user message waits that
+ * fits into a packet, each packet adds its share, limit x userShare / 256, to a credit (at most the limit).
+ * When the credit covers the smallest waiting message, this many bytes are first kept free of membership
+ * updates. What the user lane then uses is subtracted from the credit, and what it does not use goes back to
+ * membership updates. So at least one user message leaves per (smallest length + 2) / share packets, however
  * busy the membership lane is. With userShare 0, or with an empty user lane, the packets are exactly those of
  * memberlist.
  */

@@ -127,8 +127,8 @@ export class JsMemberTable implements MemberTable {
     if (!rows.isUsed(slot) || (kind !== MESSAGE.suspect && kind !== MESSAGE.dead)) return 0;
     const began = rows.begin();
     rows.setWord(TABLE.outCount, 0);
-    // News about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4 step
-    // 4).
+    // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4
+    // step 4).
     const isSelf = rows.word(TABLE.selfSlot) === slot + 1;
     const status = kind === MESSAGE.suspect ? STATUS.suspect : isSelf ? STATUS.left : STATUS.dead;
     this.#accuseRow(nowMs, slot, status, incarnation >>> 0, NO_RECORD);
@@ -389,7 +389,7 @@ export class JsMemberTable implements MemberTable {
   /**
    * Adds details from an alive message at a known incarnation: a newer extension word, or the layers and the
    * start if we do not know them yet (we may have heard of the member through one that does not pass them
-   * on). These two alone are not passed on as news. Returns NEED.none, or what is missing.
+   * on). These two alone are not passed on as updates. Returns NEED.none, or what is missing.
    */
   #addDetails(slot: number, codec: PacketCodec, at: number, record: number): number {
     const rows = this.#rows;

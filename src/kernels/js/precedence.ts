@@ -1,11 +1,11 @@
 import { EXT, LEAP_MAX, STATUS } from '../../wire/constants.ts';
 
 /**
- * Decides which news replaces what we know (protocol §9.2 to §9.5, SWIM section 4.2). Incarnations are
+ * Decides which update replaces what we know (protocol §9.2 to §9.5, SWIM section 4.2). Incarnations are
  * compared only in these pure functions; native/kernels/precedence.hpp contains the same ones.
  */
 
-/** What to do with a piece of news about a member. */
+/** What to do with an update about a member. */
 export const VERDICT = {
   /** Ignore it: it is old or has no effect. */
   ignore: 0,
@@ -25,13 +25,13 @@ export type Verdict = (typeof VERDICT)[keyof typeof VERDICT];
 
 /** Circumstances that change a verdict. */
 export const NEWS = {
-  /** The news is about the local member. */
+  /** The update is about the local member. */
   self: 1,
   /** A suspicion of this member is running. */
   suspicion: 2,
   /** The local member is leaving. */
   leaving: 4,
-  /** The news is our own start or metadata update (§9.2 step 9). */
+  /** The update is our own start or metadata update (§9.2 step 9). */
   bootstrap: 8,
   /**
    * The member is dead or left and may take a new address (§9.2 step 5). Then any incarnation is accepted.
@@ -42,9 +42,9 @@ export const NEWS = {
 } as const;
 
 /**
- * The incarnation with which news is compared. If it is more than LEAP_MAX above the known one, it is reduced
- * to that distance, so that the member can still refute it. A node that did not hear such a lie has to hear
- * the refutation twice.
+ * The incarnation with which an update is compared. If it is more than LEAP_MAX above the known one, it is
+ * reduced to that distance, so that the member can still refute it. A node that did not hear such a lie has
+ * to hear the refutation twice.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
   // Math.min() would return a double, which makes the following code slower.
@@ -52,7 +52,7 @@ export function countedIncarnation(knownIncarnation: number, newIncarnation: num
 }
 
 /**
- * True when an alive message about another member is old. Only a higher incarnation is news, because only the
+ * True when an alive message about another member is old. Only a higher incarnation is new, because only the
  * member itself can raise it.
  */
 export function isOldNews(knownIncarnation: number, newIncarnation: number): boolean {
@@ -60,9 +60,9 @@ export function isOldNews(knownIncarnation: number, newIncarnation: number): boo
 }
 
 /**
- * Decides about the news that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
- * knownIncarnation). `news` consists of NEWS bits. Both arrive in the same message; the sender of the
- * news decides which of them it becomes.
+ * Decides about the update that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
+ * knownIncarnation). `news` consists of NEWS bits. Both arrive in the same message; the sender of the update
+ * decides which of them it becomes.
  */
 export function supersedes(
   knownStatus: number,
@@ -94,10 +94,10 @@ export function supersedes(
     case STATUS.dead:
     case STATUS.left:
       if (newIncarnation < knownIncarnation) return VERDICT.ignore;
-      // A member that was declared dead may in fact have left, or an operator may give it up. No other news
-      // replaces "dead" at the same incarnation.
+      // A member that was declared dead may in fact have left, or an operator may give it up. No other
+      // updates replaces "dead" at the same incarnation.
       if (knownStatus === STATUS.dead) {
-        // It has come back and died again. Late news of its return must not bring it back (§19.23).
+        // It has come back and died again. A late update about its return must not bring it back (§19.23).
         const isLater = newIncarnation > knownIncarnation && (news & NEWS.extended) !== 0;
         return newStatus === STATUS.left || isLater ? VERDICT.accept : VERDICT.ignore;
       }

@@ -22,17 +22,17 @@ import { letterOf, UpdateLog } from './update-log.ts';
 
 /** Most leaves of one core member. Others are sent on to another one. */
 export const ATTACHED_LEAVES_MAX = 4096;
-/** A leaf beats every 2 s. After three missing beats it is gone. */
+/** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
 export const LEASE_MS = 6000;
 /** Broadcasts that a leaf has asked for and that are not on their way yet. */
 export const WANTED_MAX = 1024;
 /** How often leases are checked. */
 const SWEEP_MS = 1000;
-/** Longest letter of a leaf. */
+/** Longest frame of a leaf. */
 export const LEAF_FRAME_BYTES_MAX = 70_000;
 /** A cookie is valid for one to two of these periods, ms. */
 const COOKIE_MS = 30_000;
-/** Letters that are sent in one turn. The rest follows in the next one. */
+/** Frames that are sent in one turn. The rest follows in the next one. */
 const LETTERS_PER_TURN = 256;
 
 export interface AttachedLeaf {
@@ -132,7 +132,7 @@ export class AttachedLeaves {
     this.#plan(leaf);
   }
 
-  /** Sends a letter to a leaf. `done` learns whether it has arrived. */
+  /** Sends a frame to a leaf. `done` learns whether it has arrived. */
   post(nowMs: number, leaf: AttachedLeaf, letter: Uint8Array, done?: (isThere: boolean) => void): void {
     if (leaf.channel.size >= 2 * LETTERS_MAX) {
       this.#port.refuse();
@@ -264,7 +264,7 @@ export class AttachedLeaves {
     const isEager = (flags & HEARTBEAT.eager) !== 0;
     // What came before it asked, it learns from the ids.
     if (isEager && !leaf.isEager) leaf.sent = this.#log.last;
-    // An earlier beat may arrive after this one.
+    // An earlier heartbeat may arrive after this one.
     leaf.isEager ||= isEager;
     let position = this.#log.last;
     const ids: number[] = [];
@@ -311,7 +311,7 @@ export class AttachedLeaves {
   }
 
   #sweep(nowMs: number): void {
-    // When the timer is late, this process was busy, and beats may wait in the socket.
+    // When the timer is late, this process was busy, and heartbeats may wait in the socket.
     const isLate = !this.#wasLate && nowMs - this.#sweepMs > SWEEP_MS;
     this.#wasLate = isLate;
     for (const leaf of isLate ? [] : this.#bySession.values())
@@ -347,5 +347,5 @@ export class AttachedLeaves {
   }
 }
 
-/** News of members is not for leaves. */
+/** Membership updates are not for leaves. */
 const BARE = { isBare: true };

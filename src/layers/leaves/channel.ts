@@ -2,9 +2,9 @@ import { concatBytes } from '../../util/bytes.ts';
 import { encodeLeafMessage, LEAF_MESSAGE, type LeafMessage } from './message.ts';
 import type { RetransmitTimeout } from './retransmit-timeout.ts';
 
-/** Bytes of a letter in one packet. */
+/** Bytes of a frame in one packet. */
 const PART_BYTES = 1200;
-/** Parts of a letter that are sent before the first of them is acknowledged. */
+/** Parts of a frame that are sent before the first of them is acknowledged. */
 const WINDOW = 32;
 /**
  * A part without an ack is repeated after this time, or later. It doubles with each attempt, up to the
@@ -12,13 +12,13 @@ const WINDOW = 32;
  */
 const REPEAT_MS = 400;
 const REPEAT_MS_MAX = 5000;
-/** After so many attempts the letter is given up. */
+/** After so many attempts the frame is given up. */
 const ATTEMPTS = 8;
-/** Letters on their way at the same time. The next one has to wait. */
+/** Frames on their way at the same time. The next one has to wait. */
 export const LETTERS_MAX = 64;
-/** Letters whose parts have not all arrived. */
+/** Frames whose parts have not all arrived. */
 const UNFINISHED_MAX = 8;
-/** Letters that arrived before an earlier one. */
+/** Frames that arrived before an earlier one. */
 const AHEAD_MAX = 1024;
 
 interface Outgoing {
@@ -46,24 +46,24 @@ interface Incoming {
 export interface ChannelPort {
   /** Sends a packet to the other side. */
   send(body: Uint8Array): void;
-  /** A letter has arrived, once. */
+  /** A frame has arrived, once. */
   take(nowMs: number, letter: Uint8Array): void;
 }
 
 /**
- * Letters between a leaf and one of its core members. They arrive, or the sender learns that they did not. It
+ * Frames between a leaf and one of its core members. They arrive, or the sender learns that they did not. It
  * uses only packets, because nobody can open a stream to a leaf behind a router.
  */
 export class Channel {
   readonly #session: number;
   readonly #port: ChannelPort;
   readonly #timeout: RetransmitTimeout;
-  /** Longest letter from the other side. */
+  /** Longest frame from the other side. */
   readonly #bytesMax: number;
   readonly #outgoing = new Map<number, Outgoing>();
   #incoming: Map<number, Incoming> | undefined;
   #lastNumber = 0;
-  /** All letters up to this one have arrived, and these later ones. */
+  /** All frames up to this one have arrived, and these later ones. */
   #arrived = 0;
   #ahead: Set<number> | undefined;
   /** When tick() is due. */
@@ -76,12 +76,12 @@ export class Channel {
     this.#bytesMax = bytesMax;
   }
 
-  /** Letters on their way. Wait with the next one when there are LETTERS_MAX. */
+  /** Frames on their way. Wait with the next one when there are LETTERS_MAX. */
   get size(): number {
     return this.#outgoing.size;
   }
 
-  /** Sends a letter. `done` is called when it has arrived or was given up. */
+  /** Sends a frame. `done` is called when it has arrived or was given up. */
   post(nowMs: number, data: Uint8Array, done?: (isThere: boolean) => void): void {
     const count = Math.max(1, Math.ceil(data.length / PART_BYTES));
     const letter: Outgoing = {
@@ -100,7 +100,7 @@ export class Channel {
     this.#proceed(nowMs, letter);
   }
 
-  /** The other side has sent a part of a letter. Returns false when it makes no sense or there is no room. */
+  /** The other side has sent a part of a frame. Returns false when it makes no sense or there is no room. */
   onPart(nowMs: number, message: LeafMessage): boolean {
     const number = message.word(0);
     const place = message.word(1);
@@ -174,7 +174,7 @@ export class Channel {
     for (const { dueMs } of this.#outgoing.values()) this.dueMs = Math.min(this.dueMs, dueMs);
   }
 
-  /** Returns the letter when it is complete, and false when the part is refused. */
+  /** Returns the frame when it is complete, and false when the part is refused. */
   #add(number: number, index: number, count: number, bytes: Uint8Array): Uint8Array | false | undefined {
     const isLast = index === count - 1;
     const isRight = index < count && bytes.length <= PART_BYTES && (isLast || bytes.length === PART_BYTES);

@@ -16,8 +16,8 @@ export const LEAVES_LAYER = 7;
  *   beat     session | position, flags  every 2 s; the position is that of the last pulse
  *   pulse    session | position, ids    the ids of the next broadcasts, and the position of the last one
  *   gone     session                    "I do not know you"
- *   part     session | letter, index and count u16 each | bytes
- *   got      session | letter, index
+ *   part     session | frame, index and count u16 each | bytes
+ *   got      session | frame, index
  *   bye      session
  */
 export const LEAF_MESSAGE = {
@@ -92,7 +92,7 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
 }
 
 /**
- * Letters travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of
+ * Frames travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of
  * a question or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
  */
 export const LETTER = {
@@ -130,7 +130,7 @@ export function encodeLetter(type: number, question: number, ...fields: readonly
   return concatBytes([Uint8Array.of(type), words(question), ...fields]);
 }
 
-/** Returns undefined when the letter has no header. */
+/** Returns undefined when the frame has no header. */
 export function parseLetter(bytes: Uint8Array): Letter | undefined {
   if (bytes.length < LETTER_HEADER_BYTES) return undefined;
   const fields = new Fields(bytes.subarray(1));
@@ -198,7 +198,7 @@ export class Fields {
   }
 }
 
-/** What core members say to each other. The numbers are above those of GUEST. */
+/** What core members say to each other. The numbers are above those of Leaf. */
 export const CORE = {
   /** Question u32 | subject u8 | fields. */
   ask: 32,

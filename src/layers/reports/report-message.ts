@@ -12,7 +12,7 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
  */
 export const REPORT = { question: 0, answer: 1, rumor: 2 } as const;
 
-/** What a question is about. All but `members` ask: "When did you receive this news?" */
+/** What a question is about. All but `members` ask: "When did you receive this update?" */
 export const REPORT_ABOUT = { members: 0, join: 1, update: 2, dead: 3, leave: 4, broadcast: 5, rumor: 6 } as const;
 
 const RUMOR_BYTES = 9;
@@ -27,7 +27,7 @@ export interface ReportQuestion {
   readonly sentMs: number;
   readonly about: number;
   /**
-   * How long ago the asker itself received the news, in ms. This distinguishes two failures of the same
+   * How long ago the asker itself received the update, in ms. This distinguishes two failures of the same
    * member.
    */
   readonly agoMs: number;
@@ -41,7 +41,7 @@ export interface ReportAnswer {
   readonly sentMs: number;
   /**
    * For `members`: the two sums of their names, and how long the list has not changed, in ms. Otherwise: how
-   * long ago the news arrived, in ms.
+   * long ago the update arrived, in ms.
    */
   readonly values: readonly [number, number, number];
 }

@@ -17,12 +17,12 @@ import {
 export const RUMORS_KEPT = 64;
 /**
  * When a member changes, all others learn of it within this time. Two changes that are further apart are
- * different news.
+ * different updates.
  */
 const SAME_UPDATE_MS = 60_000;
 /** The digest in an answer may be this old. */
 const DIGEST_AGE_MS = 1000;
-/** Stands for "never", where a message tells how long ago news arrived. */
+/** Stands for "never", where a message tells how long ago an update arrived. */
 const NOT_HEARD = 0xffffffff;
 const MS_MAX = NOT_HEARD - 1;
 /** An answer cannot take longer, because its question was repeated earlier. */
@@ -41,15 +41,15 @@ export interface Agreement {
   readonly answered: number;
   /** Members that know the same living members as this node. */
   readonly same: number;
-  /** Members whose list differs, although news had enough time to reach them. */
+  /** Members whose list differs, although the updates had enough time to reach them. */
   readonly differ: number;
   /** Their names. When all members were asked, at most eight for each different list. */
   readonly behind: readonly string[];
-  /** How long news usually takes to reach all members, in ms. */
+  /** How long an update usually takes to reach all members, in ms. */
   readonly newsMs: number;
 }
 
-/** A piece of news, for the commands `news`, `rumor` and `spread`. Programs do not receive test rumors. */
+/** An update, for the commands `news`, `rumor` and `spread`. Programs do not receive test rumors. */
 export interface AgedUpdate {
   readonly kind: RecentUpdate['kind'] | 'rumor';
   readonly about: string;
@@ -75,7 +75,7 @@ export interface Arrivals {
 }
 
 /**
- * Members tell each other what they know: which members live, and when they received a piece of news. The
+ * Members tell each other what they know: which members live, and when they received an update. The
  * engine's thread answers, so it does not matter whether the program is busy.
  */
 export const reports: LayerKind<undefined> = {
@@ -172,7 +172,8 @@ class Reports implements Layer {
         if (values[0] === NOT_HEARD) unaware.push(name);
         else heard.push({ name, atMs: atMs - values[0] });
       }
-      // Round trips are estimates. The member that news is about, or that sent it, was the first to know.
+      // Round trips are estimates. The member that the update is about, or that sent it, was the first to
+      // know.
       const sentMs = heard.find(({ name }) => name === about)?.atMs ?? Number.NEGATIVE_INFINITY;
       for (const each of heard) each.atMs = Math.max(each.atMs, sentMs);
       heard.sort((a, b) => a.atMs - b.atMs || Number(b.name === about) - Number(a.name === about));
@@ -240,7 +241,7 @@ class Reports implements Layer {
     return [first, second, Math.min(MS_MAX, this.#nowMs - this.#port.view.membersChangedMs)];
   }
 
-  /** How long ago we received a piece of news, in ms. `askersAgoMs` is how long ago the asker received it. */
+  /** How long ago we received an update, in ms. `askersAgoMs` is how long ago the asker received it. */
   #heardAgo(about: number, askersAgoMs: number, text: string): number {
     let heardMs = about === REPORT_ABOUT.rumor ? this.#rumors.get(Number(text)) : undefined;
     let leastMs = SAME_UPDATE_MS;

@@ -4,23 +4,23 @@ import { HASH_START, hash32 } from '../../util/hash.ts';
 import { LineInquiry } from './inquiry.ts';
 import { Line } from './line.ts';
 import {
-  type Beat,
   encodeHeartbeat,
   encodeLines,
   encodeZoneState,
   HEARD_MAX,
-  HEARTBEAT,
+  type Heartbeat,
   type LineReport,
   type Lines,
   parseZoneMessage,
   REPORTS_MAX,
+  ZONE_MESSAGE,
   ZONE_MESSAGE_BYTES_MAX,
   type ZoneState,
 } from './message.ts';
 
-/** Pause between two beats to the same zone, ms. */
+/** Pause between two heartbeats to the same zone, ms. */
 export const HEARTBEAT_MS = 1000;
-/** A timer that is later than this says that our process stood still, ms. */
+/** A timer that is later than this says that our process was paused, ms. */
 const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
 export const FORGET_MS = 3_600_000;
@@ -85,7 +85,7 @@ class ZoneWatch implements Layer {
     }
     const rank = this.#rank;
     if (rank >= 0 && !this.#wasRelay) {
-      // A new relay has heard from nobody yet, and the one before may have died with news.
+      // A new relay has heard from nobody yet, and the one before may have died with unsent updates.
       for (const zone of [own, ...others]) {
         const line = this.#lineTo(nowMs, zone);
         line.onConfirmed(nowMs);
@@ -99,11 +99,11 @@ class ZoneWatch implements Layer {
       return;
     }
     for (const relay of this.#zones.relays(own))
-      if (relay !== this.#port.self) this.#send(nowMs, HEARTBEAT.question, relay, nowMs);
+      if (relay !== this.#port.self) this.#send(nowMs, ZONE_MESSAGE.question, relay, nowMs);
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
       const theirs = this.#zones.relays(zone);
-      this.#send(nowMs, HEARTBEAT.question, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
+      this.#send(nowMs, ZONE_MESSAGE.question, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
       this.#lineTo(nowMs, zone).measure(nowMs, this.#zones.bytes(zone));
       this.#judge(nowMs, zone);
       this.#exchangeIfDue(nowMs, zone, rank);
@@ -119,11 +119,11 @@ class ZoneWatch implements Layer {
     const message = parseZoneMessage(body);
     const zone = this.#zones.zoneOf(from);
     if (message === undefined || zone === '') this.#port.refuse();
-    else if (message.kind === HEARTBEAT.ask) {
+    else if (message.kind === ZONE_MESSAGE.ask) {
       const body = encodeLines({ reports: this.#reports(nowMs) });
       if (zone === this.#zones.own) this.#port.send(from, body, { isBare: true });
-    } else if (message.kind === HEARTBEAT.lines) this.#receiveLines(nowMs, from, zone, message);
-    else if (message.kind === HEARTBEAT.state) this.#receiveState(nowMs, zone, message);
+    } else if (message.kind === ZONE_MESSAGE.lines) this.#receiveLines(nowMs, from, zone, message);
+    else if (message.kind === ZONE_MESSAGE.state) this.#receiveState(nowMs, zone, message);
     else this.#receiveHeartbeat(nowMs, from, zone, message);
   }
 
@@ -146,13 +146,13 @@ class ZoneWatch implements Layer {
     const relays = this.#zones.relays(this.#zones.own).filter((relay) => relay !== this.#port.self);
     const own = this.#rank >= 0 ? this.#reports(nowMs) : undefined;
     for (const relay of this.#inquiry.start(nowMs, relays, own, tell))
-      this.#port.send(relay, Uint8Array.of(HEARTBEAT.ask), { isBare: true });
+      this.#port.send(relay, Uint8Array.of(ZONE_MESSAGE.ask), { isBare: true });
   }
 
   #receiveLines(nowMs: number, from: MemberRef, zone: string, { reports }: Lines): void {
     for (const name of this.#zones.others()) {
       const { turn = 0 } = reports.get(hashOf(name)) ?? {};
-      if (turn % 2 === 1) this.#receiveState(nowMs, zone, { kind: HEARTBEAT.state, turn, zone: name });
+      if (turn % 2 === 1) this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, turn, zone: name });
     }
     this.#inquiry.onAnswer(from, reports);
   }
@@ -181,10 +181,10 @@ class ZoneWatch implements Layer {
     return this.#zones.relays(this.#zones.own).indexOf(this.#port.self);
   }
 
-  #receiveHeartbeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Beat): void {
+  #receiveHeartbeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Heartbeat): void {
     const line = this.#lineTo(nowMs, zone);
     line.heardMs = nowMs;
-    if (kind === HEARTBEAT.question) this.#send(nowMs, HEARTBEAT.answer, from, sentMs);
+    if (kind === ZONE_MESSAGE.question) this.#send(nowMs, ZONE_MESSAGE.answer, from, sentMs);
     else {
       const tookMs = ((nowMs >>> 0) - sentMs) >>> 0;
       if (tookMs <= ROUND_TRIP_MAX_MS) line.roundTripMs = tookMs;
@@ -227,7 +227,7 @@ class ZoneWatch implements Layer {
     if (partner) this.#zones.exchange(partner);
   }
 
-  #send(nowMs: number, kind: Beat['kind'], to: MemberRef, sentMs: number): void {
+  #send(nowMs: number, kind: Heartbeat['kind'], to: MemberRef, sentMs: number): void {
     const heard: number[] = [];
     for (const [zone, line] of this.#lines)
       if (line.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));

@@ -3,7 +3,7 @@ import type { LineReport } from './message.ts';
 
 /** A zone is silent when nobody has heard from it for this long, ms. */
 const SILENT_MS = 3000;
-/** A shorter difference is news that is still on its way, ms. */
+/** A shorter difference is an update that is still on its way, ms. */
 const DIFFERENCE_MS = 1000;
 /** The same for the second and the third relay, when they are in a hurry. The first one does not wait. */
 const HURRIED_MS = 400;
@@ -111,12 +111,12 @@ export class Line {
     return this.#partner;
   }
 
-  /** News has probably been lost. */
+  /** An update has probably been lost. */
   exchangeSoon(nowMs: number): void {
     this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
   }
 
-  /** Somebody in our zone tells us a turn. Returns false when it is no news. */
+  /** Somebody in our zone tells us a turn. Returns false when it is not new. */
   acceptTurn(nowMs: number, turn: number): boolean {
     if (turn <= this.turn) return false;
     const isLeap = turn - this.turn > LEAP_MAX;
@@ -127,7 +127,7 @@ export class Line {
   setTurn(nowMs: number, turn: number): void {
     if (!this.isLost) this.lostMs = nowMs;
     this.turn = turn;
-    // When a line is back there is probably much news.
+    // When a line is back there are probably many updates.
     this.exchangeSoon(nowMs);
   }
 }

@@ -9,11 +9,11 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
  *   ask       3                                  "How are the lines to the other zones?"
  *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  */
-export const HEARTBEAT = { question: 0, answer: 1, state: 2, ask: 3, lines: 4 } as const;
+export const ZONE_MESSAGE = { question: 0, answer: 1, state: 2, ask: 3, lines: 4 } as const;
 
 const HEADER_BYTES = 13;
 const STATE_BYTES = 5;
-/** Most zones that a beat tells of. */
+/** Most zones that a heartbeat tells of. */
 export const HEARD_MAX = 64;
 
 /** What a relay says about its line to another zone. */
@@ -47,8 +47,8 @@ export const REPORTS_MAX = 36;
 export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
 /** Relays send it to each other. */
-export interface Beat {
-  readonly kind: typeof HEARTBEAT.question | typeof HEARTBEAT.answer;
+export interface Heartbeat {
+  readonly kind: typeof ZONE_MESSAGE.question | typeof ZONE_MESSAGE.answer;
   /** When the question was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
   /** Of the sender's list of members. */
@@ -59,7 +59,7 @@ export interface Beat {
 
 /** Tells the members of a zone whether another zone can be reached. */
 export interface ZoneState {
-  readonly kind: typeof HEARTBEAT.state;
+  readonly kind: typeof ZONE_MESSAGE.state;
   /** Raised with each change. Odd: the zone cannot be reached. */
   readonly turn: number;
   readonly zone: string;
@@ -67,19 +67,19 @@ export interface ZoneState {
 
 /** A relay tells a member of its zone about its lines. */
 export interface Lines {
-  readonly kind: typeof HEARTBEAT.lines;
+  readonly kind: typeof ZONE_MESSAGE.lines;
   /** By the hash of the zone's name. */
   readonly reports: ReadonlyMap<number, LineReport>;
 }
 
 /** A member asks a relay of its zone for them. */
 export interface LinesQuestion {
-  readonly kind: typeof HEARTBEAT.ask;
+  readonly kind: typeof ZONE_MESSAGE.ask;
 }
 
 export function encodeLines({ reports }: Omit<Lines, 'kind'>): Uint8Array {
   const view = new DataView(new ArrayBuffer(1 + REPORT_BYTES * reports.size));
-  view.setUint8(0, HEARTBEAT.lines);
+  view.setUint8(0, ZONE_MESSAGE.lines);
   let at = 1;
   for (const [zone, report] of reports) {
     view.setUint32(at, zone, true);
@@ -106,10 +106,10 @@ function decodeLines(view: DataView): Lines {
       receivedPerSecond,
     });
   }
-  return { kind: HEARTBEAT.lines, reports };
+  return { kind: ZONE_MESSAGE.lines, reports };
 }
 
-export function encodeHeartbeat({ kind, sentMs, digest, heard }: Beat): Uint8Array {
+export function encodeHeartbeat({ kind, sentMs, digest, heard }: Heartbeat): Uint8Array {
   const view = new DataView(new ArrayBuffer(HEADER_BYTES + 4 * heard.length));
   view.setUint8(0, kind);
   for (const [i, value] of [sentMs, ...digest, ...heard].entries()) view.setUint32(1 + 4 * i, value, true);
@@ -119,21 +119,21 @@ export function encodeHeartbeat({ kind, sentMs, digest, heard }: Beat): Uint8Arr
 export function encodeZoneState({ turn, zone }: Omit<ZoneState, 'kind'>): Uint8Array {
   const name = bytesOf(zone);
   const out = new Uint8Array(STATE_BYTES + name.length);
-  out[0] = HEARTBEAT.state;
+  out[0] = ZONE_MESSAGE.state;
   new DataView(out.buffer).setUint32(1, turn, true);
   out.set(name, STATE_BYTES);
   return out;
 }
 
 /** Returns undefined when the message is invalid. */
-export function parseZoneMessage(body: Uint8Array): Beat | ZoneState | Lines | LinesQuestion | undefined {
+export function parseZoneMessage(body: Uint8Array): Heartbeat | ZoneState | Lines | LinesQuestion | undefined {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const kind = body[0];
-  if (kind === HEARTBEAT.state && body.length > STATE_BYTES)
+  if (kind === ZONE_MESSAGE.state && body.length > STATE_BYTES)
     return { kind, turn: view.getUint32(1, true), zone: textOf(body.subarray(STATE_BYTES)) };
-  if (kind === HEARTBEAT.ask && body.length === 1) return { kind };
-  if (kind === HEARTBEAT.lines && (body.length - 1) % REPORT_BYTES === 0) return decodeLines(view);
-  if (kind !== HEARTBEAT.question && kind !== HEARTBEAT.answer) return undefined;
+  if (kind === ZONE_MESSAGE.ask && body.length === 1) return { kind };
+  if (kind === ZONE_MESSAGE.lines && (body.length - 1) % REPORT_BYTES === 0) return decodeLines(view);
+  if (kind !== ZONE_MESSAGE.question && kind !== ZONE_MESSAGE.answer) return undefined;
   if (body.length < HEADER_BYTES || (body.length - HEADER_BYTES) % 4 !== 0) return undefined;
   const word = (i: number): number => view.getUint32(1 + 4 * i, true);
   const heard = Array.from({ length: (body.length - HEADER_BYTES) / 4 }, (_, i) => word(3 + i));

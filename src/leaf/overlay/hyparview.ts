@@ -78,7 +78,7 @@ export const VIEW_SETTINGS: ViewSettings = {
   answerMs: 1000,
 };
 
-/** A neighbour that was silent for so many beats has failed. */
+/** A neighbour that was silent for so many heartbeats has failed. */
 const SILENT_HEARTBEATS = 3;
 /** How many of our neighbours others can replace in a second, however many ask. */
 export const REPLACED_PER_SECOND = 10;

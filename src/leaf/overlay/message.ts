@@ -10,7 +10,7 @@ import type { Announcement } from './plumtree.ts';
  *
  *   kind u8 | name of the sender | then by kind:
  *
- *   join, beat, prune             nothing
+ *   join, heartbeat, prune             nothing
  *   walk                          steps u8 | member
  *   ask                           1 if urgent u8
  *   answer                        1 if accepted u8 | the member that made room, or nothing

@@ -1,6 +1,6 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 
-/** Somebody's news of a member, and how old it is. */
+/** Somebody's update about a member, and how old it is. */
 export interface Sighting {
   readonly member: MemberRef;
   /** Time since the member itself was heard, ms. */
@@ -8,8 +8,8 @@ export interface Sighting {
 }
 
 /**
- * Older news is dropped. Members pass news on to each other, so without an age the name of a dead member
- * would circulate for ever.
+ * An older update is dropped. Members pass updates on to each other, so without an age the name of a dead
+ * member would circulate for ever.
  */
 export const AGE_MS_MAX = 3_600_000;
 

@@ -102,10 +102,10 @@ export interface EngineConfig extends TuningValues {
   readonly stopwatch: Stopwatch | undefined;
   /**
    * This process runs many members, as a load test does. So they do not announce its pauses: that would be
-   * news from all to all at the same moment.
+   * updates from all to all at the same moment.
    */
   readonly sharesProcess: boolean;
-  /** Deals with beats of the fast profile without the engine. Not used with keys. Default none. */
+  /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
   readonly beats: HeartbeatKeeper | undefined;
 }
 
@@ -116,7 +116,7 @@ export interface Stopwatch {
   /** Microseconds since any fixed start. */
   readonly nowUs: () => number;
   /**
-   * Microseconds of processor time that the process has used. This time stands still when the machine does.
+   * Microseconds of processor time that the process has used. This time is paused when the machine does.
    */
   readonly workedUs: () => number;
 }

@@ -1,8 +1,9 @@
 import type { Address } from '../../util/address.ts';
 
 /**
- * Sends our beats on the ring and hears those of our successor (protocol §24.1). Beats are most packets of a
- * member at rest, and always have the same bytes. So a driver can deal with them without the engine.
+ * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
+ * packets of a member when idle, and always have the same bytes. So a driver can deal with them without the
+ * engine.
  */
 export interface HeartbeatKeeper {
   /** Sends this packet every `everyMs`, first at `firstMs`. It replaces the previous packet. */

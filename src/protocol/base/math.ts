@@ -18,13 +18,13 @@ export function ceilLog2(n: number): number {
   return exponent;
 }
 
-/** How often a member sends one piece of news in a table of n entries (protocol §10.3). */
+/** How often a member sends one update in a table of n entries (protocol §10.3). */
 export function retransmitLimit(mult: number, n: number): number {
   return mult * ceilLog10(n + 1);
 }
 
 /**
- * How often a member sends one piece of news, membership or user broadcast, in a table of n entries. This is
+ * How often a member sends one update, membership or user broadcast, in a table of n entries. This is
  * memberlist's number, or more if an epidemic could otherwise miss somebody: with ln n + c transmits by each
  * of n members, all are reached with probability exp(-exp(-c)) (Kermarrec, Massoulié, Ganesh 2003). With c =
  * 7 one member in a thousand is missed, without packet loss. From about a hundred members on, the two numbers
@@ -120,7 +120,7 @@ export function pushGossipRounds(n: number, fanout: number): number {
 }
 
 /**
- * The number of gossip ticks until all of n members have received a piece of news and have stopped sending
+ * The number of gossip ticks until all of n members have received an update and have stopped sending
  * it.
  */
 export function updateTicks(mult: number, n: number, fanout: number): number {

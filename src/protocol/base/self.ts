@@ -14,7 +14,7 @@ export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
 }
 
-/** Pause level in a member's extension word, 0 to 3: how long its process stands still at times. */
+/** Pause level in a member's extension word, 0 to 3: how long its process is paused at times. */
 export function pauseLevelOf(ext: number): number {
   return (ext & PAUSE_BITS) >>> EXT.pauseShift;
 }
@@ -80,7 +80,7 @@ export class Self {
     return (this.ext & EXT.state) !== 0;
   }
 
-  /** How long this process stands still at times, 0 to 3 (protocol §24.7). */
+  /** How long this process is paused at times, 0 to 3 (protocol §24.7). */
   get pauseLevel(): number {
     return pauseLevelOf(this.ext);
   }

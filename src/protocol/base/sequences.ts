@@ -34,7 +34,7 @@ export class Sequences {
 
   /** Returns an unused number. From now on `waiting` gets its answers. */
   allocate(waiting: Waiting): number {
-    // 0 is BEAT, a ping without an answer.
+    // 0 is Heartbeat, a ping without an answer.
     do this.#last = (this.#last + 1) | 0;
     while (this.#last === 0 || this.get(this.#last) !== undefined);
     if (this.#latest !== undefined) {

@@ -58,7 +58,7 @@ export interface EngineStats {
   /** Periodic work that was skipped because timers were late. */
   ticksShed: number;
   /**
-   * Verdicts that were postponed once because a timer was late: this process had stood still (protocol
+   * Dead declarations that were postponed once because a timer was late: this process was paused (protocol
    * §12.3).
    */
   verdictsDeferred: number;
@@ -73,8 +73,8 @@ export interface EngineStats {
    */
   answersRefused: number;
   /**
-   * News that was not passed on to other zones, because there was too much. They get it by an exchange of
-   * lists.
+   * Updates that were not passed on to other zones, because there were too many. They get them by an exchange
+   * of lists.
    */
   zoneNewsHeld: number;
   /** What went to the other zones and came from there, by name of the zone. */
@@ -88,7 +88,7 @@ export interface EngineStats {
 
   suspicionsStarted: number;
   suspicionsConfirmed: number;
-  /** Suspicions that ended with a death verdict of this node. */
+  /** Suspicions that ended with a dead declaration of this node. */
   suspicionsExpired: number;
   refutations: number;
   conflicts: number;
@@ -97,16 +97,16 @@ export interface EngineStats {
   refusedByAliveFilter: number;
   /** Packets, streams and members from outside `allowedCidrs`. */
   refusedByCidr: number;
-  /** News of members beyond membersMax. */
+  /** Membership updates beyond membersMax. */
   refusedByMembersMax: number;
-  /** Newcomers that did not answer, and of whom only a stranger had told us. */
+  /** Newcomers that did not answer, and of whom only an unknown sender had told us. */
   newcomersRefused: number;
 
   gossipPackets: number;
   broadcastsQueued: number;
   /** Broadcasts that were removed because the queue was full. */
   broadcastsEvicted: number;
-  /** Broadcasts that were replaced by newer news of the same member. */
+  /** Broadcasts that were replaced by a newer update about the same member. */
   broadcastsInvalidated: number;
   broadcastsTransmitted: number;
   rumorsReceived: number;
@@ -117,10 +117,10 @@ export interface EngineStats {
   ringProbesAcked: number;
   ringProbesFailed: number;
   ringProbesDoubted: number;
-  /** Beats to the predecessor on the ring, and beats from others. */
+  /** Heartbeats to the predecessor on the ring, and heartbeats from others. */
   ringBeatsSent: number;
   ringBeatsReceived: number;
-  /** Packets with urgent news, which did not wait for the next gossip tick. */
+  /** Packets with urgent updates, which did not wait for the next gossip tick. */
   urgentPackets: number;
   /**
    * Messages for layers: delivered; refused because the sender is no member or exceeds the layer's limits;

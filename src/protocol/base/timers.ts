@@ -32,27 +32,28 @@ export const TIMER = {
   ringEnd: 15,
   /** The successor is gone: probe the next one. */
   ringWalk: 16,
-  /** Send urgent news, or end the pause after it. */
+  /** Send urgent updates, or end the pause after them. */
   urgentNews: 17,
   /** Remind a suspect when nobody else knows of the suspicion; `subject` is the slot. */
   remind: 18,
   /**
-   * The successor on the ring should have sent a beat by now; `subject` is 1 when this check was postponed.
+   * The successor on the ring should have sent a heartbeat by now; `subject` is 1 when this check was
+   * postponed.
    */
   ringWatch: 19,
   /** The next step of claiming our own name. */
   nameClaim: 20,
-  /** Our process has not stood still for an hour. */
+  /** Our process has not was paused for an hour. */
   pausesForgotten: 21,
   /** The timer of a layer; `subject` is the layer's id. */
   layer: 22,
   /** The next round of gossip for messages of layers. */
   layerGossip: 23,
-  /** Send news to the other zones, or end the pause after it. */
+  /** Send updates to the other zones, or end the pause after them. */
   zoneUpdates: 24,
   /** A newcomer has answered, or has not answered in time; `subject` is the number of our ping. */
   addressValidation: 25,
-  /** Tell others of a crowd that has joined. */
+  /** Send others the list of a join burst. */
   joinList: 26,
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];

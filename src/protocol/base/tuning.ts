@@ -45,18 +45,18 @@ export const TUNING = {
    * probability that it is only late is below 10^-this. 8 is a usual value.
    */
   phiThreshold: { default: 0, min: 0, max: 300, isFraction: true },
-  /** Time between two rounds of gossip. 0 = news travels only with probes. */
+  /** Time between two rounds of gossip. 0 = updates travel only with probes. */
   gossipIntervalMs: { default: 200, min: 0, max: 3_600_000 },
-  /** Members that get news in each round. 0 = none. */
+  /** Members that get updates in each round. 0 = none. */
   gossipNodes: { default: 3, min: 0, max: 64 },
   /**
-   * Dead members still get news for this long, so that one that is alive can refute. Then they are forgotten,
-   * unless `keepGoneMs` is longer.
+   * Dead members still get updates for this long, so that one that is alive can refute. Then they are
+   * forgotten, unless `keepGoneMs` is longer.
    */
   gossipToTheDeadMs: { default: 30_000, min: 0, max: 0x7fffffff },
   /** Members that have failed or left stay in the list for this long, for people who look at it later. */
   keepGoneMs: { default: 0, min: 0, max: 0x7fffffff },
-  /** Each member sends a piece of news this x log10(members) times. */
+  /** Each member sends an update this x log10(members) times. */
   retransmitMult: { default: 4, min: 1, max: 1000 },
   /** Part of each packet that is reserved for broadcasts of programs while there are any. */
   userShareRatio: { default: 0.25, min: 0, max: 1, isFraction: true },
@@ -77,8 +77,8 @@ export const TUNING = {
    */
   deadNodeReclaimMs: { default: 1, min: 0, max: 0x7fffffff },
   /**
-   * Most members that are kept. News of more members is refused and counted, so that nobody can fill the
-   * memory.
+   * Most members that are kept. Updates about more members are refused and counted, so that nobody can fill
+   * the memory.
    */
   membersMax: { default: 131072, min: 1, max: 1 << 20 },
   /** Exchange only the differences with members that can do this too. Needs `extensions`. */

@@ -8,8 +8,8 @@ import { PING_BYTES_MAX } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 
 /**
- * Upper limit for the additional time that we wait for a beat, in ring timeouts, however late beats usually
- * come.
+ * Upper limit for the additional time that we wait for a heartbeat, in ring timeouts, however late heartbeats
+ * usually come.
  */
 const LATENESS_TIMEOUTS_MAX = 3;
 const LOST_SHARE = 0.8;
@@ -20,16 +20,16 @@ export interface Neighbour {
   readonly generation: number;
 }
 
-/** A beat that is repeated byte for byte. `ext` is the extension word of its sender. */
+/** A heartbeat that is repeated byte for byte. `ext` is the extension word of its sender. */
 interface Heartbeat extends Neighbour {
   readonly bytes: Uint8Array;
   readonly ext: number;
 }
 
 /**
- * The beats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us. A
- * beat has the same bytes as the one before, until something about its sender changes. So it is encoded and
- * decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
+ * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us.
+ * A heartbeat has the same bytes as the one before, until something about its sender changes. So it is
+ * encoded and decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
  */
 export class Heartbeats {
   readonly #context: Context;
@@ -42,11 +42,11 @@ export class Heartbeats {
   /** What count() has counted. */
   #sent = 0;
   #taken = 0;
-  /** When the last beat came, and from which member. */
+  /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
   #heardSlot = -1;
   #heardGeneration = 0;
-  /** How late beats usually are. We wait longer when they often are. */
+  /** How late heartbeats usually are. We wait longer when they often are. */
   #lateness = new RoundTrips();
 
   constructor(context: Context, outbox: Outbox) {
@@ -58,12 +58,12 @@ export class Heartbeats {
     this.#keeper = context.self.isFast && !isEncrypted ? beats : undefined;
   }
 
-  /** True when a keeper sends our beats. Then call send() only when something may have changed. */
+  /** True when a keeper sends our heartbeats. Then call send() only when something may have changed. */
   get isKept(): boolean {
     return this.#keeper !== undefined;
   }
 
-  /** Sends a beat to our predecessor. */
+  /** Sends a heartbeat to our predecessor. */
   send(nowMs: number, to: Neighbour): void {
     const { config, members, self, stats } = this.#context;
     let heartbeat = this.#own;
@@ -87,27 +87,27 @@ export class Heartbeats {
     this.#keeper?.rest();
   }
 
-  /** A beat came from our successor. */
+  /** A heartbeat came from our successor. */
   onHeartbeat(nowMs: number, from: Neighbour): void {
     this.#catchUp();
     const { ringIntervalMs } = this.#context.config;
     const lateMs = nowMs - this.#heardMs - ringIntervalMs;
-    // A very late beat means that one was lost in between, so do not count it.
+    // A very late heartbeat means that one was lost in between, so do not count it.
     if (this.hasHeard(from) && lateMs < ringIntervalMs * LOST_SHARE) this.#lateness.add(Math.max(0, lateMs));
     this.#heardSlot = from.slot;
     this.#heardGeneration = from.generation;
     this.#heardMs = nowMs;
   }
 
-  /** A beat came that has these bytes and contains nothing else. */
+  /** A heartbeat came that has these bytes and contains nothing else. */
   remember(nowMs: number, from: Neighbour, ext: number, packet: Uint8Array): void {
     this.#heard = { bytes: packet.slice(), slot: from.slot, generation: from.generation, ext };
     this.listen(nowMs);
   }
 
   /**
-   * True when a packet equals the last beat of our successor. Then it need not be decoded: only the time at
-   * which we heard the successor changes.
+   * True when a packet equals the last heartbeat of our successor. Then it need not be decoded: only the time
+   * at which we heard the successor changes.
    */
   isRepeated(packet: Uint8Array, { slot, generation }: Neighbour): boolean {
     const heartbeat = this.#heard;
@@ -129,30 +129,30 @@ export class Heartbeats {
     this.#isTaken = false;
   }
 
-  /** True when the last beat came from this member. */
+  /** True when the last heartbeat came from this member. */
   hasHeard({ slot, generation }: Neighbour): boolean {
     return this.#heardSlot === slot && this.#heardGeneration === generation;
   }
 
-  /** When the last beat came. */
+  /** When the last heartbeat came. */
   get heardMs(): number {
     this.#catchUp();
     return this.#heardMs;
   }
 
-  /** How late a beat may be, ms. */
+  /** How late a heartbeat may be, ms. */
   get graceMs(): number {
     const { ringTimeoutMs } = this.#context.config;
     const usualMs = Math.min(this.#lateness.timeoutMs(0), ringTimeoutMs * LATENESS_TIMEOUTS_MAX);
     return Math.max(Math.ceil(ringTimeoutMs / 2), usualMs);
   }
 
-  /** True while the keeper waits for the beats of our successor. It only tells us of late ones. */
+  /** True while the keeper waits for the heartbeats of our successor. It only tells us of late ones. */
   get isTaken(): boolean {
     return this.#isTaken && this.#keeper?.isListening === true;
   }
 
-  /** No beat has been late for long. */
+  /** No heartbeat has been late for long. */
   forgetLateness(): void {
     this.#lateness = new RoundTrips();
   }
@@ -175,7 +175,7 @@ export class Heartbeats {
     awareness.apply(-newTaken);
   }
 
-  /** From now on the keeper takes beats like the last one. */
+  /** From now on the keeper takes heartbeats like the last one. */
   listen(nowMs: number): void {
     const heartbeat = this.#heard;
     if (heartbeat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
@@ -185,7 +185,7 @@ export class Heartbeats {
     this.#isTaken = true;
   }
 
-  /** Learns from the keeper when the last beat came. */
+  /** Learns from the keeper when the last heartbeat came. */
   #catchUp(): void {
     if (this.#isTaken && this.#keeper) this.#heardMs = Math.max(this.#heardMs, this.#keeper.heardMs);
   }

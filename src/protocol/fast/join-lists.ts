@@ -11,7 +11,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
  */
 const QUIET_MS = 400;
 const QUIET_MS_MAX = 2000;
-/** A crowd is over when nobody has joined for this long, ms. */
+/** A join burst is over when nobody has joined for this long, ms. */
 const BURST_MS = 10_000;
 /**
  * While members go on joining, a round begins at least this often, ms. If rounds take longer than a fraction
@@ -26,7 +26,7 @@ const ROUND_SHARE = 5;
  */
 const JOIN_MS = 20;
 /**
- * Leaders pass a crowd on this much later. Then they can pass on what several members tell them together, ms.
+ * Leaders pass a list on this much later. Then they can pass on what several members tell them together, ms.
  */
 const PAUSE_MS = 20;
 /** A leader begins a round at most this often, ms. Anybody can send it a list. */
@@ -39,10 +39,10 @@ const ROWS_AT_ONCE = 8192;
 export type ListSender = (nowMs: number, slot: number, done: (nowMs: number) => void) => void;
 
 /**
- * Tells everybody of a crowd that joins through one member (protocol §24.5). One message to each member for
- * each join would be n x n messages. So the member through which they join waits until the crowd is over, and
- * sends the leaders (see SliceLeaders) a list of it. Each leader does the same with its slice. So each member
- * learns of hundreds or thousands at once.
+ * Informs everybody when many members join through one (protocol §24.5). One message to each member for
+ * each join would be n x n messages. So the member through which they join waits until the join burst is
+ * over, and sends the leaders (see SliceLeaders) a list of it. Each leader does the same with its slice. So
+ * each member learns of hundreds or thousands at once.
  */
 export class JoinLists {
   readonly #context: Context;
@@ -109,7 +109,7 @@ export class JoinLists {
   }
 
   /**
-   * Another member has told us of this crowd. If we lead a slice, we pass on what it has not heard from us.
+   * Another member has sent us this list. If we lead a slice, we pass on what it has not heard from us.
    * So lists do not go round in circles when two members think that they lead.
    */
   passOn(nowMs: number, batch: readonly number[]): void {

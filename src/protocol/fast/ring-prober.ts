@@ -20,7 +20,8 @@ import { Heartbeats } from './heartbeats.ts';
 import { RingProbe } from './ring-probe.ts';
 
 /**
- * After the first timeout, this many more timeouts until the verdict. An indirect ping takes two round trips.
+ * After the first timeout, this many more timeouts until the dead declaration. An indirect ping takes two
+ * round trips.
  */
 const INDIRECT_TIMEOUTS = 1.5;
 /** Most successors that are probed one after the other without a pause, when each turns out to be dead. */
@@ -34,7 +35,10 @@ const STREAM_PING_MS = 500;
 const WITNESSES = 2;
 /** Pings to such a member before we accuse it. */
 const DOUBT_PINGS = 3;
-/** While beats come there are no probes. So one slow answer would delay a verdict even days later. */
+/**
+ * While heartbeats come there are no probes. So one slow answer would delay a dead declaration even days
+ * later.
+ */
 const TRIPS_KEPT_MS = 5000;
 /** Time between two probes of a successor that does not know us yet. */
 const AWAITS_LIST_MS = 2000;
@@ -48,10 +52,10 @@ interface Neighbour {
 
 /**
  * The second failure detector of the fast profile (protocol §24). All members that announced EXT.fast form a
- * ring. Every `ringIntervalMs` each member sends its predecessor a beat, which says that it is alive. When a
- * member does not hear its successor in time, it probes it. So a dead member is found within one interval.
- * SWIM's random order needs 4.6 intervals for 99 %, and twice as many packets. The Prober continues in
- * parallel and keeps SWIM's guarantees. It alone watches members without EXT.fast.
+ * ring. Every `ringIntervalMs` each member sends its predecessor a heartbeat, which says that it is alive.
+ * When a member does not hear its successor in time, it probes it. So a dead member is found within one
+ * interval. SWIM's random order needs 4.6 intervals for 99 %, and twice as many packets. The Prober continues
+ * in parallel and keeps SWIM's guarantees. It alone watches members without EXT.fast.
  *
  * A probe sends a ping. Without an ack after a timeout, which depends on measured round trips, it asks other
  * members and pings again. Without an ack after 1.5 more timeouts the successor is suspected. But if no other
@@ -81,7 +85,7 @@ export class RingProber {
   #isAsleep = false;
   /** When we last knew that the successor was alive. */
   #heardMs = 0;
-  /** The last beat that came. It is kept when the successor changes. */
+  /** The last heartbeat that came. It is kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
   /** The member that has answered its last probe only over TCP. */
@@ -110,7 +114,7 @@ export class RingProber {
     this.#watchAt(nowMs + 1 + prng.below(config.ringIntervalMs), 0);
   }
 
-  /** Sends a beat, or has the keeper of beats send the right ones. */
+  /** Sends a heartbeat, or has the keeper of heartbeats send the right ones. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
@@ -123,7 +127,7 @@ export class RingProber {
     else this.#heartbeats.send(nowMs, this.#predecessor);
   }
 
-  /** A protocol period begins. Our extension word may have changed, and beats carry it. */
+  /** A protocol period begins. Our extension word may have changed, and heartbeats carry it. */
   beginPeriod(nowMs: number): void {
     this.wake(nowMs);
     if (!this.#heartbeats.isKept) return;
@@ -159,12 +163,12 @@ export class RingProber {
     return this.#predecessor.slot;
   }
 
-  /** Adds to the statistics what the keeper of beats has done. */
+  /** Adds to the statistics what the keeper of heartbeats has done. */
   countHeartbeats(): void {
     this.#heartbeats.count();
   }
 
-  /** The keeper of beats has not heard the successor, which was due at `dueMs`. */
+  /** The keeper of heartbeats has not heard the successor, which was due at `dueMs`. */
   onSilence(dueMs: number): void {
     this.#watchAt(dueMs, 0);
   }
@@ -190,7 +194,7 @@ export class RingProber {
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
-      // While a keeper takes the beats, it tells us of silence.
+      // While a keeper takes the heartbeats, it tells us of silence.
       if (this.#heartbeats.isTaken) this.#heartbeats.forgetLateness();
       else this.#watchAt(dueMs, 0);
     } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
@@ -202,7 +206,7 @@ export class RingProber {
     }
   }
 
-  /** A beat came from the member in this slot; -1 = unknown. */
+  /** A heartbeat came from the member in this slot; -1 = unknown. */
   onHeartbeat(nowMs: number, from: number): void {
     const { awareness, members, stats } = this.#context;
     stats.ringBeatsReceived++;
@@ -218,7 +222,7 @@ export class RingProber {
     awareness.apply(-1);
   }
 
-  /** Remembers the packet of a beat that contained nothing else. */
+  /** Remembers the packet of a heartbeat that contained nothing else. */
   rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
     if (slot === this.#successor.slot) this.#heartbeats.remember(nowMs, this.#successor, ext, packet);
   }
@@ -258,7 +262,9 @@ export class RingProber {
     if (this.#isNearer(slot) && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#scheduleNext(nowMs);
   }
 
-  /** A neighbour has changed, so other beats will come, and ours have another receiver or other bytes. */
+  /**
+   * A neighbour has changed, so other heartbeats will come, and ours have another receiver or other bytes.
+   */
   #forgetHeartbeats(): void {
     const { config, timers } = this.#context;
     // The keeper would have told us when the successor is silent.
@@ -291,7 +297,8 @@ export class RingProber {
     }
     this.#endProbe(probe);
     this.#watchAgain(nowMs, probe.slot);
-    // It sends us no beats, because it waits for the list of a crowd. Its first beat ends this pause.
+    // It sends us no heartbeats, because it waits for the list of a join burst. Its first heartbeat ends this
+    // pause.
     if (
       probe.slot === this.#successor.slot &&
       this.#context.joinBurst.phase(nowMs) >= BURST.listExpected &&
@@ -385,7 +392,7 @@ export class RingProber {
     const wasFlooded = unverified.isFlooded;
     unverified.onSilence(probe.slot);
     if (probe.relaysAsked > 0 && probe.nacks === 0) {
-      // Nobody answered at all. The fault is probably ours, or the others do not know this stranger.
+      // Nobody answered at all. The fault is probably ours, or the others do not know this unverified member.
       stats.ringProbesDoubted++;
       if (!isUnverified) awareness.apply(1);
       // Without UDP from the start, all members would look invented.
@@ -401,7 +408,7 @@ export class RingProber {
     return this.#context.scope.aliveCount <= 2;
   }
 
-  /** True when no beat is missing, or when one has come late. */
+  /** True when no heartbeat is missing, or when one has come late. */
   #isBeating(nowMs: number, { slot, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
@@ -411,7 +418,7 @@ export class RingProber {
 
   /**
    * Others do not hear the member either. One that is only busy answers a little later. An accusation would
-   * be news for everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
+   * be new for everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
    * watch the next successor meanwhile.
    */
   #doubt(nowMs: number, probe: RingProbe): void {
@@ -430,7 +437,7 @@ export class RingProber {
 
   /**
    * The member answers no packets. If it is alive, its UDP is blocked or its socket is full, and it answers
-   * over a stream. Beats prove nothing here: somebody may repeat those of a dead member.
+   * over a stream. Heartbeats prove nothing here: somebody may repeat those of a dead member.
    */
   #askByStream(nowMs: number, probe: RingProbe, onSilence: () => void): void {
     const { reachability, members, stats, timers } = this.#context;

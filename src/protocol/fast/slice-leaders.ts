@@ -145,7 +145,7 @@ export class SliceLeaders {
   }
 
   /**
-   * Slots of the members to which we send our own news: the leaders, and our own slice if we lead it. In
+   * Slots of the members to which we send our own updates: the leaders, and our own slice if we lead it. In
    * small clusters all members.
    */
   firstHop(): number[] {
@@ -224,7 +224,7 @@ function nobody(): Leader {
   return { slot: -1, generation: 0, rank: 0 };
 }
 
-/** True for members that can lead and that get urgent news. */
+/** True for members that can lead and that get urgent updates. */
 function isEligible({ members, scope }: Context, slot: number): boolean {
   return members.status(slot) <= STATUS.suspect && members.isFastPeer(slot) && scope.has(slot);
 }
@@ -232,7 +232,7 @@ function isEligible({ members, scope }: Context, slot: number): boolean {
 /**
  * Order of the members for the slices, calculated from the position on the ring. The highest bits are the
  * slice, and the lowest member of a slice leads it. It is independent of the order on the ring, so a ring
- * probe usually takes news to another slice.
+ * probe usually takes updates to another slice.
  */
 export function sliceRank(position: number): number {
   return mixBits(position ^ 0x9e3779b9);

@@ -107,7 +107,7 @@ export class TwoHop {
     if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
   }
 
-  /** Slots of those to whom we pass on news as a leader. */
+  /** Slots of those to whom we pass on updates as a leader. */
   #listeners(): number[] {
     const next = this.#leaders.nextLeader();
     return next < 0 ? this.#leaders.followers() : [...this.#leaders.followers(), next];

@@ -10,18 +10,18 @@ import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { URGENCY, type UrgentPath } from './urgent-path.ts';
 
-/** How often we send the news that a member is dead when it probably never existed. */
+/** How often we send the update that a member is dead when it probably never existed. */
 const LIKELY_FAKE_TRANSMITS = 3;
 
 /** Sends the update bytes[start, end) about a member to the members outside of our Scope. */
 export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: number) => void;
 
 /**
- * Outgoing news of members (protocol §10). News is queued and leaves in pings, acks and gossip packets.
- * Urgent news (URGENCY) is also sent to everybody at once.
+ * Outgoing membership updates (protocol §10). They are queued and leave in pings, acks and gossip packets.
+ * Urgent updates (URGENCY) are also sent to everybody at once.
  *
- * All news of a member is queued under its name, refutations too. So newer news replaces older news that is
- * still waiting (protocol §9.5 explains why).
+ * All updates about a member are queued under its name, refutations too. So a newer update replaces an older
+ * update that is still waiting (protocol §9.5 explains why).
  */
 export class Dissemination {
   readonly #context: Context;
@@ -70,7 +70,7 @@ export class Dissemination {
 
   /**
    * Announces that we are alive, by default at our present incarnation and address. `token` is reported when
-   * the news was sent.
+   * the update was sent.
    */
   announceSelf(urgency: number = URGENCY.none, token = 0, incarnation?: number, address?: Address): void {
     const { kernels, members, self } = this.#context;
@@ -109,8 +109,8 @@ export class Dissemination {
   }
 
   /**
-   * Most news is only gossiped, so the kernel can encode and queue it for all changes of a merge together.
-   * Returns false for news that is also sent in another way.
+   * Most updates are only gossiped, so the kernel can encode and queue them for all changes of a merge
+   * together. Returns false for an update that is also sent in another way.
    */
   #leaveToKernel(change: ChangeView, urgency: number): boolean {
     const sent = this.#forward === undefined ? this.#urgent.trySkip(this.#context.timers.nowMs, urgency) : -1;

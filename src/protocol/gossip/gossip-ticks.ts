@@ -6,7 +6,7 @@ import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
 import type { UrgentPath } from './urgent-path.ts';
 
-/** News older than this many gossip ticks no longer depends on gossip. */
+/** Updates older than this many gossip ticks no longer depend on gossip. */
 const UNSENT_TICKS = 16;
 /** Gossip is this many times faster during a mass failure, when the urgent path is unreliable. */
 const MASS_FAILURE_SPEEDUP = 4;
@@ -19,8 +19,8 @@ const SHED_TICKS_MAX = 20;
 const DEFENDED_SUSPICIONS = 4;
 
 /**
- * Sends queued news to a few random members in each gossip interval (protocol §14.1). Without news there are
- * no ticks: most members have none most of the time.
+ * Sends queued updates to a few random members in each gossip interval (protocol §14.1). Without updates
+ * there are no ticks: most members have none most of the time.
  */
 export class GossipTicks {
   readonly #context: Context;
@@ -31,10 +31,10 @@ export class GossipTicks {
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
-  /** True when the ticks have stopped because we know nobody. News may still wait. */
+  /** True when the ticks have stopped because we know nobody. Updates may still wait. */
   #isAlone = false;
   #wasMassFailure = false;
-  /** Until this time there may be news that depends on gossip. */
+  /** Until this time there may be an update that depends on gossip. */
   #unsentUntilMs = Number.NEGATIVE_INFINITY;
   /** Until this time there may be refutations that others wait for. */
   #defendedUntilMs = Number.NEGATIVE_INFINITY;
@@ -90,8 +90,8 @@ export class GossipTicks {
   }
 
   /**
-   * Call this when news was queued. `isSent`: the urgent path sends it to everybody, and gossip only fills
-   * gaps.
+   * Call this when an update was queued. `isSent`: the urgent path sends it to everybody, and gossip only
+   * fills gaps.
    */
   onQueued(isSent: boolean): void {
     const { config, timers } = this.#context;

@@ -14,7 +14,7 @@ interface Item {
 
 /**
  * Gossips messages of layers. In each gossip interval each message is sent to a few random members, until it
- * was sent as often as news of members.
+ * was sent as often as membership updates.
  */
 export class LayerGossip {
   readonly #context: Context;

@@ -14,7 +14,7 @@ import { type ZoneActions, zoneViewOf } from './zone-view.ts';
 
 /** Ids of layers are bits of a u32. */
 export const LAYER_ID_MAX = 31;
-/** Most payload bytes of our acks. More would leave no room for news. */
+/** Most payload bytes of our acks. More would leave no room for updates. */
 export const ACK_BYTES_MAX = 512;
 /** Layers of programs have ids from here on. Lower ids are hearsay's own. */
 const PROGRAM_ID_MIN = 16;

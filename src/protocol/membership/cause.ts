@@ -2,7 +2,7 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 
 /** Where records come from. This decides who announces the members that we learn from them. */
 export const SOURCE = {
-  /** Packets. Others got them too, so we pass on what is news to us, unless leaders do it. */
+  /** Packets. Others got them too, so we pass on what is new to us, unless leaders do it. */
   packets: 0,
   /** An exchange in which a few rows differed. We pass them on by gossip. */
   exchange: 1,
@@ -18,7 +18,7 @@ export const SOURCE = {
   bulk: 3,
 } as const;
 
-/** Urgency of the news that a member has joined, by SOURCE. */
+/** Urgency of the update that a member has joined, by SOURCE. */
 export const JOIN_URGENCY = [URGENCY.joinPassedOn, URGENCY.none, URGENCY.joinOwn, URGENCY.none] as const;
 
 /** Why rows of the table change. */

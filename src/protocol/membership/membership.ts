@@ -25,7 +25,7 @@ import { Suspicions } from './suspicions.ts';
 const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
 /**
- * Passes records to the member table and acts on the changes: events, news to pass on, suspicions, our own
+ * Passes records to the member table and acts on the changes: events, updates to pass on, suspicions, our own
  * refutations (protocol §9). The table alone decides how a record changes a row. This class alone decides
  * what follows from it.
  */
@@ -94,7 +94,7 @@ export class Membership {
     return this.#suspicions.get(slot);
   }
 
-  /** A list with so many node states will be merged. Prepares the queue for the news about new members. */
+  /** A list with so many node states will be merged. Prepares the queue for the updates about new members. */
   expect(nodes: number, source: number): void {
     const unknown = nodes - this.#context.members.count;
     if (source !== SOURCE.bulk && unknown > 0) this.#queue.expect(unknown);
@@ -171,7 +171,7 @@ export class Membership {
     assert(members.selfSlot >= 0, 'our own alive message made us a member');
   }
 
-  /** Stops gossiping the news about ourselves. */
+  /** Stops gossiping the update about ourselves. */
   dropOwnUpdate(): void {
     const { members } = this.#context;
     this.#queue.drop(members.nameId(members.selfSlot));
@@ -229,7 +229,7 @@ export class Membership {
     this.#direct.sayGoodbye(nowMs, incarnation);
   }
 
-  /** News of our earlier life also comes from us, so our own incarnation must not be lower. */
+  /** Updates about our earlier life also come from us, so our own incarnation must not be lower. */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
@@ -243,7 +243,7 @@ export class Membership {
   }
 
   /**
-   * Applies our own verdict on a member: MESSAGE.suspect or MESSAGE.dead at an incarnation. Dead about
+   * Applies our own decision about a member: MESSAGE.suspect or MESSAGE.dead at an incarnation. Dead about
    * ourselves means that we leave.
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, cause = OWN): void {
@@ -281,8 +281,9 @@ export class Membership {
    */
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
-    // Skip members that are not in our scope. While we are wary of strangers, skip them too: Prober probes
-    // some of them separately. These may be nearly all, so go round the whole list, but only once.
+    // Skip members that are not in our scope. While we are flooded with unverified members, skip them too:
+    // Prober probes some of them separately. These may be nearly all, so go round the whole list, but only
+    // once.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelyFakes();
@@ -374,7 +375,7 @@ export class Membership {
     const isAccusation = kind === CHANGE_KIND.suspect || kind === CHANGE_KIND.dead;
     const isRevival = kind === CHANGE_KIND.alive && prevStatus !== STATUS.alive;
     // A refutation counts even if we do not know the accusation. Members without the new incarnation would
-    // believe a verdict that is on its way.
+    // believe a dead declaration that is on its way.
     const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0 && !isNewLife(flags);
     const isNewer = record !== undefined && kind === CHANGE_KIND.alive && !isUpdate;
     const isUrgent = isAccusation || isRevival || isNewer || kind === CHANGE_KIND.refute;
@@ -388,7 +389,7 @@ export class Membership {
     return kind === CHANGE_KIND.suspect ? URGENCY.suspicion : URGENCY.passedOn;
   }
 
-  /** Acts on one change. `record` caused it; without a record it is our own verdict. */
+  /** Acts on one change. `record` caused it; without a record it is our own decision. */
   #applyChange(
     nowMs: number,
     cause: Cause,
@@ -441,7 +442,7 @@ export class Membership {
           break;
         }
         if (this.nameConflicts.isOfOtherProcess(record, STATUS.dead)) this.nameConflicts.report(record, STATUS.dead);
-        // This is our own news that comes back. An answer would now overtake it.
+        // This is our own update that comes back. An answer would now overtake it.
         if (this.#isReturning) break;
         stats.refutations++;
         this.#context.awareness.apply(1);

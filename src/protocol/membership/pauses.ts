@@ -2,7 +2,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 
 /**
- * When a timer fires this late, the whole process has stood still, ms. The fast profile tolerates shorter
+ * When a timer fires this late, the whole process has was paused, ms. The fast profile tolerates shorter
  * pauses anyway.
  */
 const PAUSE_MS = 400;
@@ -14,7 +14,7 @@ const ROOM = 1.25;
 const REMEMBERED_MS = 3_600_000;
 
 /**
- * Notes how long this process stands still at times, and announces it to the members that watch it (protocol
+ * Notes how long this process is paused at times, and announces it to the members that watch it (protocol
  * §24.7). Some processes stop for a second again and again: on virtual machines that are moved, in containers
  * that have used up their share of the processor, or during garbage collection. At the first such pause the
  * fast profile declares the process dead. Afterwards its watchers wait longer.

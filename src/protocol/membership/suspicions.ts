@@ -22,8 +22,8 @@ export function doubtMs(fastSuspicionMs: number): number {
 
 /**
  * In the fast profile, a suspicion from another member lasts this many times as long as our own. The accuser
- * sends its verdict to everybody within some ms, and we may have missed the refutation. So our longer timer
- * matters only when the accuser itself is gone.
+ * sends its dead declaration to everybody within some ms, and we may have missed the refutation. So our
+ * longer timer matters only when the accuser itself is gone.
  */
 const TOLD_SUSPICION_FACTOR = 2;
 

@@ -3,12 +3,12 @@ import { encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import type { Context } from '../table/context.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
-/** Most bytes of one piece of membership news: two names and the metadata, 512 bytes each, and the rest. */
+/** Most bytes of one membership update: two names and the metadata, 512 bytes each, and the rest. */
 const UPDATE_BYTES_MAX = 2048;
 /** How many members we tell directly that we leave. */
 const GOODBYES = 16;
 
-/** Sends news to a single member in its own packet, because it must not wait for gossip. */
+/** Sends updates to a single member in its own packet, because it must not wait for gossip. */
 export class DirectUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
@@ -67,7 +67,7 @@ export class DirectUpdates {
 
   /**
    * Tells some members directly that we left, at the incarnation that they know. A member that misses this
-   * news finds out by probing, and then keeps us as dead: dead does not become left (protocol §9.4). In a
+   * update finds out by probing, and then keeps us as dead: dead does not become left (protocol §9.4). In a
    * small cluster this reaches everybody. In a large one it gives gossip a start.
    */
   sayGoodbye(nowMs: number, incarnation: number): void {

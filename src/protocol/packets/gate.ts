@@ -18,7 +18,9 @@ export const ANSWER_RATIO = 3;
 export interface Asker {
   /** Address for the answer. */
   readonly address: Address;
-  /** True when the address belongs to a member. Others get only the bare answer, without news and payload. */
+  /**
+   * True when the address belongs to a member. Others get only the bare answer, without updates and payload.
+   */
   readonly isMember: boolean;
 }
 

@@ -82,7 +82,7 @@ export class Mail {
       end += SENDER_TAG_BYTES;
     }
     const flags = slot < 0 ? 0 : this.#outbox.flagsOf(slot);
-    // As with a ping, news of members may be added to a layer's message.
+    // As with a ping, membership updates may be added to a layer's message.
     const news = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);
     const wanted = type === MESSAGE.user ? flags & SEND.crc : news;
     outbox.commit(end, to, wanted);

@@ -1,6 +1,6 @@
 import type { Address } from '../../util/address.ts';
 
-/** Most sheets that wait for an outbox, and the longest memory for messages that is kept. */
+/** Most buffers that wait for an outbox, and the longest memory for messages that is kept. */
 const IDLE_MAX = 16;
 const KEPT_BYTES_MAX = 65536;
 
@@ -16,21 +16,21 @@ export class OutboxBuffer {
   readonly starts: number[] = [];
   readonly lengths: number[] = [];
   readonly flags: number[] = [];
-  /** The last message that was sealed without news. */
+  /** The last message that was sealed without updates. */
   sealed: Uint8Array = new Uint8Array(0);
 }
 
 const idle: OutboxBuffer[] = [];
 
 /**
- * All engines of a thread share the sheets, because usually one of them sends at a time. So with thousands of
- * engines it is always the same memory, which stays in the processor's cache.
+ * All engines of a thread share the buffers, because usually one of them sends at a time. So with thousands
+ * of engines it is always the same memory, which stays in the processor's cache.
  */
 export function takeBuffer(): OutboxBuffer {
   return idle.pop() ?? new OutboxBuffer();
 }
 
-/** Nobody may use the sheet and its bytes any more. */
+/** Nobody may use the buffer and its bytes any more. */
 export function returnBuffer(buffer: OutboxBuffer): void {
   if (idle.length < IDLE_MAX && buffer.bytes.length <= KEPT_BYTES_MAX) idle.push(buffer);
 }

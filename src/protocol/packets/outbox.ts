@@ -11,7 +11,7 @@ import type { UpdateQueue } from './update-queue.ts';
 
 /** How to send a datagram. */
 export const SEND = {
-  /** Add news after the message (protocol §5.2). Without this flag the message is sent alone (§5.3). */
+  /** Add updates after the message (protocol §5.2). Without this flag the message is sent alone (§5.3). */
   piggyback: 1,
   /** Add a CRC. The receiver checks it (its protocol max is at least 5). */
   crc: 2,
@@ -36,8 +36,8 @@ const CRC_VERSION = 5;
 const KEPT = -1;
 
 /**
- * Datagrams to send. The protocol encodes its messages into one buffer. News is added later, when the driver
- * polls: all packets of a turn are filled with as few fill() calls as the sections of the queue allow.
+ * Datagrams to send. The protocol encodes its messages into one buffer. Updates are added later, when the
+ * driver polls: all packets of a turn are filled with as few fill() calls as the sections of the queue allow.
  */
 export class Outbox {
   readonly #context: Context;
@@ -48,9 +48,9 @@ export class Outbox {
 
   /** Encoders write here in `bytes`, from this position on. See reserve() and commit(). */
   top = 0;
-  /** The waiting messages. An outbox without messages has no sheet. */
+  /** The waiting messages. An outbox without messages has no buffer. */
   #buffer: OutboxBuffer | undefined;
-  /** Number of messages on the sheet. */
+  /** Number of messages on the buffer. */
   #size = 0;
   /** Number of messages that were returned or filled so far. */
   #next = 0;
@@ -130,7 +130,7 @@ export class Outbox {
     this.top = end;
   }
 
-  /** Sends a packet that contains only news, if there is any (protocol §14.1). */
+  /** Sends a packet that contains only updates, if there are any (protocol §14.1). */
   gossip(slot: number): void {
     this.#push(this.#context.members.address(slot), this.top, 0, this.flagsOf(slot) | SEND.piggyback);
   }
@@ -158,7 +158,7 @@ export class Outbox {
       const flags = buffer.flags[this.#next] as number;
       if ((flags & SEND.piggyback) === 0) return this.#count(this.#sendAlone(buffer, this.#next++, flags));
       this.#updates.flush();
-      // Usually there is no news, and then the queue need not be asked.
+      // Usually there are no updates, and then the queue need not be asked.
       if (!this.#updates.isEmpty) this.#fillBatch(buffer);
       else if (buffer.lengths[this.#next] === 0) this.#next++;
       else return this.#count(this.#sendAlone(buffer, this.#next++, flags));
@@ -171,7 +171,7 @@ export class Outbox {
   }
 
   #push(to: Address, start: number, length: number, flags: number): void {
-    // This message fills a packet alone and leaves no room for news (an ack with a very large payload).
+    // This message fills a packet alone and leaves no room for updates (an ack with a very large payload).
     const isTooLong = length > this.#context.config.udpBufferBytes;
     const buffer = this.#messages;
     const at = this.#size++;
@@ -186,7 +186,7 @@ export class Outbox {
     return { to: buffer.addresses[index] as Address, bytes: buffer.sealed };
   }
 
-  /** Lets the queue fill all messages up to the next one that is sent without news. */
+  /** Lets the queue fill all messages up to the next one that is sent without updates. */
   #fillBatch(buffer: OutboxBuffer): void {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;
@@ -259,7 +259,7 @@ function messageOn(buffer: OutboxBuffer, index: number): Uint8Array {
   return length === 0 ? EMPTY : buffer.bytes.subarray(start, start + length);
 }
 
-/** Longest message that fits into a packet of news. */
+/** Longest message that fits into a packet of updates. */
 export function largestUpdate(udpBufferBytes: number, overheadBytes: number): number {
   return udpBufferBytes - overheadBytes - COMPOUND_HEADER_BYTES - PART_BYTES;
 }

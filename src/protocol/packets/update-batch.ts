@@ -2,7 +2,7 @@ import { encodeCompound } from '../../wire/compound.ts';
 import { COMPOUND_PARTS_MAX } from '../../wire/constants.ts';
 import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.ts';
 
-/** Most bytes of waiting news. */
+/** Most bytes of waiting updates. */
 const WAITING_BYTES_MAX = 65536;
 
 /** Messages that wait for the same receivers. */

@@ -8,10 +8,10 @@ import type { Context } from '../table/context.ts';
 export const ENTRIES_MAX = 8192;
 const ENTRY_BYTES = 256;
 const GROWTH = 3;
-/** Usual length of a piece of news. */
+/** Usual length of an update. */
 const UPDATE_BYTES = 100;
 
-/** Puts news into the broadcast queue. The news of one turn is encoded here and queued together. */
+/** Puts updates into the broadcast queue. The updates of one turn are encoded here and queued together. */
 export class UpdateQueue {
   readonly #context: Context;
   readonly #onFinished: (token: number) => void;
@@ -19,11 +19,12 @@ export class UpdateQueue {
   #inTop = 0;
   /** Records of the present changes. */
   #records: PacketCodec | undefined;
-  /** Changes whose news is not queued yet are in [#markedFrom, #markedEnd) of the table's list. */
+  /** Changes whose update is not queued yet are in [#markedFrom, #markedEnd) of the table's list. */
   #markedFrom = 0;
   #markedEnd = 0;
   /**
-   * False when the queue is surely empty. Most members have no news, and then need not look into its memory.
+   * False when the queue is surely empty. Most members have no updates, and then need not look into its
+   * memory.
    */
   #mayHoldUpdates = false;
 
@@ -41,13 +42,13 @@ export class UpdateQueue {
     return !this.#mayHoldUpdates;
   }
 
-  /** Number of entries, without the news of the present turn. */
+  /** Number of entries, without the updates of the present turn. */
   get size(): number {
     return this.#context.kernels.queue.u32[HEADER.live >>> 2] as number;
   }
 
   /**
-   * Returns the offset in the queue's bytes at which to encode the next piece of news. Call stage()
+   * Returns the offset in the queue's bytes at which to encode the next update. Call stage()
    * afterwards.
    */
   open(): number {
@@ -59,7 +60,7 @@ export class UpdateQueue {
   }
 
   /**
-   * Stages the news that was encoded from open() to `end`. `key` is the name id of the member that it is
+   * Stages the update that was encoded from open() to `end`. `key` is the name id of the member that it is
    * about, 0 = none. `transmits` count as already made. `prefix` is the number of bytes that members without
    * extensions do not get.
    */
@@ -77,7 +78,7 @@ export class UpdateQueue {
     this.#staged++;
   }
 
-  /** Makes room for the news of many new members at once, so that the queue does not grow step by step. */
+  /** Makes room for the updates of many new members at once, so that the queue does not grow step by step. */
   expect(members: number): void {
     this.#makeRoom(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }
@@ -89,14 +90,14 @@ export class UpdateQueue {
     this.#markedEnd = 0;
   }
 
-  /** Leaves the news of a change to relay(). `transmits` count as already made. */
+  /** Leaves the update of a change to relay(). `transmits` count as already made. */
   mark(change: ChangeView, transmits: number): void {
     change.markUpdates(transmits);
     this.#markedEnd = change.index + 1;
   }
 
   /**
-   * Queues the news of the marked changes, in one call of the kernel. Must be done before the table lists
+   * Queues the updates of the marked changes, in one call of the kernel. Must be done before the table lists
    * other changes.
    */
   relay(): void {
@@ -120,7 +121,7 @@ export class UpdateQueue {
   }
 
   /**
-   * Queues the staged news. This needs one call of the kernel per turn, and more only when the section was
+   * Queues the staged updates. This needs one call of the kernel per turn, and more only when the section was
    * full.
    */
   flush(): void {
@@ -133,7 +134,7 @@ export class UpdateQueue {
     this.collectFinished();
   }
 
-  /** Removes the news about the member with this name id. */
+  /** Removes the update about the member with this name id. */
   drop(key: number): void {
     this.flush();
     this.#context.kernels.queue.invalidate(key);
@@ -148,7 +149,7 @@ export class UpdateQueue {
   }
 
   /**
-   * Lets the queue grow with the cluster, up to a limit. Otherwise the news of a large join would evict
+   * Lets the queue grow with the cluster, up to a limit. Otherwise the updates of a large join would evict
    * itself. Returns false when it did not grow.
    */
   #makeRoom(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {

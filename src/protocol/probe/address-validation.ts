@@ -12,7 +12,7 @@ import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
 import { PING_BYTES_MAX } from './prober.ts';
 
-/** Most newcomers that we ask at the same time. News of more is ignored. */
+/** Most newcomers that we ask at the same time. Updates about more are ignored. */
 export const VALIDATIONS_MAX = 1024;
 
 /** Pings to a newcomer that does not answer. */
@@ -46,11 +46,12 @@ interface Candidate {
 }
 
 /**
- * Members of whom only a stranger has told us. Without keys, anybody can claim that there is a member at some
- * address. If we believed it, all members would send probes and gossip there. So such a newcomer gets a ping,
- * and a second one when it does not answer. We believe in it, and tell others, when it answers.
+ * Members of whom only an unknown sender has told us. Without keys, anybody can claim that there is a member
+ * at some address. If we believed it, all members would send probes and gossip there. So such a newcomer gets
+ * a ping, and a second one when it does not answer. We believe in it, and tell others, when it answers.
  *
- * An honest newcomer is seldom asked: the member through which it joins tells of it, and is no stranger.
+ * An honest newcomer is seldom asked: the member through which it joins tells of it, and is no unknown
+ * sender.
  */
 export class AddressValidation {
   readonly #context: Context;
@@ -73,12 +74,12 @@ export class AddressValidation {
   }
 
   /**
-   * Refuses news of newcomers in records [first, first + count), a datagram from `from`, unless a member sent
-   * it.
+   * Refuses updates of newcomers in records [first, first + count), a datagram from `from`, unless a member
+   * sent it.
    */
   screen(nowMs: number, from: Sender, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
-    // A stranger has no key.
+    // An unknown sender has no key.
     if (config.verifyIncoming && config.keyring !== undefined && config.keyring.size > 0) return;
     if (from.changeCount === members.changeCount && from.memberOf === this.#engine) return;
     if (members.recentSlotAt(from) >= 0 || this.#findsSender(from)) {
@@ -91,7 +92,7 @@ export class AddressValidation {
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isUnvalidated(record)) continue;
-      // In a crowd, most senders are new as well, and a list will tell us of all. But no list tells of a
+      // In a join burst, most senders are new as well, and a list will tell us of all. But no list tells of a
       // member that is back at another address.
       const isListed = isBurst && members.find(record.name) < 0;
       isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);

@@ -15,11 +15,11 @@ import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 const QUESTIONS = 3;
 /** Time for an answer, ms, when all members run the fast profile. Otherwise twice the probe timeout. */
 const FAST_ANSWER_MS = 450;
-/** Time in which urgent news reaches all members of a fast cluster, ms. */
+/** Time in which an urgent update reaches all members of a fast cluster, ms. */
 const FAST_SPREAD_MS = 150;
 /**
  * Some members may know a later incarnation of our earlier life than the member that reported it. They would
- * ignore news with a lower one, so we add this number.
+ * ignore updates with a lower one, so we add this number.
  */
 const LATER_INCARNATIONS = 8;
 /** After this time we ask a living namesake again when we hear of it, ms. */
@@ -33,7 +33,7 @@ const STAGE = {
   asking: 1,
   /** Members know our earlier life as dead. We tell them that it is alive, so that it can leave. */
   reviving: 2,
-  /** We have announced that the earlier life has left, and wait until the news has spread. */
+  /** We have announced that the earlier life has left, and wait until the update has spread. */
   ending: 3,
   /** Another living process has our name. */
   taken: 4,
@@ -41,7 +41,7 @@ const STAGE = {
 
 /**
  * Takes our name back after a restart at another address (protocol §9.7). The other members still know our
- * earlier life as alive. To them we are a stranger that uses the name of a member, so they ignore us.
+ * earlier life as alive. To them we are an unknown sender that uses the name of a member, so they ignore us.
  *
  * We ask at the old address whether somebody is there, directly and through other members. If somebody
  * answers, that process keeps the name. If nobody does, we tell all members that the earlier life has left,
@@ -69,7 +69,7 @@ export class NameClaim implements Waiting {
   #questions = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
-   * An address at which nobody answered. When a member still believes in it, we repeat the news without
+   * An address at which nobody answered. When a member still believes in it, we repeat the update without
    * asking again.
    */
   #empty: Address | undefined;
@@ -140,7 +140,7 @@ export class NameClaim implements Waiting {
     if (this.#stage === STAGE.asking) this.#end(nowMs);
   }
 
-  /** The time for an answer, or for the news to spread, is over. */
+  /** The time for an answer, or for the update to spread, is over. */
   onTimer(nowMs: number, token: number): void {
     if (token !== this.#token) return;
     if (this.#stage === STAGE.ending) {
@@ -245,8 +245,8 @@ export class NameClaim implements Waiting {
   }
 
   /**
-   * Time until news has reached all members. If we announced ourselves earlier, some would still believe in
-   * our earlier life.
+   * Time until an update has reached all members. If we announced ourselves earlier, some would still believe
+   * in our earlier life.
    */
   #spreadMs(): number {
     const { config, members } = this.#context;

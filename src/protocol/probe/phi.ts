@@ -39,7 +39,7 @@ export class ArrivalWindow {
 
   /**
    * Assumes a first heartbeat at `nowMs`. The window starts with two intervals, a quarter below and a quarter
-   * above the expected one (as in Akka). So there is a verdict even about members that never send a
+   * above the expected one (as in Akka). So there is a dead declaration even about members that never send a
    * heartbeat.
    */
   constructor(nowMs: number, expectedMs: number, size = PHI_WINDOW) {
@@ -72,7 +72,7 @@ export class ArrivalWindow {
     return nowMs - this.#lastMs;
   }
 
-  /** Ignores `ms` of silence, because the observer itself stood still. */
+  /** Ignores `ms` of silence, because the observer itself was paused. */
   excuse(ms: number): void {
     this.#lastMs += ms;
   }

@@ -57,7 +57,7 @@ const DOUBT_INTERVALS = 5;
  * While timers are late, at most this many periods in a row are skipped. The ring continues to watch members.
  */
 const SHED_PERIODS_MAX = 5;
-/** A member at rest probes a random member in one of this many periods in which it works. */
+/** A member when idle probes a random member in one of this many periods in which it works. */
 const WALK_RESTS = 4;
 /** In one of this many other periods we probe our predecessor on the ring, too. */
 export const PROOF_PERIODS = 8;
@@ -131,7 +131,7 @@ export class Prober {
   readonly #readers: AckReaders;
   readonly #pace: ProbePace;
   readonly #predecessor: () => number;
-  /** Number of periods at rest, and of others. */
+  /** Number of periods when idle, and of others. */
   #rests = 0;
   #periods = 0;
   /** Running probes. At most one per member. */
@@ -197,7 +197,7 @@ export class Prober {
   }
 
   /**
-   * A period at rest. The walk goes on as if no period was skipped. Members outside of the fast profile are
+   * A period when idle. The walk goes on as if no period was skipped. Members outside of the fast profile are
    * probed as always, and end the rest. So are members whose ack a layer needs.
    */
   #rest(nowMs: number): void {
@@ -213,16 +213,17 @@ export class Prober {
         this.#pace.disturb(nowMs);
         return;
       }
-      // Two others watch it, and nobody has news of it. So it exists, although we may never have heard it.
+      // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard
+      // it.
       if (unverified.isUnverified(slot)) unverified.vouchFor(slot);
     }
     this.#probePredecessor(nowMs);
   }
 
   /**
-   * So each member is watched by two others on the ring. Its predecessor alone hears its beats, and may be
-   * ill. And all beats have the same bytes, so an attacker on the path can repeat those of a dead member.
-   * Nobody can repeat the answer to a new sequence number.
+   * So each member is watched by two others on the ring. Its predecessor alone hears its heartbeats, and may
+   * be ill. And all heartbeats have the same bytes, so an attacker on the path can repeat those of a dead
+   * member. Nobody can repeat the answer to a new sequence number.
    */
   #probePredecessor(nowMs: number): void {
     const slot = this.#predecessor();
@@ -339,7 +340,7 @@ export class Prober {
       'a probe ended without asking others: a bug in the driver, which must hand in timeouts in order of time',
     );
     if (!probe.isDeferred && nowMs - timer.dueMs > config.probeTimeoutMs >> 2) {
-      // We missed the end because this process stood still. The ack may be waiting in the socket.
+      // We missed the end because this process was paused. The ack may be waiting in the socket.
       probe.isDeferred = true;
       probe.endToken = timers.schedule(nowMs + config.probeTimeoutMs, TIMER.probeEnd, probe.seqNo);
       stats.verdictsDeferred++;
@@ -361,8 +362,8 @@ export class Prober {
       stats.probesMoot++;
       return;
     }
-    // When a stranger does not answer, this says nothing about our own health: it may not exist, and the
-    // members that we asked may not know it.
+    // When an unverified member does not answer, this says nothing about our own health: it may not exist,
+    // and the members that we asked may not know it.
     if (!unverified.isUnverified(probe.slot))
       awareness.apply(probe.nacksExpected > 0 ? probe.nacksExpected - probe.nacksReceived : 1);
     unverified.onSilence(probe.slot);
@@ -409,7 +410,7 @@ export class Prober {
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const end = this.#encodePing(outbox.bytes, outbox.top, probe);
-    // News in a packet counts as sent, so do not waste it on a member that probably does not exist.
+    // An update in a packet counts as sent, so do not waste it on a member that probably does not exist.
     const piggyback = unverified.isLikelyFake(probe.slot) ? 0 : SEND.piggyback;
     outbox.commit(end, members.address(probe.slot), piggyback | (this.#outbox.flagsOf(probe.slot) & SEND.extended));
   }

@@ -98,7 +98,7 @@ export class Responder {
     this.#onUnknownPeer = report;
   }
 
-  /** Returns the slot of the member when this was its beat, else -1. */
+  /** Returns the slot of the member when this was its heartbeat, else -1. */
   ping(nowMs: number, record: RecordView, from: Address): number {
     const { members, self, stats } = this.#context;
     if (!record.isNamed(self.name) && record.name.length > 0) {
@@ -247,8 +247,8 @@ export class Responder {
   }
 
   /**
-   * SEND bits for adding news. Only a member that understands rumors gets user broadcasts as rumors; another
-   * one would see each as a new message.
+   * SEND bits for adding updates. Only a member that understands rumors gets user broadcasts as rumors;
+   * another one would see each as a new message.
    */
   #piggyback(name: Uint8Array): number {
     const { members } = this.#context;

@@ -30,7 +30,9 @@ const ITEMS_MIN = 20;
 const CELLS_PER_ITEM = 1.5;
 const CELLS_EXTRA = 50;
 const RANGE_BITS = 8;
-/** Rows in a block of a crowd. The records of a larger block would not stay in the processor's cache. */
+/**
+ * Rows in a block of a list of joins. The records of a larger block would not stay in the processor's cache.
+ */
 const LIST_ROWS = 1024;
 /** A table of up to this many members is hashed in one turn: 5 ms without C++. */
 const HASHED_ROWS = 16_384;
@@ -48,13 +50,13 @@ const DISTRUSTED_MAX = 1024;
 /** A message that is being made. All of them have the same shape, which V8 handles much faster. */
 type Draft = { -readonly [Field in keyof SyncMessage]: SyncMessage[Field] };
 
-/** A crowd that several members are told of. */
+/** A list of joins that is sent to several members. */
 export interface Announcement {
   readonly key: Uint32Array;
   readonly salt: number;
   readonly batch: Uint32Array;
   /**
-   * The first message of each exchange: a description of our table, and the rows of the crowd. By
+   * The first message of each exchange: a description of our table, and the rows of the join burst. By
    * SYNC_VERSION; each is written when the first exchange in that version begins.
    */
   readonly openings: Map<number, Uint8Array>;
@@ -173,7 +175,8 @@ export class DeltaSync {
   }
 
   /**
-   * Prepares to tell several members of the crowd in these slots. It is written only once for all of them.
+   * Prepares to tell several members of the join burst in these slots. It is written only once for all of
+   * them.
    */
   announcement(batch: Uint32Array): Announcement {
     return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };

@@ -27,7 +27,7 @@ const TURN_POINTS = 1000;
 const OWN_TURN_POINTS = 5000;
 /** Cost of reading a node state, and of writing it into the table. */
 const NODE_POINTS = 0.5;
-/** Cost of the consequences of a change: an event, and news to pass on. */
+/** Cost of the consequences of a change: an event, and updates to pass on. */
 const CHANGE_POINTS = 6;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;
@@ -82,7 +82,7 @@ interface Job {
  * Merges node states. First it reads all of them without applying anything (bytes, versions of protocol §16,
  * merge filter). Then it applies them one after the other. A large list takes several turns, with other work
  * between them, so a node that learns of ten thousand members still answers probes. In the meantime a packet
- * may bring newer news. That does no harm: each node state is compared with the table as it is then.
+ * may bring newer updates. That does no harm: each node state is compared with the table as it is then.
  * (memberlist does the same: it locks per node state.)
  */
 export class Merger {

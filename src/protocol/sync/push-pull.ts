@@ -23,22 +23,22 @@ const NO_BYTES = new Uint8Array(0);
 /** Replaces the protocol period when there are no probes. */
 const EARLY_PERIOD_MS = 1000;
 /**
- * Number of additional exchanges after a crowd of joins or failures: about 2, 6 and 14 periods later, if none
- * of them brings news.
+ * Number of additional exchanges after a join burst or mass failure: about 2, 6 and 14 periods later, if none
+ * of them brings updates.
  */
 const REPAIR_EXCHANGES = 3;
 /**
- * Number of failed exchanges after a crowd that are repeated at once. When half of the members are gone, one
- * member in a thousand needs more.
+ * Number of failed exchanges after a join burst that are repeated at once. When half of the members are gone,
+ * one member in a thousand needs more.
  */
 const RETRIES = 10;
 /** While timers are late, such an exchange is postponed at most this often. */
 const SHED_MAX = 10;
-/** While we wait for the list of a crowd, an exchange is postponed by one to two times this, ms. */
+/** While we wait for the list of a join burst, an exchange is postponed by one to two times this, ms. */
 const AWAITED_MS = 5000;
 /** The first exchange after the loss of such a list comes after one to two times this, ms. */
 const LIST_LOST_MS = 2000;
-/** Members with these bits in their extension word wait for the list of a crowd. */
+/** Members with these bits in their extension word wait for the list of a join burst. */
 const READS_LISTS = EXT.fast | EXT.deltaSync;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
@@ -62,7 +62,7 @@ export class PushPull {
   #earlyStep = 0;
   #earlyToken = 0;
   #earlyAtMs = 0;
-  /** Number of early exchanges that take place even if the previous one failed or brought no news. */
+  /** Number of early exchanges that take place even if the previous one failed or brought no updates. */
   #forcedExchanges = 0;
   /** How many failed exchanges may still be repeated at once. */
   #retriesLeft = 0;
@@ -105,7 +105,7 @@ export class PushPull {
   /** Exchanges state with one random member. */
   tick(nowMs: number): void {
     this.#tickToken = this.#context.timers.schedule(nowMs + this.#intervalMs(), TIMER.pushPullTick, 0);
-    // An exchange is planned for the time after the crowd.
+    // An exchange is planned for the time after the join burst.
     if (this.#earlyToken !== 0 && this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#exchangeWithAnyone(nowMs, () => {});
   }
@@ -118,7 +118,7 @@ export class PushPull {
     if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
-  /** An exchange after a join or a crowd. `lateMs` is how late the timer fired. */
+  /** An exchange after a join, a join burst or a mass failure. `lateMs` is how late the timer fired. */
   earlyTick(nowMs: number, lateMs: number): void {
     if (this.#context.joinBurst.phase(nowMs) === BURST.listAwaited) {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
@@ -143,7 +143,7 @@ export class PushPull {
       if (error !== undefined) {
         if (!isInsisting) return;
         if (this.#retriesLeft === 0) {
-          // Everybody may be busy with the crowd, so take more and more time.
+          // Everybody may be busy with the same burst, so take more and more time.
           if (this.#forcedExchanges > 0) return;
           this.#forcedExchanges = 1;
           this.#scheduleEarly(atMs);
@@ -175,7 +175,7 @@ export class PushPull {
   }
 
   /**
-   * Plans exchanges after a crowd of joins or failures. The first comes after one to two times `delayMs`, so
+   * Plans exchanges after a join burst or mass failure. The first comes after one to two times `delayMs`, so
    * that not all members begin at once. Some more follow at growing distances.
    */
   planRepairExchanges(nowMs: number, delayMs: number, count = REPAIR_EXCHANGES): void {
@@ -183,8 +183,8 @@ export class PushPull {
     this.#forcedExchanges = count;
     this.#retriesLeft = count < REPAIR_EXCHANGES ? 0 : RETRIES;
     const spreadMs = delayMs + this.#context.prng.below(delayMs);
-    // Crowds can follow each other. Do not postpone an exchange that is already planned, or it would never
-    // take place. Fewer exchanges are enough for whoever has just been told of a crowd, and later.
+    // Join bursts can follow each other. Do not postpone an exchange that is already planned, or it would
+    // never take place. Fewer exchanges are enough for whoever has just been told of a join burst, and later.
     const isDueSooner = count === REPAIR_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
@@ -194,7 +194,7 @@ export class PushPull {
     this.planRepairExchanges(nowMs, LIST_LOST_MS);
   }
 
-  /** Plans one exchange for the time after a crowd of which a list has told us. */
+  /** Plans one exchange for the time after a join burst of which a list has told us. */
   planAfterList(nowMs: number): void {
     // It must come before the regular one, which is skipped meanwhile.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
@@ -217,7 +217,7 @@ export class PushPull {
   #exchangeWithAnyone(nowMs: number, report: ExchangeReport): void {
     const { kernels, prng, members, scope, unverified } = this.#context;
     const { table } = kernels;
-    // Now and then somebody asks a member of any zone. So news crosses even if all relays are liars.
+    // Now and then somebody asks a member of any zone. So updates cross even if all relays are liars.
     const isRemote = scope.isPart && prng.unit() * scope.memberCount < 1;
     const from = isRemote ? table : scope;
     if (!members.hasCompany || from.sample(nowMs, 1, PICK.alive | unverified.pick, 0, -1) === 0) return;
@@ -226,8 +226,8 @@ export class PushPull {
   }
 
   /**
-   * Returns a function that exchanges state with a member. It begins with the rows of this crowd, which the
-   * member probably lacks. They are written only once.
+   * Returns a function that exchanges state with a member. It begins with the rows of this join burst, which
+   * the member probably lacks. They are written only once.
    */
   listSender(crowd: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
     const announcement = this.#sync.announcement(crowd);
@@ -316,8 +316,8 @@ export class PushPull {
   }
 
   /**
-   * A newcomer that joins during a crowd gets that crowd later, in one list (protocol §24.5). Whoever has a
-   * name that we know gets everything, because it has to see what we know of that name.
+   * A newcomer that joins during a join burst gets the other joiners later, in one list (protocol §24.5).
+   * Whoever has a name that we know gets everything, because it has to see what we know of that name.
    */
   #stateFor(message: Uint8Array, head: PushPullHead): WantedState {
     if (!head.join) return 'exchange';

@@ -14,13 +14,14 @@ import { BLOCK_ROWS, encodeBlock, readBlock } from './row-blocks.ts';
 
 /**
  * If we missed only a few rows, others may have missed them too, so we pass them on. Above this number the
- * news is on its way to everybody anyway.
+ * update is on its way to everybody anyway.
  */
 const FEW_ROWS = 32;
 /** Rows per call of the kernel. */
 const MERGE_ROWS = 64;
 /**
- * Most changes of the table in one turn. Each causes an event and news to pass on, about 16 us without C++.
+ * Most changes of the table in one turn. Each causes an event and updates to pass on, about 16 us without
+ * C++.
  */
 const TURN_CHANGES = 256;
 /** What a row costs that has no consequences of its own, in changes. */
@@ -92,7 +93,7 @@ export class SyncRows {
     const heard: number[] = [];
     const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
     if (problem === undefined) {
-      // A relay passes on all rows, because our zone may have no other source of news about other zones.
+      // A relay passes on all rows, because our zone may have no other source of updates about other zones.
       const { joinBurst, scope, timers } = this.#context;
       const isBulk =
         (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched || joinBurst.STAGE1(timers.nowMs)) &&
@@ -172,7 +173,7 @@ export class SyncRows {
 
   /**
    * Members of other zones cannot defend themselves in time, so a list of members does not make us suspect
-   * them. But when we know the sender, it can tell us the verdict of their zone.
+   * them. But when we know the sender, it can tell us the dead declaration of their zone.
    */
   #acceptDeath({ name, number, status }: RecordView, from: number): void {
     const { members, scope, timers } = this.#context;
@@ -220,7 +221,7 @@ export class SyncRows {
     const known = members.status(slot);
     const isSameIncarnation = record.number === members.incarnation(slot);
     // From a push/pull, a dead member only becomes suspected here (protocol §7.6). If both sides know a
-    // member as gone, neither has news.
+    // member as gone, neither has anything new.
     if (said > STATUS.suspect && known !== STATUS.alive && (known !== STATUS.suspect || isSameIncarnation))
       return false;
     const isSameExt = said !== STATUS.alive || record.ext === members.ext(slot);

@@ -16,7 +16,7 @@ export interface Scope {
   readonly aliveCount: number;
   /**
    * True when the others in our scope learn about members outside of it only from us and a few others. Then
-   * we pass on their news like our own.
+   * we pass on their updates like our own.
    */
   readonly isRelay: boolean;
   has(slot: number): boolean;
@@ -35,7 +35,7 @@ export interface Scope {
   reset(): void;
 }
 
-/** Most other zones that we tell of news. Anybody can invent zones. */
+/** Most other zones that we tell of updates. Anybody can invent zones. */
 export const ZONES_MAX = 64;
 
 /** The scope of a member that has a zone. */

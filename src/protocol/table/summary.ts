@@ -10,8 +10,8 @@ interface Table {
 }
 
 /**
- * Keeps a result that is calculated from the whole member table. Strangers can make us need it with every
- * message, so it must not be calculated each time.
+ * Keeps a result that is calculated from the whole member table. Unknown senders can make us need it with
+ * every message, so it must not be calculated each time.
  */
 export class Summary<T> {
   readonly #table: Table;

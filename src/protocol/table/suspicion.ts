@@ -44,7 +44,7 @@ export class Suspicion {
   outcome: SuspicionOutcome = 'waiting';
   endMs = 0;
   endedBy: string | undefined;
-  /** The deadline was postponed once because this process had stood still (protocol §12.3). */
+  /** The deadline was postponed once because this process was paused (protocol §12.3). */
   isPostponed = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;

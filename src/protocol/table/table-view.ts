@@ -313,7 +313,7 @@ export class TableView {
 
   /**
    * The first slot from `from` on whose address ends with the same bytes in its IP and its port; -1 when
-   * there is none. The loop makes no calls, because each packet of a stranger may need it.
+   * there is none. The loop makes no calls, because each packet of an unverified member may need it.
    */
   #nextLike(from: number, { ip, port }: Address): number {
     const { profiles, table } = this.#kernels;
@@ -373,7 +373,7 @@ export class TableView {
 
   /**
    * The slot of the only member with this IP, -1 when several have it. A search is ten times cheaper than
-   * making the map, but strangers may ask for any number of them.
+   * making the map, but unverified members may ask for any number of them.
    */
   #slotAtHost(nowMs: number, ip: Uint8Array): number | undefined {
     const key = hostKey(ip, 0, ip.length);

@@ -1,33 +1,35 @@
 import { type EngineKernels, PICK } from '../../kernels/contract.ts';
 import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 
-/** We become wary when this many more probes of strangers fail than succeed. */
+/** We become flooded when this many more probes of unverified members fail than succeed. */
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
-/** There is always room for this many strangers, if the table has room at all. */
+/** There is always room for this many unverified members, if the table has room at all. */
 const ROOM_MIN = 1024;
-/** How many strangers make room for others at a time, and how often, ms. It costs up to 10 ms. */
+/** How many unverified members make room for others at a time, and how often, ms. It costs up to 10 ms. */
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
-/** While we are wary: probes of strangers per protocol period, in addition to the regular probe. */
+/**
+ * While we are flooded: probes of unverified members per protocol period, in addition to the regular probe.
+ */
 export const UNVERIFIED_PER_PERIOD = 16;
 
 /**
- * Strangers are members that others told us of, and that we have never heard ourselves. In a new cluster
- * nearly all members are strangers, and all of them answer. But anybody can tell us of a hundred thousand
- * members that do not exist. Then probes and gossip would go to them, and a real failure would be found only
- * after hours.
+ * Unverified members are members that others told us of, and that we have never heard ourselves. In a new
+ * cluster nearly all members are unverified members, and all of them answer. But anybody can tell us of a
+ * hundred thousand members that do not exist. Then probes and gossip would go to them, and a real failure
+ * would be found only after hours.
  *
- * So when strangers do not answer, we become wary. Then regular probes, gossip and exchanges of state use
- * only members that we have heard, and strangers are probed separately. A member that answers is no stranger
- * any more.
+ * So when unverified members do not answer, we become flooded. Then regular probes, gossip and exchanges of
+ * state use only members that we have heard, and unverified members are probed separately. A member that
+ * answers is no unverified member any more.
  */
 export class UnverifiedMembers {
   readonly #kernels: EngineKernels;
-  /** Strangers that did not answer, minus those that did, within limits. */
+  /** Unverified members that did not answer, minus those that did, within limits. */
   #score = 0;
   #isFlooded = false;
-  /** Number of members that we have heard. Counted once a period while we are wary. */
+  /** Number of members that we have heard. Counted once a period while we are flooded. */
   #heard = 0;
   #watch: (() => void) | undefined;
   #evictedMs = Number.NEGATIVE_INFINITY;
@@ -36,28 +38,33 @@ export class UnverifiedMembers {
     this.#kernels = kernels;
   }
 
-  /** `watch` is called when we become wary, and when that ends. */
+  /** `watch` is called when we become flooded, and when that ends. */
   onFlood(watch: () => void): void {
     this.#watch = watch;
   }
 
-  /** True while most strangers do not answer. */
+  /** True while most unverified members do not answer. */
   get isFlooded(): boolean {
     return this.#isFlooded;
   }
 
-  /** A PICK bit for sample(). While we are wary it selects only members that we have heard. */
+  /** A PICK bit for sample(). While we are flooded it selects only members that we have heard. */
   get pick(): number {
     return this.#isFlooded ? PICK.heardFirst : 0;
   }
 
-  /** The number of members for all calculations. While we are wary, at most half of them may be strangers. */
+  /**
+   * The number of members for all calculations. While we are flooded, at most half of them may be unverified
+   * members.
+   */
   get memberCount(): number {
     const count = this.#kernels.table.u32[HEADER.live >>> 2] as number;
     return this.#isFlooded ? Math.min(count, 2 * this.#heard) : count;
   }
 
-  /** The most members that we may know. While we are wary, strangers get a quarter of the room. */
+  /**
+   * The most members that we may know. While we are flooded, unverified members get a quarter of the room.
+   */
   membersMax(configured: number): number {
     if (!this.#isFlooded) return configured;
     return Math.min(configured, this.#heard + Math.max(ROOM_MIN, configured >> 2));
@@ -75,7 +82,7 @@ export class UnverifiedMembers {
     return ((this.#kernels.table.u8[this.#flagsAt(slot)] as number) & (ROW_FLAG.heard | ROW_FLAG.self)) === 0;
   }
 
-  /** A member answered or sent something. It is no stranger any more. */
+  /** A member answered or sent something. It is no unverified member any more. */
   onHeard(slot: number): void {
     const { u8 } = this.#kernels.table;
     const at = this.#flagsAt(slot);
@@ -91,7 +98,7 @@ export class UnverifiedMembers {
     u8[at] = (u8[at] as number) | ROW_FLAG.heard;
   }
 
-  /** There was no stranger among some random members. */
+  /** There was no unverified member among some random members. */
   onNoneFound(): void {
     this.#rate(-1);
   }
@@ -102,14 +109,16 @@ export class UnverifiedMembers {
   }
 
   /**
-   * True when strangers may make room for others in a full table. Otherwise nobody could join until they are
-   * forgotten.
+   * True when unverified members may make room for others in a full table. Otherwise nobody could join until
+   * they are forgotten.
    */
   mayEvict(nowMs: number): boolean {
     return this.#isFlooded && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;
   }
 
-  /** Strangers that should go now. Call MemberTable.nextProbe() when they are dead: it removes them. */
+  /**
+   * Unverified members that should go now. Call MemberTable.nextProbe() when they are dead: it removes them.
+   */
   toEvict(nowMs: number): Uint32Array {
     this.#evictedMs = nowMs;
     const { table } = this.#kernels;
@@ -121,13 +130,18 @@ export class UnverifiedMembers {
     return table.u32.slice(first, first + Math.min(count, EVICTED)).filter((slot) => this.isUnverified(slot));
   }
 
-  /** This stranger has just been declared dead. It need not be remembered, so its row can be used again. */
+  /**
+   * This unverified member has just been declared dead. It need not be remembered, so its row can be used
+   * again.
+   */
   forget(slot: number): void {
     const { arena, rowsOffset } = this.#kernels.table;
     new Float64Array(arena)[(rowsOffset + slot * ROW.stride + ROW.statusSinceMs) >>> 3] = -1;
   }
 
-  /** While we are wary, moves the walk of probes past the next strangers. Returns their number. */
+  /**
+   * While we are flooded, moves the walk of probes past the next unverified members. Returns their number.
+   */
   skipLikelyFakes(): number {
     if (!this.#isFlooded) return 0;
     const { orderOffset, u32 } = this.#kernels.table;
@@ -158,7 +172,7 @@ export class UnverifiedMembers {
   #rate(change: number): void {
     this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + change));
     const wasFlooded = this.#isFlooded;
-    // We stay wary until the score is back at 0, so that a real member among the invented ones changes
+    // We stay flooded until the score is back at 0, so that a real member among the invented ones changes
     // nothing.
     this.#isFlooded = this.#score >= FLOOD_FROM || (wasFlooded && this.#score > 0);
     if (this.#isFlooded === wasFlooded) return;
@@ -166,7 +180,7 @@ export class UnverifiedMembers {
     this.#watch?.();
   }
 
-  /** By now the queue is full of news of invented members, before the news of real ones. */
+  /** By now the queue is full of updates of invented members, before those of real ones. */
   #enterFlood(): void {
     this.countHeard();
     const { queue, table } = this.#kernels;

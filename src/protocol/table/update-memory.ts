@@ -8,7 +8,7 @@ const STRIDE = 4;
 const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
 type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
 
-/** The latest news that this member has received, with their times. */
+/** The latest updates that this member has received, with their times. */
 export class UpdateMemory {
   /**
    * These are rings: entry n is at index n modulo UPDATES_KEPT. A change is STRIDE values and no object,
@@ -46,7 +46,7 @@ export class UpdateMemory {
     this.#broadcasts[this.#broadcastCount++ % UPDATES_KEPT] = { kind: 'broadcast', about: from, id, heardMs: nowMs };
   }
 
-  /** All news, the latest first. */
+  /** All updates, the latest first. */
   list(): RecentUpdate[] {
     const news: RecentUpdate[] = [];
     for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - UPDATES_KEPT); n--) {

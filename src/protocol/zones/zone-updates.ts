@@ -5,7 +5,7 @@ import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import type { Zones } from './zones.ts';
 
-/** Pause between two packets to the same relay, ms. News in the meantime is sent together. */
+/** Pause between two packets to the same relay, ms. Updates in the meantime are sent together. */
 const PAUSE_MS = 20;
 /**
  * A relay passes on this many messages in a second, and more for a short time. So a flood in one zone does
@@ -13,18 +13,18 @@ const PAUSE_MS = 20;
  */
 const MESSAGES_PER_SECOND = 200;
 const MESSAGES_AT_ONCE = 2000;
-/** So many relays of each other zone get each piece of news, from different relays of ours. */
+/** So many relays of each other zone get each update, from different relays of ours. */
 const COPIES = 2;
 
 /**
- * Tells the other zones what happens in ours. Each relay does its part: the name of the member that the news
- * is about decides which relays send it, and to whom. A receiver treats it like news of its own.
+ * Tells the other zones what happens in ours. Each relay does its part: the name of the member that the
+ * update is about decides which relays send it, and to whom. A receiver treats it like an update of its own.
  */
 export class ZoneUpdates {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #zones: Zones;
-  /** Waiting news by the slot of its receiver. */
+  /** Waiting updates by the slot of their receiver. */
   readonly #waiting = new Map<number, UpdateBatch>();
   #isPaused = false;
   /** How many messages we may still pass on, at this time. */
@@ -40,7 +40,7 @@ export class ZoneUpdates {
   /** Sends the message bytes[start, end) about a member to the other zones, if that is our part. */
   pass(slot: number, bytes: Uint8Array, start: number, end: number): void {
     const { members, timers } = this.#context;
-    // A suspicion concerns only the member's own zone. News of another zone has come from there.
+    // A suspicion concerns only the member's own zone. An update about another zone has come from there.
     if (bytes[start] === MESSAGE.suspect || !this.#zones.has(slot)) return;
     const ours = this.#zones.relays(this.#zones.own);
     const rank = ours.indexOf(members.selfSlot);
@@ -76,7 +76,7 @@ export class ZoneUpdates {
     return true;
   }
 
-  /** Sends the waiting news, or ends the pause. */
+  /** Sends the waiting updates, or ends the pause. */
   tick(nowMs: number): void {
     this.#isPaused = this.#waiting.size > 0;
     if (!this.#isPaused) return;

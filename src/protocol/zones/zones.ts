@@ -6,7 +6,7 @@ import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
 import type { TableView } from '../table/table-view.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
 
-/** So many members of each zone pass on news to the other zones. */
+/** So many members of each zone pass on updates to the other zones. */
 export const RELAYS = 3;
 
 /** The members of one zone. */

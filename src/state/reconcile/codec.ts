@@ -153,7 +153,7 @@ export class MessageReader {
 
   /**
    * A number of things that need at least `bytesEach` bytes each. It is refused when the message is too short
-   * for them, so a stranger cannot cause a large allocation.
+   * for them, so an unknown sender cannot cause a large allocation.
    */
   count(bytesEach: number): number {
     const count = this.varint();

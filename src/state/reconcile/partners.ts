@@ -1,7 +1,7 @@
 import type { Prng } from '../../util/prng.ts';
 
 /**
- * Chooses the member for the next exchange. Choosing any member with equal chance spreads news fastest.
+ * Chooses the member for the next exchange. Choosing any member with equal chance spreads updates fastest.
  * Choosing near members more often reduces long-distance traffic (Demers et al. 1987, §3). There are two
  * forms. One is proportional to distance^-a, which suits places that are evenly spread along lines. The other
  * uses Q(d), the number of candidates within distance d. It suits any layout, and is what the authors used.

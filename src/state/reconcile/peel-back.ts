@@ -48,9 +48,9 @@ export interface PeelBackOptions extends ConversationOptions {
 
 /**
  * "Peel back and rumor" (Demers et al. 1987, §1.5). It exchanges checksums and records until the checksums
- * are equal, the records with the most recent news first. This is cheap when all differences are recent, and
- * it needs neither versions nor trees. When an old record differs, it sends everything that is more recent. A
- * record that is news for somebody moves to the front of that store's list, so the others move back.
+ * are equal, the records with the most recent updates first. This is cheap when all differences are recent,
+ * and it needs neither versions nor trees. When an old record differs, it sends everything that is more
+ * recent. A record that is new for somebody moves to the front of that store's list, so the others move back.
  */
 export class PeelBackConversation implements Conversation {
   needsFull = false;

@@ -87,7 +87,7 @@ export interface WriteName {
 
 /** The result of applying entries. The four numbers add up to the number of entries. */
 export interface ApplyResult {
-  /** Accepted: they were news. */
+  /** Accepted: they were new. */
   readonly applied: number;
   /** Already known, or replaced by a newer record. */
   readonly stale: number;
@@ -110,7 +110,7 @@ export interface ApplyResult {
 export interface ReconcileStore {
   readonly index: HashIndexView;
   readonly log: WriterLogView;
-  /** Records in the order in which they were news here. Needed by peel-back and checksum-first. */
+  /** Records in the order in which they were new here. Needed by peel-back and checksum-first. */
   readonly recent?: RecentView;
   /** The record in a slot that an index has returned. */
   read(slot: number): StateEntry;
@@ -177,7 +177,7 @@ export interface WriterLogView {
   visitAfter(writer: string, after: number, visit: (sequence: number, slot: number) => boolean): void;
 }
 
-/** Slots in the order in which they were news here. */
+/** Slots in the order in which they were new here. */
 export interface RecentView {
   /** Stamp of the newest change. The next one is larger. */
   readonly stamp: number;

@@ -3,8 +3,8 @@ const PAGE_MASK = (1 << PAGE_BITS) - 1;
 const CAPACITY_MIN = 64;
 
 /**
- * Slots in the order in which they were last news here, newest first: the activity list of "peel back and
- * rumor" (Demers et al. §1.5). A record that is news for anybody moves to the front. So a difference between
+ * Slots in the order in which they were last new here, newest first: the activity list of "peel back and
+ * rumor" (Demers et al. §1.5). A record that is new for anybody moves to the front. So a difference between
  * two stores is usually found near the front.
  *
  * New places are added at the end of an array. The old place of a slot stays empty until the array is full.

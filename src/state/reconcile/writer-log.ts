@@ -163,7 +163,7 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Forgets a writer without records; returns false when it has some. Afterwards all its writes are news
+   * Forgets a writer without records; returns false when it has some. Afterwards all its writes are new
    * again.
    */
   forget(name: string): boolean {

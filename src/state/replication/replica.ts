@@ -212,7 +212,7 @@ export class Replica {
     if (this.#abroad.size > 0 && nodeOf(this.store.read(slot).writer) === this.store.node)
       for (const { rumors } of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2 || this.rumors.add(slot, times)) return;
-    // There is more news than rumors can carry. Then comparing is cheaper.
+    // There are more updates than rumors can carry. Then comparing is cheaper.
     this.#exchangeSoon();
   }
 

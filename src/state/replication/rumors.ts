@@ -33,7 +33,7 @@ export interface RecordName {
 export class Rumors {
   readonly #store: MapStore;
   #hot: Hot[] = [];
-  /** Entries of #hot by slot, so that newer news replaces older news. */
+  /** Entries of #hot by slot, so that a newer update replaces an older one. */
   readonly #slots = new Map<number, Hot>();
   /** Records that were left out because too many were waiting. */
   dropped = 0;

@@ -519,7 +519,7 @@ export class MapStore implements ReconcileStore {
 
   // For snapshots
 
-  /** True when a record of a snapshot is news here: it was neither replaced nor deleted. */
+  /** True when a record of a snapshot is new here: it was neither replaced nor deleted. */
   lacks(entry: StateEntry, key: RecordKey): boolean {
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return false;
     const slot = this.table.find(entry.key);

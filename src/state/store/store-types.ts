@@ -56,7 +56,7 @@ export interface StoreOptions {
   readonly conflicted?: (conflict: StoreConflict) => void;
   /** Called when a record was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (node: string, aheadMs: number) => void;
-  /** Called when a record was accepted that may be news for others. */
+  /** Called when a record was accepted that may be new for others. */
   readonly fresh?: (slot: number) => void;
   /** The same with the record itself, for checkers. */
   readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
