@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { KERNEL_ID } from '../src/kernels/layout.ts';
 import { ERROR_CODES } from '../src/util/errors.ts';
+import { orderComplaints } from './house/order.ts';
 import {
   COMMENT_WIDTH,
   commentComplaints,
@@ -40,14 +41,20 @@ function sources(): string[] {
 }
 
 const paths = sources();
+const src = paths.filter((path) => path.startsWith('src/'));
 /** The rules and their samples name what they forbid. */
 const namesForbidden = (path: string): boolean => path.startsWith('test/house/') || path === 'test/tidy.test.ts';
 
 describe('the source tree', () => {
   test('every import goes in a direction that the architecture allows', () => {
-    const src = paths.filter((path) => path.startsWith('src/'));
     expect(src.length).toBeGreaterThan(20);
     expect(src.flatMap((path) => importComplaints(path, read(path)))).toEqual([]);
+  });
+
+  test('SWIM imports nothing of the fast profile or the zones', () => {
+    expect(src.flatMap((path) => orderComplaints(path, read(path)))).toEqual([]);
+    expect(orderComplaints('src/protocol/probe/x.ts', "import type { A } from '../fast/a.ts';")).toHaveLength(1);
+    expect(orderComplaints('src/protocol/fast/x.ts', "import { a } from '../probe/a.ts';")).toEqual([]);
   });
 
   test('no file has a word that its room forbids', () => {

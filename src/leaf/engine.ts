@@ -1,13 +1,12 @@
 import { idOf } from '../layers/broadcast/id.ts';
 import {
-  encodeLetter,
-  Fields,
+  encodeFrame,
+  FRAME,
   LEAF_MESSAGE,
-  LETTER,
   type LeafMessage,
   OUTCOME,
+  parseFrame,
   parseLeafMessage,
-  parseLetter,
   REFUSED,
   words,
 } from '../layers/leaves/message.ts';
@@ -16,6 +15,7 @@ import { UPDATES_MAX } from '../layers/leaves/update-log.ts';
 import { SeenSet } from '../protocol/gossip/seen-set.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
+import { ByteReader } from '../wire/binary.ts';
 import type { PacketSeal } from '../wire/packet.ts';
 import { CoreLink } from './link.ts';
 import { Neighbours, PAYLOAD_BYTES_MAX, PEER, placesOf } from './neighbours.ts';
@@ -67,7 +67,7 @@ export interface LeafPort {
 export type LeafAnswerer = (isDone: boolean, data: Uint8Array | undefined) => void;
 
 interface Request {
-  readonly letter: Uint8Array;
+  readonly frame: Uint8Array;
   readonly endMs: number;
   readonly done: LeafAnswerer;
   /** The core member that has it. */
@@ -247,10 +247,10 @@ export class LeafEngine {
     const link = this.#links.find(({ session }) => session === home);
     if (this.#requests.size >= REQUESTS_MAX || (home !== undefined && !link)) return false;
     const question = ++this.#lastRequest;
-    const letter = encodeLetter(type, question, ...fields);
-    const request: Request = { letter, endMs: nowMs + timeoutMs, done, link, isBound: home !== undefined };
+    const frame = encodeFrame(type, question, ...fields);
+    const request: Request = { frame, endMs: nowMs + timeoutMs, done, link, isBound: home !== undefined };
     this.#requests.set(question, request);
-    if (link) link.channel.post(nowMs, letter);
+    if (link) link.channel.post(nowMs, frame);
     else this.#hand(nowMs, request);
     return true;
   }
@@ -265,7 +265,7 @@ export class LeafEngine {
       done(isSent, isSent ? words(0, 0, 0) : bytesOf(TOO_LARGE));
       return true;
     }
-    return this.request(nowMs, LETTER.broadcast, [words(this.#life, count), data], timeoutMs, done);
+    return this.request(nowMs, FRAME.broadcast, [words(this.#life, count), data], timeoutMs, done);
   }
 
   /** Tells the core members that the leaf goes. */
@@ -296,7 +296,7 @@ export class LeafEngine {
   /** Returns false when the message makes no sense, or comes from the wrong node. */
   #open(nowMs: number, from: Address, body: Uint8Array): boolean {
     if (body[0] === PEER.partial) return this.#neighbours.receive(nowMs, from, body.subarray(1), this.cores);
-    if (body[0] === PEER.cores) return this.#takeAdvice(nowMs, new Fields(body.subarray(1)));
+    if (body[0] === PEER.cores) return this.#takeAdvice(nowMs, new ByteReader(body.subarray(1)));
     const message = parseLeafMessage(body);
     return message !== undefined && this.#handle(nowMs, from, message);
   }
@@ -338,7 +338,7 @@ export class LeafEngine {
     const link = new CoreLink(nowMs, from, core, message, {
       timeout: this.#timeout,
       send: (to, body) => this.#send(to, body),
-      take: (now, by, letter) => this.#take(now, by, letter),
+      take: (now, by, frame) => this.#take(now, by, frame),
     });
     if (this.#wanted === 0) {
       link.close();
@@ -385,24 +385,24 @@ export class LeafEngine {
 
   #hand(nowMs: number, request: Request): void {
     request.link = this.#links.find(({ isEager }) => isEager);
-    request.link?.channel.post(nowMs, request.letter);
+    request.link?.channel.post(nowMs, request.frame);
   }
 
   #take(nowMs: number, link: CoreLink, bytes: Uint8Array): void {
-    const letter = parseLetter(bytes);
-    if (letter === undefined) return;
-    const { type, question, fields } = letter;
-    if (type === LETTER.answer) {
+    const frame = parseFrame(bytes);
+    if (frame === undefined) return;
+    const { type, question, fields } = frame;
+    if (type === FRAME.answer) {
       const request = this.#requests.get(question);
       this.#requests.delete(question);
-      request?.done(fields.byte() === OUTCOME.done, fields.rest());
-    } else if (type === LETTER.news) {
-      if (this.#seen.add(idOf(fields.word(), fields.word())))
+      request?.done(fields.u8() === OUTCOME.done, fields.rest());
+    } else if (type === FRAME.news) {
+      if (this.#seen.add(idOf(fields.u32(), fields.u32())))
         this.#port.emit({ type: 'message', from: fields.text(), payload: fields.rest(), via: 'broadcast' });
       else this.stats.copies++;
-    } else if (type === LETTER.message)
+    } else if (type === FRAME.message)
       this.#port.emit({ type: 'message', from: fields.text(), payload: fields.rest(), via: 'stream' });
-    else if (type === LETTER.places) this.#learn(nowMs, link, fields);
+    else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }
 
   /** Without core members, leaves keep together. */
@@ -418,7 +418,7 @@ export class LeafEngine {
   }
 
   /** Another leaf says where core members are. */
-  #takeAdvice(nowMs: number, fields: Fields): boolean {
+  #takeAdvice(nowMs: number, fields: ByteReader): boolean {
     const places = placesOf(fields);
     if (this.#links.length > 0 || places.length === 0 || !this.#neighbours.takesAdvice(nowMs)) return false;
     this.#search.places = places;
@@ -427,7 +427,7 @@ export class LeafEngine {
   }
 
   /** A core member tells us others, in the order in which our name prefers them. */
-  #learn(nowMs: number, link: CoreLink, fields: Fields): void {
+  #learn(nowMs: number, link: CoreLink, fields: ByteReader): void {
     const places = placesOf(fields);
     if (places.length === 0) return;
     this.#search.places = places;
@@ -454,7 +454,7 @@ export class LeafEngine {
         const id = ids.subarray(at, at + 8);
         if (!this.#seen.has(String.fromCharCode(...id))) missing.push(id);
       }
-      if (missing.length > 0) link.channel.post(nowMs, encodeLetter(LETTER.want, 0, ...missing));
+      if (missing.length > 0) link.channel.post(nowMs, encodeFrame(FRAME.want, 0, ...missing));
     }
   }
 

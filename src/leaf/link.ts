@@ -23,12 +23,12 @@ const MORE_MS = 100;
 /** The list of other core members is renewed after so many heartbeats. */
 const PLACES_HEARTBEATS = 30;
 /** Longest frame to a leaf: the longest broadcast, and its header. */
-const LETTER_BYTES_MAX = 17 * 1024 * 1024;
+const FRAME_BYTES_MAX = 17 * 1024 * 1024;
 
 export interface LinkPort {
   readonly timeout: RetransmitTimeout;
   send(to: Address, body: Uint8Array): void;
-  take(nowMs: number, link: CoreLink, letter: Uint8Array): void;
+  take(nowMs: number, link: CoreLink, frame: Uint8Array): void;
 }
 
 /** A leaf's connection to one of its core members. */
@@ -62,9 +62,9 @@ export class CoreLink {
     this.#heartbeatMs = nowMs;
     this.channel = new Channel(
       this.session,
-      { send: (body) => port.send(address, body), take: (now, letter) => port.take(now, this, letter) },
+      { send: (body) => port.send(address, body), take: (now, frame) => port.take(now, this, frame) },
       port.timeout,
-      LETTER_BYTES_MAX,
+      FRAME_BYTES_MAX,
     );
   }
 

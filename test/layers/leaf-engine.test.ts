@@ -1,10 +1,10 @@
 // The state machine of a leaf, against core members that the test plays.
 import { describe, expect, it } from 'vitest';
 import {
+  encodeFrame,
   encodeLeafMessage,
-  encodeLetter,
+  FRAME,
   LEAF_MESSAGE,
-  LETTER,
   parseLeafMessage,
 } from '../../src/layers/leaves/message.ts';
 import { LeafEngine, type LeafEvent } from '../../src/leaf/engine.ts';
@@ -73,8 +73,8 @@ class Stage {
     this.say(host, LEAF_MESSAGE.welcome, 100 + host, [0]);
     this.until(this.nowMs);
     const bytes = places.flatMap((place) => [4, ...at(place).ip, 7946 & 255, 7946 >> 8]);
-    const letter = encodeLetter(LETTER.places, 0, Uint8Array.from(bytes));
-    this.say(host, LEAF_MESSAGE.part, 100 + host, [1, 1 << 16], letter);
+    const frame = encodeFrame(FRAME.places, 0, Uint8Array.from(bytes));
+    this.say(host, LEAF_MESSAGE.part, 100 + host, [1, 1 << 16], frame);
     this.say(host, LEAF_MESSAGE.pulse, 100 + host, [0]);
   }
 }

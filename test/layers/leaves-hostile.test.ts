@@ -1,12 +1,12 @@
 // What strangers can do to core members and leaves with the messages of the layer `leaves`.
 import { describe, expect, it } from 'vitest';
 import { ATTACHED_LEAVES_MAX, LEASE_MS } from '../../src/layers/leaves/attached-leaves.ts';
-import { Channel, LETTERS_MAX } from '../../src/layers/leaves/channel.ts';
+import { Channel, FRAMES_MAX } from '../../src/layers/leaves/channel.ts';
 import {
+  encodeFrame,
   encodeLeafMessage,
-  encodeLetter,
+  FRAME,
   LEAF_MESSAGE,
-  LETTER,
   parseLeafMessage,
 } from '../../src/layers/leaves/message.ts';
 import { RetransmitTimeout } from '../../src/layers/leaves/retransmit-timeout.ts';
@@ -158,10 +158,10 @@ describe('letters', () => {
   it('are given up when nobody acknowledges them', () => {
     const outcomes: boolean[] = [];
     const channel = new Channel(1, { send: () => {}, take: () => {} }, new RetransmitTimeout(), 70_000);
-    for (let i = 0; i < LETTERS_MAX; i++)
-      channel.post(0, encodeLetter(LETTER.find, i), (isThere) => outcomes.push(isThere));
+    for (let i = 0; i < FRAMES_MAX; i++)
+      channel.post(0, encodeFrame(FRAME.find, i), (isThere) => outcomes.push(isThere));
     for (let now = 0; Number.isFinite(channel.dueMs); now = channel.dueMs) channel.tick(now);
-    expect(outcomes).toEqual(Array(LETTERS_MAX).fill(false));
+    expect(outcomes).toEqual(Array(FRAMES_MAX).fill(false));
   });
 
   it('of broadcasts are kept up to a number, a size and an age', () => {

@@ -1,6 +1,6 @@
 // Leaves in virtual time: they attach to core members, get every broadcast, and are found by name.
 import { describe, expect, it } from 'vitest';
-import { LETTER, textField } from '../../src/layers/leaves/message.ts';
+import { FRAME, textField } from '../../src/layers/leaves/message.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type SimLeaf, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -150,7 +150,7 @@ function broadcast(sim: Simulation, node: string, text: string): void {
 }
 
 function send(leaf: SimLeaf, to: string, text: string): void {
-  leaf.act((engine, now) => engine.request(now, LETTER.send, [textField(to), bytesOf(text)], 5000, () => {}));
+  leaf.act((engine, now) => engine.request(now, FRAME.send, [textField(to), bytesOf(text)], 5000, () => {}));
 }
 
 describe('leaves without a core member', () => {

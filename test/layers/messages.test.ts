@@ -1,7 +1,7 @@
 // Messages of programs between hearsay members (docs/internals/wire.md §13). If an observer records a message
 // and sends it again, it is dropped.
 import { describe, expect, it } from 'vitest';
-import { encodeLetter, LETTER } from '../../src/layers/messages/envelope.ts';
+import { ENVELOPE, encodeEnvelope } from '../../src/layers/messages/envelope.ts';
 import { messages } from '../../src/layers/messages/messages.ts';
 import { HELD_ENVELOPES_MAX } from '../../src/layers/messages/senders.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
@@ -180,11 +180,11 @@ describe('messages of unknown senders', () => {
   it('messages of unknown senders take limited room and are given up after ten seconds', () => {
     const observed = new Observed(2, { tuning: { keyring: undefined } });
     const { sim } = observed;
-    const letter = (from: string, id: number): Uint8Array => {
-      const body = encodeLetter({ kind: LETTER.message, id, sentMs: 1, to: 'n1', from, data: bytesOf('x') });
+    const envelope = (from: string, id: number): Uint8Array => {
+      const body = encodeEnvelope({ kind: ENVELOPE.message, id, sentMs: 1, to: 'n1', from, data: bytesOf('x') });
       return concatBytes([Uint8Array.of(MESSAGE.layer, messages.id), body]);
     };
-    const packets = Array.from({ length: HELD_ENVELOPES_MAX + 100 }, (_, i) => letter(`made up ${i}`, i));
+    const packets = Array.from({ length: HELD_ENVELOPES_MAX + 100 }, (_, i) => envelope(`made up ${i}`, i));
     for (const bytes of packets) sim.act('n1', (engine, now) => engine.handlePacket(now, OBSERVER, bytes));
     expect(refused(observed, 'n1')).toBe(100);
     sim.run(11_000);

@@ -7,17 +7,17 @@ import { describe, expect, it } from 'vitest';
 import { AVERAGE_KIND, encodeAverage, parseAverage } from '../../src/layers/averaging/average-message.ts';
 import { encodeCoordinate, parseCoordinate } from '../../src/layers/coordinates/coordinate-message.ts';
 import {
-  encodeLetter as encodeLeafLetter,
+  encodeFrame,
   encodeLeafMessage,
+  FRAME,
   HEARTBEAT,
-  LETTER as LEAF_LETTER,
   LEAF_MESSAGE,
-  parseLetter as parseLeafLetter,
+  parseFrame,
   parseLeafMessage,
   textField,
   words,
 } from '../../src/layers/leaves/message.ts';
-import { encodeLetter, LETTER, parseLetter } from '../../src/layers/messages/envelope.ts';
+import { ENVELOPE, encodeEnvelope, parseEnvelope } from '../../src/layers/messages/envelope.ts';
 import { Replicator } from '../../src/state/replicator.ts';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
@@ -127,10 +127,12 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
   'tag of a sender': senderTag(0x01020304, bytesOf('web-1')),
   'averaging: push': encodeAverage(AVERAGE),
   'coordinate on an ack': encodeCoordinate(COORDINATE),
-  ...Object.fromEntries(Object.entries(LETTER).map(([name, kind]) => [`letter: ${name}`, encodeLetter(letter(kind))])),
+  ...Object.fromEntries(
+    Object.entries(ENVELOPE).map(([name, kind]) => [`letter: ${name}`, encodeEnvelope(letter(kind))]),
+  ),
   'leaf: hello': encodeLeafMessage(LEAF_MESSAGE.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
   'leaf: beat': encodeLeafMessage(LEAF_MESSAGE.beat, 2 ** 40 + 1, [5, HEARTBEAT.eager | HEARTBEAT.ids]),
-  'leaf: letter': encodeLeafLetter(LEAF_LETTER.news, 0, words(6, 7), textField('a'), bytesOf('hello')),
+  'leaf: letter': encodeFrame(FRAME.news, 0, words(6, 7), textField('a'), bytesOf('hello')),
   ...Object.fromEntries(
     mapMessages()
       .flatMap((bytes) => (bytes[0] === 0 ? [] : [bytes]))
@@ -156,13 +158,13 @@ describe('the settled wire format', () => {
     expect(decodeSync(bytesIn('delta push-pull'), 1000, 1000)).toMatchObject({ items: 300, wants: SYNC.wants });
     expect(parseAverage(bytesIn('averaging: push'))).toEqual(AVERAGE);
     expect(parseCoordinate(bytesIn('coordinate on an ack'))).toEqual(COORDINATE);
-    for (const [name, kind] of Object.entries(LETTER))
-      expect(parseLetter(bytesIn(`letter: ${name}`))).toEqual(letter(kind));
+    for (const [name, kind] of Object.entries(ENVELOPE))
+      expect(parseEnvelope(bytesIn(`letter: ${name}`))).toEqual(letter(kind));
     const hello = parseLeafMessage(bytesIn('leaf: hello'));
     expect([hello?.kind, hello?.number, hello?.word(2), hello?.after(3)]).toEqual([0, 2 ** 40 + 1, 4, bytesOf('leaf')]);
     expect(parseLeafMessage(bytesIn('leaf: beat'))?.word(1)).toBe(3);
-    const news = parseLeafLetter(bytesIn('leaf: letter'))?.fields;
-    expect([news?.word(), news?.word(), news?.text(), news?.rest()]).toEqual([6, 7, 'a', bytesOf('hello')]);
+    const news = parseFrame(bytesIn('leaf: letter'))?.fields;
+    expect([news?.u32(), news?.u32(), news?.text(), news?.rest()]).toEqual([6, 7, 'a', bytesOf('hello')]);
     expect(bytesIn('message of a layer')[0]).toBe(MESSAGE.layer);
   });
 

@@ -1,12 +1,12 @@
 import { EventEmitter } from 'node:events';
-import { Fields, LETTER, textField } from '../../layers/leaves/message.ts';
-import type { LeafAnswerer, LeafEvent, LeafStats } from '../../leaf/engine.ts';
-import { LeafEngine } from '../../leaf/engine.ts';
+import { FRAME, textField } from '../../layers/leaves/message.ts';
+import { type LeafAnswerer, LeafEngine, type LeafEvent, type LeafStats } from '../../leaf/engine.ts';
 import { DgramSocket } from '../../transport/udp-dgram.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { ERROR_CODES, HearsayError } from '../../util/errors.ts';
 import { MS } from '../../util/options.ts';
+import { ByteReader } from '../../wire/binary.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
@@ -74,7 +74,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   /** Ends the wait of start(). */
   #endStart: () => void = () => {};
   readonly #offers = new LeafOffers(
-    (home, question) => this.#request(LETTER.ask, [encodeMixed(question)], home),
+    (home, question) => this.#request(FRAME.ask, [encodeMixed(question)], home),
     () => this.#engine.homes,
   );
   readonly #resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
@@ -160,8 +160,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   async broadcast(data: Uint8Array | string): Promise<Delivery> {
     const bytes = messageArgument('broadcast', data);
     const answer = await this.#wait((nowMs, done) => this.#engine.broadcast(nowMs, bytes, ANSWER_MS, done));
-    const fields = new Fields(answer);
-    const [delivered, silent, unconfirmed] = [fields.word(), fields.word(), fields.word()];
+    const fields = new ByteReader(answer);
+    const [delivered, silent, unconfirmed] = [fields.u32(), fields.u32(), fields.u32()];
     const silentNames: string[] = [];
     while (!fields.isAtEnd) silentNames.push(fields.text());
     return { delivered, silent, unconfirmed, silentNames };
@@ -173,12 +173,12 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    */
   async send(to: string, data: Uint8Array | string): Promise<void> {
     const name = targetArgument('to', to);
-    await this.#request(LETTER.send, [textField(name), messageArgument('send', data)]);
+    await this.#request(FRAME.send, [textField(name), messageArgument('send', data)]);
   }
 
   /** Names of the core members to which another leaf is attached; empty when there is no such leaf. */
   async find(name: string): Promise<string[]> {
-    const fields = new Fields(await this.#request(LETTER.find, [textField(targetArgument('name', name))]));
+    const fields = new ByteReader(await this.#request(FRAME.find, [textField(targetArgument('name', name))]));
     const cores: string[] = [];
     while (!fields.isAtEnd) cores.push(fields.text());
     return cores;
@@ -244,7 +244,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   }
 
   readonly #askCore: AskCore = (question, data = new Uint8Array(0)) =>
-    this.#request(LETTER.ask, [encodeMixed(question, data)]);
+    this.#request(FRAME.ask, [encodeMixed(question, data)]);
 
   /** Without `home`, any core member may answer. */
   #request(type: number, fields: readonly Uint8Array[], home?: number): Promise<Uint8Array> {

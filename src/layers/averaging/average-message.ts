@@ -1,3 +1,5 @@
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
+
 /**
  * The messages of averaging (docs/internals/wire.md §10); an exchange consists of two:
  *
@@ -29,21 +31,14 @@ export const AVERAGE_ID_BYTES = 8;
 export const AVERAGE_BYTES = 1 + AVERAGE_ID_BYTES + 1 + 8;
 
 export function encodeAverage({ kind, id, cycles, value }: Average): Uint8Array {
-  const out = new Uint8Array(AVERAGE_BYTES);
-  out[0] = kind;
-  out.set(id, 1);
-  out[1 + AVERAGE_ID_BYTES] = cycles;
-  new DataView(out.buffer).setFloat64(2 + AVERAGE_ID_BYTES, value, true);
-  return out;
+  return new ByteWriter(AVERAGE_BYTES).u8(kind).bytes(id).u8(cycles).f64(value).finish();
 }
 
 /** Returns undefined when the message is invalid. */
 export function parseAverage(data: Uint8Array): Average | undefined {
   if (data.length !== AVERAGE_BYTES) return undefined;
-  const kind = data[0] as number;
-  const id = data.subarray(1, 1 + AVERAGE_ID_BYTES);
-  const cycles = data[1 + AVERAGE_ID_BYTES] as number;
-  const value = new DataView(data.buffer, data.byteOffset).getFloat64(2 + AVERAGE_ID_BYTES, true);
+  const input = new ByteReader(data);
+  const [kind, id, cycles, value] = [input.u8(), input.bytes(AVERAGE_ID_BYTES), input.u8(), input.f64()];
   const isInRange = kind === AVERAGE_KIND.push ? value >= 0 && value <= 1 : value >= -0.5 && value <= 0.5;
   if (kind > AVERAGE_KIND.refusal || cycles > CYCLES_MAX || !isInRange) return undefined;
   return { kind, id, cycles, value };

@@ -1,4 +1,5 @@
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /** How the answers of many members become one. */
 export const COMBINE = {
@@ -92,24 +93,14 @@ export function numberOf({ data }: Answer): number {
  * Reads (members u32 | names u8 | length u32 | data | (length u16 | name) ...) ... as far as it makes sense.
  */
 export function answersOf(bytes: Uint8Array): Answer[] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const input = new ByteReader(bytes);
   const answers: Answer[] = [];
-  let at = 0;
-  while (at + HEAD_BYTES <= bytes.length) {
-    const members = view.getUint32(at, true);
-    const count = view.getUint8(at + 4);
-    const dataAt = at + HEAD_BYTES;
-    at = dataAt + view.getUint32(at + 5, true);
-    if (at > bytes.length) break;
-    const data = bytes.subarray(dataAt, at);
+  while (!input.isAtEnd) {
+    const [members, count] = [input.u32(), input.u8()];
+    const data = input.bytes(input.u32());
     const names: string[] = [];
-    while (names.length < count && at + 2 <= bytes.length) {
-      const end = at + 2 + view.getUint16(at, true);
-      if (end > bytes.length) return answers;
-      names.push(textOf(bytes.subarray(at + 2, end)));
-      at = end;
-    }
-    answers.push({ members, names, data });
+    while (names.length < count && input.left >= 2) names.push(input.text());
+    if (input.isWhole) answers.push({ members, names, data });
   }
   return answers;
 }
@@ -137,20 +128,10 @@ function encodeAnswers(answers: readonly Answer[]): Uint8Array {
     length += bytes;
     fitting.push({ answer, names });
   }
-  const out = new Uint8Array(length);
-  const view = new DataView(out.buffer);
-  let end = 0;
+  const out = new ByteWriter(length);
   for (const { answer, names } of fitting) {
-    view.setUint32(end, answer.members, true);
-    view.setUint8(end + 4, names.length);
-    view.setUint32(end + 5, answer.data.length, true);
-    out.set(answer.data, end + HEAD_BYTES);
-    end += HEAD_BYTES + answer.data.length;
-    for (const name of names) {
-      view.setUint16(end, name.length, true);
-      out.set(name, end + 2);
-      end += 2 + name.length;
-    }
+    out.u32(answer.members).u8(names.length).u32(answer.data.length).bytes(answer.data);
+    for (const name of names) out.text(name);
   }
-  return out;
+  return out.finish();
 }

@@ -1,3 +1,4 @@
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { countOf, idOf, lifeOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 
@@ -33,8 +34,8 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
   }
   if (last.size === 0) return undefined;
   const senders = [...last].slice(-SENDERS_MAX);
-  const view = new DataView(new ArrayBuffer(senders.length * ENTRY_BYTES));
-  for (const [i, [life, count]] of senders.entries()) {
+  const out = new ByteWriter(senders.length * ENTRY_BYTES);
+  for (const [life, count] of senders) {
     let before = 0;
     let ageMs = nowMs - (messages.get(idOf(life, count))?.startMs ?? nowMs);
     for (; before < WANTED_MAX; before++) {
@@ -42,12 +43,13 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
       if (earlier === undefined || nowMs - earlier.startMs > AGE_MS_MAX) break;
       ageMs = Math.max(ageMs, nowMs - earlier.startMs);
     }
-    view.setUint32(i * ENTRY_BYTES, life, true);
-    view.setUint32(i * ENTRY_BYTES + 4, count, true);
-    view.setUint8(i * ENTRY_BYTES + 8, before);
-    view.setUint8(i * ENTRY_BYTES + 9, Math.ceil(ageMs / AGE_UNIT_MS));
+    out
+      .u32(life)
+      .u32(count)
+      .u8(before)
+      .u8(Math.ceil(ageMs / AGE_UNIT_MS));
   }
-  return new Uint8Array(view.buffer);
+  return out.finish();
 }
 
 /** A sender's messages on streams may still be on their way for this long after the last one arrived, ms. */
@@ -77,13 +79,12 @@ export class Transfers {
  * Ids of messages that another member has and we lack. What was sent before our start is not meant for us.
  */
 export function missingFrom(nowMs: number, digest: Uint8Array, messages: ReadonlyMap<string, Known>): string[] {
-  const view = new DataView(digest.buffer, digest.byteOffset, digest.length);
+  const input = new ByteReader(digest);
   const missing: string[] = [];
-  for (let at = 0; at + ENTRY_BYTES <= digest.length; at += ENTRY_BYTES) {
-    if (view.getUint8(at + 9) * AGE_UNIT_MS > nowMs) continue;
-    const life = view.getUint32(at, true);
-    const count = view.getUint32(at + 4, true);
-    for (let before = Math.min(WANTED_MAX, view.getUint8(at + 8)); before >= 0; before--) {
+  while (input.left >= ENTRY_BYTES) {
+    const [life, count, earlier, age] = [input.u32(), input.u32(), input.u8(), input.u8()];
+    if (age * AGE_UNIT_MS > nowMs) continue;
+    for (let before = Math.min(WANTED_MAX, earlier); before >= 0; before--) {
       const id = idOf(life, count - before);
       if (!messages.has(id) && missing.length < WANTED_MAX) missing.push(id);
     }

@@ -1,4 +1,5 @@
-import { bytesOf, textOf } from '../../util/bytes.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { countOf, ID_BYTES, idOf, lifeOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
 
@@ -97,23 +98,12 @@ interface Report extends Tally {
 export function encodeMessage(message: Omit<TreeMessage, 'kind'>): Uint8Array {
   const { id, level, attempt, waitMs, timeMs, avoided, place, data } = message;
   const origin = bytesOf(message.origin);
-  const placeAt = HEADER_BYTES + FIELDS_BYTES + 4 * avoided.length;
-  const namesAt = placeAt + (place ? PLACE_BYTES : 0);
-  const view = begin(namesAt + 2 + origin.length + data.length, KIND.message, id, level, attempt);
-  view.setUint8(HEADER_BYTES, flagsOf(message));
-  view.setUint16(HEADER_BYTES + 1, waitMs, true);
-  view.setUint16(HEADER_BYTES + 3, timeMs, true);
-  view.setUint8(HEADER_BYTES + 5, avoided.length);
-  for (const [i, position] of avoided.entries()) view.setUint32(HEADER_BYTES + FIELDS_BYTES + 4 * i, position, true);
-  if (place) {
-    view.setUint32(placeAt, place.before, true);
-    view.setUint16(placeAt + 4, place.agoMs, true);
-  }
-  view.setUint16(namesAt, origin.length, true);
-  const out = new Uint8Array(view.buffer);
-  out.set(origin, namesAt + 2);
-  out.set(data, namesAt + 2 + origin.length);
-  return out;
+  const length = FIELDS_BYTES + 4 * avoided.length + (place ? PLACE_BYTES : 0) + 2 + origin.length + data.length;
+  const out = begin(length, KIND.message, id, level, attempt);
+  out.u8(flagsOf(message)).u16(waitMs).u16(timeMs).u8(avoided.length);
+  for (const position of avoided) out.u32(position);
+  if (place) out.u32(place.before).u16(place.agoMs);
+  return out.text(origin).bytes(data).finish();
 }
 
 function flagsOf({ wantsReport, isQuestion, isPart, place }: Omit<TreeMessage, 'kind'>): number {
@@ -126,94 +116,54 @@ function flagsOf({ wantsReport, isQuestion, isPart, place }: Omit<TreeMessage, '
 }
 
 export function encodeShort(kind: Short['kind'], id: string, level: number, attempt = 0): Uint8Array {
-  return new Uint8Array(begin(HEADER_BYTES, kind, id, level, attempt).buffer);
+  return begin(0, kind, id, level, attempt).finish();
 }
 
 export function encodeReport(id: string, level: number, tally: Tally, attempt = 0): Uint8Array {
   const names = fitting(tally.names.map(bytesOf));
-  const namesAt = HEADER_BYTES + 13;
-  const answerAt = names.reduce((sum, name) => sum + 2 + name.length, namesAt);
-  const view = begin(answerAt + tally.answer.length, KIND.report, id, level, attempt);
-  view.setUint32(HEADER_BYTES, tally.delivered, true);
-  view.setUint32(HEADER_BYTES + 4, tally.unconfirmed, true);
-  view.setUint32(HEADER_BYTES + 8, tally.silent, true);
-  view.setUint8(HEADER_BYTES + 12, names.length);
-  const out = new Uint8Array(view.buffer);
-  let at = namesAt;
-  for (const name of names) {
-    view.setUint16(at, name.length, true);
-    out.set(name, at + 2);
-    at += 2 + name.length;
-  }
-  out.set(tally.answer, answerAt);
-  return out;
+  const length = names.reduce((sum, name) => sum + 2 + name.length, 13 + tally.answer.length);
+  const out = begin(length, KIND.report, id, level, attempt);
+  out.u32(tally.delivered).u32(tally.unconfirmed).u32(tally.silent).u8(names.length);
+  for (const name of names) out.text(name);
+  return out.bytes(tally.answer).finish();
 }
 
 /** Returns undefined when the body is not valid. The data is a view of `body`. */
 export function parse(body: Uint8Array): TreeMessage | Short | Report | undefined {
-  if (body.length < HEADER_BYTES) return undefined;
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
-  const id = idOf(view.getUint32(1, true), view.getUint32(5, true));
-  const level = (body[1 + ID_BYTES] as number) & LEVEL_MASK;
-  const attempt = (body[1 + ID_BYTES] as number) >>> ATTEMPT_SHIFT;
-  switch (body[0]) {
-    case KIND.ack:
-    case KIND.question:
-    case KIND.want:
-      return { kind: body[0], id, level, attempt };
-    case KIND.report:
-      return parseReport(body, view, { id, level, attempt });
-    case KIND.message:
-      return parseMessage(body, view, { id, level, attempt });
-    default:
-      return undefined;
-  }
+  const input = new ByteReader(body);
+  const [kind, id, both] = [input.u8(), idOf(input.u32(), input.u32()), input.u8()];
+  const header = { id, level: both & LEVEL_MASK, attempt: both >>> ATTEMPT_SHIFT };
+  if (!input.isWhole) return undefined;
+  if (kind === KIND.message) return parseMessage(input, header);
+  if (kind === KIND.report) return parseReport(input, header);
+  return kind === KIND.ack || kind === KIND.question || kind === KIND.want ? { kind, ...header } : undefined;
 }
 
-function parseMessage(body: Uint8Array, view: DataView, header: Header): TreeMessage | undefined {
-  const flags = body[HEADER_BYTES] ?? 0;
-  const count = body[HEADER_BYTES + 5] ?? 0;
-  const placeAt = HEADER_BYTES + FIELDS_BYTES + 4 * count;
-  const isOrdered = (flags & FLAG_ORDERED) !== 0;
-  const namesAt = placeAt + (isOrdered ? PLACE_BYTES : 0);
-  if (count > AVOIDED_MAX || body.length < namesAt + 2) return undefined;
-  const dataAt = namesAt + 2 + view.getUint16(namesAt, true);
-  if (body.length < dataAt) return undefined;
-  return {
+function parseMessage(input: ByteReader, header: Header): TreeMessage | undefined {
+  const [flags, waitMs, timeMs, count] = [input.u8(), input.u16(), input.u16(), input.u8()];
+  if (count > AVOIDED_MAX) return undefined;
+  const message: TreeMessage = {
     kind: KIND.message,
     ...header,
     wantsReport: (flags & FLAG_REPORT) !== 0,
     isQuestion: (flags & FLAG_QUESTION) !== 0,
     isPart: (flags & FLAG_PART) !== 0,
-    place: isOrdered ? { before: view.getUint32(placeAt, true), agoMs: view.getUint16(placeAt + 4, true) } : undefined,
-    waitMs: Math.min(WAIT_MS_MAX, view.getUint16(HEADER_BYTES + 1, true)),
-    timeMs: view.getUint16(HEADER_BYTES + 3, true),
-    avoided: Array.from({ length: count }, (_, i) => view.getUint32(HEADER_BYTES + FIELDS_BYTES + 4 * i, true)),
-    origin: textOf(body.subarray(namesAt + 2, dataAt)),
-    data: body.subarray(dataAt),
+    waitMs: Math.min(WAIT_MS_MAX, waitMs),
+    timeMs,
+    avoided: Array.from({ length: count }, () => input.u32()),
+    place: (flags & FLAG_ORDERED) !== 0 ? { before: input.u32(), agoMs: input.u16() } : undefined,
+    origin: input.text(),
+    data: input.rest(),
   };
+  return input.isWhole ? message : undefined;
 }
 
-function parseReport(body: Uint8Array, view: DataView, header: Header): Report | undefined {
-  let at = HEADER_BYTES + 13;
-  if (body.length < at) return undefined;
-  const count = view.getUint8(at - 1);
-  const names: string[] = [];
-  while (names.length < count) {
-    const end = at + 2 + (at + 2 <= body.length ? view.getUint16(at, true) : 0);
-    if (end > body.length || count > NAMES_MAX) return undefined;
-    names.push(textOf(body.subarray(at + 2, end)));
-    at = end;
-  }
-  return {
-    kind: KIND.report,
-    ...header,
-    delivered: view.getUint32(HEADER_BYTES, true),
-    unconfirmed: view.getUint32(HEADER_BYTES + 4, true),
-    silent: view.getUint32(HEADER_BYTES + 8, true),
-    names,
-    answer: body.slice(at),
-  };
+function parseReport(input: ByteReader, header: Header): Report | undefined {
+  const [delivered, unconfirmed, silent, count] = [input.u32(), input.u32(), input.u32(), input.u8()];
+  if (count > NAMES_MAX) return undefined;
+  const names = Array.from({ length: count }, () => input.text());
+  if (!input.isWhole) return undefined;
+  return { kind: KIND.report, ...header, delivered, unconfirmed, silent, names, answer: input.rest().slice() };
 }
 
 function fitting(names: readonly Uint8Array[]): Uint8Array[] {
@@ -224,11 +174,8 @@ function fitting(names: readonly Uint8Array[]): Uint8Array[] {
   });
 }
 
-function begin(length: number, kind: number, id: string, level: number, attempt: number): DataView<ArrayBuffer> {
-  const view = new DataView(new ArrayBuffer(length));
-  view.setUint8(0, kind);
-  view.setUint32(1, lifeOf(id), true);
-  view.setUint32(5, countOf(id), true);
-  view.setUint8(1 + ID_BYTES, level | (attempt << ATTEMPT_SHIFT));
-  return view;
+/** Writes the header of a message with `length` more bytes. */
+function begin(length: number, kind: number, id: string, level: number, attempt: number): ByteWriter {
+  const out = new ByteWriter(HEADER_BYTES + length).u8(kind).u32(lifeOf(id)).u32(countOf(id));
+  return out.u8(level | (attempt << ATTEMPT_SHIFT));
 }

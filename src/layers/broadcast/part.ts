@@ -1,3 +1,4 @@
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { idOf, lifeOf } from './id.ts';
 
 /** A longer message travels in parts of this size. Each has a tree of its own. */
@@ -18,13 +19,12 @@ export interface Part {
 
 export function encodePart(message: Uint8Array, firstCount: number, index: number): Uint8Array {
   const bytes = message.subarray(index * PART_BYTES, (index + 1) * PART_BYTES);
-  const out = new Uint8Array(HEADER_BYTES + bytes.length);
-  const view = new DataView(out.buffer);
-  view.setUint32(0, firstCount, true);
-  view.setUint16(4, index, true);
-  view.setUint32(6, message.length, true);
-  out.set(bytes, HEADER_BYTES);
-  return out;
+  return new ByteWriter(HEADER_BYTES + bytes.length)
+    .u32(firstCount)
+    .u16(index)
+    .u32(message.length)
+    .bytes(bytes)
+    .finish();
 }
 
 /** How many parts a message of this length has. */
@@ -35,11 +35,9 @@ export function partCount(size: number): number {
 /** `id`: of the message that carries the part. undefined when it makes no sense. */
 export function parsePart(id: string, data: Uint8Array): Part | undefined {
   if (data.length <= HEADER_BYTES) return undefined;
-  const view = new DataView(data.buffer, data.byteOffset);
-  const index = view.getUint16(4, true);
-  const size = view.getUint32(6, true);
-  const bytes = data.subarray(HEADER_BYTES);
+  const input = new ByteReader(data);
+  const [firstCount, index, size, bytes] = [input.u32(), input.u16(), input.u32(), input.rest()];
   // All parts but the last one are full.
   const isRight = size <= MESSAGE_BYTES_MAX && bytes.length === Math.min(PART_BYTES, size - index * PART_BYTES);
-  return isRight ? { first: idOf(lifeOf(id), view.getUint32(0, true)), index, size, bytes } : undefined;
+  return isRight ? { first: idOf(lifeOf(id), firstCount), index, size, bytes } : undefined;
 }

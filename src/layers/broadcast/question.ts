@@ -1,3 +1,4 @@
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import type { Combination } from './combine.ts';
 
 /**
@@ -16,14 +17,11 @@ export interface TreeQuestion extends Combination {
 const HEADER_BYTES = 4;
 
 export function encodeQuestion({ kind, limit, about, text }: TreeQuestion): Uint8Array {
-  const out = new Uint8Array(HEADER_BYTES + text.length);
-  out.set([kind, limit & 255, limit >>> 8, about]);
-  out.set(text, HEADER_BYTES);
-  return out;
+  return new ByteWriter(HEADER_BYTES + text.length).u8(kind).u16(limit).u8(about).bytes(text).finish();
 }
 
 export function parseQuestion(data: Uint8Array): TreeQuestion | undefined {
-  const [kind, low = 0, high = 0, about] = data;
-  if (kind === undefined || about === undefined) return undefined;
-  return { kind, limit: low | (high << 8), about, text: data.subarray(HEADER_BYTES) };
+  const input = new ByteReader(data);
+  const question = { kind: input.u8(), limit: input.u16(), about: input.u8(), text: input.rest() };
+  return input.isWhole ? question : undefined;
 }

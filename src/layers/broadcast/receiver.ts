@@ -1,5 +1,6 @@
 import type { LayerPort } from '../../protocol/layer.ts';
 import { textOf } from '../../util/bytes.ts';
+import { ByteWriter } from '../../wire/binary.ts';
 import { OUTCOME } from '../messages/questions.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
@@ -151,10 +152,8 @@ export class Receiver {
       if (isDelivered === undefined) this.#awaited.set(id, relay);
       else this.#confirm(relay, isDelivered);
     } else {
-      const event = new Uint8Array(8 + question.text.length);
       relay.number = ++this.#questionCount;
-      new DataView(event.buffer).setFloat64(0, relay.number, true);
-      event.set(question.text, 8);
+      const event = new ByteWriter(8 + question.text.length).f64(relay.number).bytes(question.text).finish();
       this.#questions.set(relay.number, relay);
       this.#port.emit(event, this.#port.find(origin));
     }

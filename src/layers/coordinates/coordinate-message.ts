@@ -1,4 +1,5 @@
 import { bytesOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { MsgpackReader, MsgpackWriter } from '../../wire/msgpack.ts';
 import { type Coordinate, DIMENSIONS, ERROR_MAX, ROUND_TRIP_MAX } from './vivaldi.ts';
 
@@ -17,28 +18,17 @@ const VEC = bytesOf('Vec');
  * adjustment as f32 LE.
  */
 export function encodeCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
-  const out = new Uint8Array(COORDINATE_BYTES);
-  const view = new DataView(out.buffer, 1);
-  out[0] = VERSION;
-  for (let i = 0; i < DIMENSIONS; i++) view.setFloat32(4 * i, vec[i] as number, true);
-  view.setFloat32(4 * DIMENSIONS, error, true);
-  view.setFloat32(4 * DIMENSIONS + 4, height, true);
-  view.setFloat32(4 * DIMENSIONS + 8, adjustment, true);
-  return out;
+  const out = new ByteWriter(COORDINATE_BYTES).u8(VERSION);
+  for (const value of vec) out.f32(value);
+  return out.f32(error).f32(height).f32(adjustment).finish();
 }
 
 /** Returns undefined when the coordinate is invalid or impossible. */
 export function parseCoordinate(data: Uint8Array): Coordinate | undefined {
   if (data.length !== COORDINATE_BYTES || data[0] !== VERSION) return undefined;
-  const view = new DataView(data.buffer, data.byteOffset + 1);
-  const vec: number[] = [];
-  for (let i = 0; i < DIMENSIONS; i++) vec.push(view.getFloat32(4 * i, true));
-  return possible({
-    vec,
-    error: view.getFloat32(4 * DIMENSIONS, true),
-    height: view.getFloat32(4 * DIMENSIONS + 4, true),
-    adjustment: view.getFloat32(4 * DIMENSIONS + 8, true),
-  });
+  const input = new ByteReader(data, 1);
+  const vec = Array.from({ length: DIMENSIONS }, () => input.f32());
+  return possible({ vec, error: input.f32(), height: input.f32(), adjustment: input.f32() });
 }
 
 /** Encodes the coordinate in Serf's form. */

@@ -1,20 +1,21 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { formatAddress, sameEndpoint } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
+import { ByteReader } from '../../wire/binary.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { hmac } from '../../wire/crypto.ts';
 import { idOf } from '../broadcast/id.ts';
-import { Channel, LETTERS_MAX } from './channel.ts';
+import { Channel, FRAMES_MAX } from './channel.ts';
 import {
+  encodeFrame,
   encodeLeafMessage,
-  encodeLetter,
+  FRAME,
+  type Frame,
   HEARTBEAT,
   LEAF_MESSAGE,
-  LETTER,
   type LeafMessage,
-  type Letter,
   PULSE_IDS_MAX,
-  parseLetter,
+  parseFrame,
   REFUSED,
 } from './message.ts';
 import { RetransmitTimeout } from './retransmit-timeout.ts';
@@ -33,7 +34,7 @@ export const LEAF_FRAME_BYTES_MAX = 70_000;
 /** A cookie is valid for one to two of these periods, ms. */
 const COOKIE_MS = 30_000;
 /** Frames that are sent in one turn. The rest follows in the next one. */
-const LETTERS_PER_TURN = 256;
+const FRAMES_PER_TURN = 256;
 
 export interface AttachedLeaf {
   readonly name: string;
@@ -58,7 +59,7 @@ export interface AttachedLeaf {
 export interface AttachedLeafHost {
   /** A leaf has attached to this member, or has gone. */
   changed(nowMs: number, name: string, isHere: boolean): void;
-  letter(nowMs: number, leaf: AttachedLeaf, letter: Letter): void;
+  frame(nowMs: number, leaf: AttachedLeaf, frame: Frame): void;
   /** Addresses of other core members for this leaf, encoded. */
   places(name: string): Uint8Array;
 }
@@ -133,13 +134,13 @@ export class AttachedLeaves {
   }
 
   /** Sends a frame to a leaf. `done` learns whether it has arrived. */
-  post(nowMs: number, leaf: AttachedLeaf, letter: Uint8Array, done?: (isThere: boolean) => void): void {
-    if (leaf.channel.size >= 2 * LETTERS_MAX) {
+  post(nowMs: number, leaf: AttachedLeaf, frame: Uint8Array, done?: (isThere: boolean) => void): void {
+    if (leaf.channel.size >= 2 * FRAMES_MAX) {
       this.#port.refuse();
       done?.(false);
       return;
     }
-    leaf.channel.post(nowMs, letter, (isThere) => {
+    leaf.channel.post(nowMs, frame, (isThere) => {
       done?.(isThere);
       if (!isThere) this.#end(nowMs, leaf);
       else if (leaf.wanted.length > 0 || (leaf.isEager && leaf.sent < this.#log.last)) this.#fallBehind(nowMs, leaf);
@@ -156,9 +157,9 @@ export class AttachedLeaves {
   }
 
   /** A leaf lacks these broadcasts. */
-  repeat(nowMs: number, leaf: AttachedLeaf, { fields }: Letter): void {
+  repeat(nowMs: number, leaf: AttachedLeaf, { fields }: Frame): void {
     while (!fields.isAtEnd && leaf.wanted.length < WANTED_MAX) {
-      const number = this.#log.numberOf(idOf(fields.word(), fields.word()));
+      const number = this.#log.numberOf(idOf(fields.u32(), fields.u32()));
       if (number !== undefined) leaf.wanted.push(number);
     }
     this.#fallBehind(nowMs, leaf);
@@ -222,8 +223,8 @@ export class AttachedLeaves {
       {
         send: (body) => this.#port.send(from, body, BARE),
         take: (now, bytes) => {
-          const letter = parseLetter(bytes);
-          if (letter) this.#host.letter(now, leaf, letter);
+          const frame = parseFrame(bytes);
+          if (frame) this.#host.frame(now, leaf, frame);
           else this.#port.refuse();
         },
       },
@@ -277,7 +278,7 @@ export class AttachedLeaves {
     }
     this.#port.send(leaf.address, encodeLeafMessage(LEAF_MESSAGE.pulse, leaf.session, [position, ...ids]), BARE);
     if ((flags & HEARTBEAT.places) !== 0)
-      this.post(nowMs, leaf, encodeLetter(LETTER.places, 0, this.#host.places(leaf.name)));
+      this.post(nowMs, leaf, encodeFrame(FRAME.places, 0, this.#host.places(leaf.name)));
   }
 
   #fallBehind(nowMs: number, leaf: AttachedLeaf): void {
@@ -287,9 +288,9 @@ export class AttachedLeaves {
 
   /** Sends broadcasts to the leaves that have not got them. */
   #passOn(nowMs: number): void {
-    let left = LETTERS_PER_TURN;
+    let left = FRAMES_PER_TURN;
     for (const leaf of this.#behind) {
-      while (left > 0 && leaf.channel.size < LETTERS_MAX) {
+      while (left > 0 && leaf.channel.size < FRAMES_MAX) {
         const number = leaf.wanted.shift() ?? this.#next(leaf);
         if (number === undefined) break;
         const news = this.#log.at(number);
@@ -341,9 +342,8 @@ export class AttachedLeaves {
   /** A number above 0 that only this member can compute. */
   #numberOf(text: string): number {
     this.#secret ??= Uint8Array.from({ length: 32 }, () => Math.floor(this.#port.random() * 256));
-    const sum = hmac(this.#secret, text);
-    const view = new DataView(sum.buffer, sum.byteOffset);
-    return 1 + view.getUint32(0, true) * 2 ** 16 + view.getUint16(4, true);
+    const sum = new ByteReader(hmac(this.#secret, text));
+    return 1 + sum.u32() * 2 ** 16 + sum.u16();
   }
 }
 

@@ -1,9 +1,11 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { concatBytes } from '../../util/bytes.ts';
-import { CORE, Fields, words } from './message.ts';
+import { ByteReader } from '../../wire/binary.ts';
+import { outcomeOf } from '../messages/answers.ts';
+import { Asker, OUTCOME } from '../messages/questions.ts';
+import { CORE, words } from './message.ts';
 
-/** A question without an answer is repeated after this time, and given up after the second, ms. */
-const REPEAT_MS = 500;
+/** A question is given up after this time, ms. */
 const TIMEOUT_MS = 4000;
 /** Most open questions, and most questions of others that are remembered. */
 const CALLS_MAX = 4096;
@@ -12,54 +14,48 @@ const PACKET_BYTES_MAX = 1200;
 
 type Done = (answer: Uint8Array | undefined) => void;
 
-interface Call {
-  readonly to: MemberRef;
-  readonly body: Uint8Array;
-  readonly endMs: number;
-  repeatMs: number;
-  readonly done: Done;
-}
-
 /** Answers a question of another core member. undefined: no answer. */
-export type CallHandler = (nowMs: number, subject: number, fields: Fields, done: Done) => void;
+export type CallHandler = (nowMs: number, subject: number, fields: ByteReader, done: Done) => void;
 
 /** Questions between core members. Each is handled once, however often it arrives. */
 export class Calls {
   readonly #port: LayerPort;
   readonly #handle: CallHandler;
-  readonly #open = new Map<number, Call>();
+  readonly #asker: Asker;
   /** The answers to questions of others, the oldest first. undefined: not answered yet. */
   readonly #handled = new Map<string, Uint8Array | undefined>();
   #last: number | undefined;
-  /** When tick() is due. */
-  dueMs = Number.POSITIVE_INFINITY;
 
   constructor(port: LayerPort, handle: CallHandler) {
     this.#port = port;
     this.#handle = handle;
+    const send = (_: number, to: string, id: number, data: Uint8Array): boolean => this.#send(to, id, data);
+    this.#asker = new Asker({ members: port, randomId: () => this.#nextId(), send }, CALLS_MAX);
+  }
+
+  /** When tick() is due. */
+  get dueMs(): number {
+    return this.#asker.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** `done` gets undefined when there is no answer. */
   ask(nowMs: number, to: MemberRef, subject: number, fields: readonly Uint8Array[], done: Done): void {
     if (to.name === this.#port.self.name) {
-      this.#handle(nowMs, subject, new Fields(concatBytes(fields)), done);
+      this.#handle(nowMs, subject, new ByteReader(concatBytes(fields)), done);
       return;
     }
-    if (this.#open.size >= CALLS_MAX) {
-      this.#port.refuse();
-      done(undefined);
-      return;
-    }
-    this.#last ??= Math.floor(this.#port.random() * 2 ** 32);
-    this.#last = (this.#last + 1) >>> 0;
-    const body = concatBytes([Uint8Array.of(CORE.ask), words(this.#last), Uint8Array.of(subject), ...fields]);
-    const call = { to, body, endMs: nowMs + TIMEOUT_MS, repeatMs: 0, done };
-    this.#open.set(this.#last, call);
-    this.#send(nowMs, call);
+    this.#asker.ask(
+      nowMs,
+      { to: [to.name], about: subject, data: concatBytes(fields), timeoutMs: TIMEOUT_MS },
+      (result) => {
+        if (result instanceof Error) this.#port.refuse();
+        done(result instanceof Error ? undefined : result.answers[0]?.data);
+      },
+    );
   }
 
-  onAsk(nowMs: number, from: MemberRef, fields: Fields): void {
-    const question = fields.word();
+  onAsk(nowMs: number, from: MemberRef, fields: ByteReader): void {
+    const question = fields.u32();
     const key = `${question} ${from.name}`;
     const answer = (data: Uint8Array): void =>
       this.#port.send(from, concatBytes([Uint8Array.of(CORE.answer), words(question), data]));
@@ -73,34 +69,31 @@ export class Calls {
       this.#handled.delete(oldest);
     }
     this.#handled.set(key, undefined);
-    this.#handle(nowMs, fields.byte(), fields, (data) => {
+    this.#handle(nowMs, fields.u8(), fields, (data) => {
       if (data === undefined) return;
       if (this.#handled.has(key)) this.#handled.set(key, data);
       answer(data);
     });
   }
 
-  onAnswer(fields: Fields): void {
-    const question = fields.word();
-    const call = this.#open.get(question);
-    this.#open.delete(question);
-    call?.done(fields.rest());
+  onAnswer(from: MemberRef, fields: ByteReader): void {
+    this.#asker.onAnswer(fields.u32(), from.name, outcomeOf(OUTCOME.answer, fields.rest()));
   }
 
   tick(nowMs: number): void {
-    this.dueMs = Number.POSITIVE_INFINITY;
-    for (const [question, call] of this.#open) {
-      if (nowMs >= call.endMs) {
-        this.#open.delete(question);
-        call.done(undefined);
-      } else if (nowMs >= call.repeatMs) this.#send(nowMs, call);
-      else this.dueMs = Math.min(this.dueMs, call.repeatMs);
-    }
+    this.#asker.tick(nowMs);
   }
 
-  #send(nowMs: number, call: Call): void {
-    call.repeatMs = nowMs + REPEAT_MS;
-    this.dueMs = Math.min(this.dueMs, call.repeatMs);
-    this.#port.send(call.to, call.body, { isReliable: call.body.length > PACKET_BYTES_MAX });
+  #nextId(): number {
+    this.#last = ((this.#last ?? Math.floor(this.#port.random() * 2 ** 32)) + 1) >>> 0;
+    return this.#last;
+  }
+
+  /** `question` is the Asker's form: subject u8 | timeout u32 | fields. */
+  #send(to: string, id: number, question: Uint8Array): boolean {
+    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), question.subarray(0, 1), question.subarray(5)]);
+    const member = this.#port.find(to);
+    if (member) this.#port.send(member, body, { isReliable: body.length > PACKET_BYTES_MAX });
+    return true;
   }
 }

@@ -15,7 +15,7 @@ const REPEAT_MS_MAX = 5000;
 /** After so many attempts the frame is given up. */
 const ATTEMPTS = 8;
 /** Frames on their way at the same time. The next one has to wait. */
-export const LETTERS_MAX = 64;
+export const FRAMES_MAX = 64;
 /** Frames whose parts have not all arrived. */
 const UNFINISHED_MAX = 8;
 /** Frames that arrived before an earlier one. */
@@ -47,7 +47,7 @@ export interface ChannelPort {
   /** Sends a packet to the other side. */
   send(body: Uint8Array): void;
   /** A frame has arrived, once. */
-  take(nowMs: number, letter: Uint8Array): void;
+  take(nowMs: number, frame: Uint8Array): void;
 }
 
 /**
@@ -76,7 +76,7 @@ export class Channel {
     this.#bytesMax = bytesMax;
   }
 
-  /** Frames on their way. Wait with the next one when there are LETTERS_MAX. */
+  /** Frames on their way. Wait with the next one when there are FRAMES_MAX. */
   get size(): number {
     return this.#outgoing.size;
   }
@@ -84,7 +84,7 @@ export class Channel {
   /** Sends a frame. `done` is called when it has arrived or was given up. */
   post(nowMs: number, data: Uint8Array, done?: (isThere: boolean) => void): void {
     const count = Math.max(1, Math.ceil(data.length / PART_BYTES));
-    const letter: Outgoing = {
+    const frame: Outgoing = {
       number: ++this.#lastNumber,
       data,
       count,
@@ -96,8 +96,8 @@ export class Channel {
       sentMs: nowMs,
       dueMs: 0,
     };
-    this.#outgoing.set(letter.number, letter);
-    this.#proceed(nowMs, letter);
+    this.#outgoing.set(frame.number, frame);
+    this.#proceed(nowMs, frame);
   }
 
   /** The other side has sent a part of a frame. Returns false when it makes no sense or there is no room. */
@@ -106,54 +106,54 @@ export class Channel {
     const place = message.word(1);
     const [index, count] = [place & 0xffff, place >>> 16];
     const isKnown = number <= this.#arrived || this.#ahead?.has(number) === true;
-    const letter = isKnown ? undefined : this.#add(number, index, count, message.after(2));
-    if (letter === false) return false;
+    const frame = isKnown ? undefined : this.#add(number, index, count, message.after(2));
+    if (frame === false) return false;
     this.#port.send(encodeLeafMessage(LEAF_MESSAGE.got, this.#session, [number, index]));
-    if (letter) this.#port.take(nowMs, letter);
+    if (frame) this.#port.take(nowMs, frame);
     return true;
   }
 
   /** The other side has got a part. */
   onGot(nowMs: number, message: LeafMessage): void {
-    const letter = this.#outgoing.get(message.word(0));
+    const frame = this.#outgoing.get(message.word(0));
     const index = message.word(1);
-    if (letter === undefined || letter.got[index] === 1) {
+    if (frame === undefined || frame.got[index] === 1) {
       this.#timeout.noteSecond();
       return;
     }
-    if (index >= letter.next) return;
-    letter.got[index] = 1;
-    this.#timeout.note(nowMs - letter.sentMs, letter.attempts > 0);
-    letter.attempts = 0;
-    while (letter.got[letter.first] === 1) letter.first++;
-    if (letter.first === letter.count) this.#end(letter, true);
-    else this.#proceed(nowMs, letter);
+    if (index >= frame.next) return;
+    frame.got[index] = 1;
+    this.#timeout.note(nowMs - frame.sentMs, frame.attempts > 0);
+    frame.attempts = 0;
+    while (frame.got[frame.first] === 1) frame.first++;
+    if (frame.first === frame.count) this.#end(frame, true);
+    else this.#proceed(nowMs, frame);
   }
 
   tick(nowMs: number): void {
-    for (const letter of this.#outgoing.values()) {
-      if (letter.dueMs > nowMs) continue;
-      if (++letter.attempts >= ATTEMPTS) {
-        this.#end(letter, false);
+    for (const frame of this.#outgoing.values()) {
+      if (frame.dueMs > nowMs) continue;
+      if (++frame.attempts >= ATTEMPTS) {
+        this.#end(frame, false);
         continue;
       }
-      for (let index = letter.first; index < letter.next; index++)
-        if (letter.got[index] === 0) this.#sendPart(letter, index);
-      this.#proceed(nowMs, letter);
+      for (let index = frame.first; index < frame.next; index++)
+        if (frame.got[index] === 0) this.#sendPart(frame, index);
+      this.#proceed(nowMs, frame);
     }
     this.#plan();
   }
 
   /** The session is over. */
   close(): void {
-    for (const letter of [...this.#outgoing.values()]) this.#end(letter, false);
+    for (const frame of [...this.#outgoing.values()]) this.#end(frame, false);
   }
 
-  #proceed(nowMs: number, letter: Outgoing): void {
-    if (letter.next > 0 && letter.next < Math.min(letter.count, letter.first + WINDOW)) letter.sentMs = nowMs;
-    while (letter.next < Math.min(letter.count, letter.first + WINDOW)) this.#sendPart(letter, letter.next++);
-    letter.dueMs = nowMs + Math.min(REPEAT_MS_MAX, this.#timeout.waitMs(REPEAT_MS) * 2 ** letter.attempts);
-    this.dueMs = Math.min(this.dueMs, letter.dueMs);
+  #proceed(nowMs: number, frame: Outgoing): void {
+    if (frame.next > 0 && frame.next < Math.min(frame.count, frame.first + WINDOW)) frame.sentMs = nowMs;
+    while (frame.next < Math.min(frame.count, frame.first + WINDOW)) this.#sendPart(frame, frame.next++);
+    frame.dueMs = nowMs + Math.min(REPEAT_MS_MAX, this.#timeout.waitMs(REPEAT_MS) * 2 ** frame.attempts);
+    this.dueMs = Math.min(this.dueMs, frame.dueMs);
   }
 
   #sendPart({ number, count, data }: Outgoing, index: number): void {
@@ -163,10 +163,10 @@ export class Channel {
     );
   }
 
-  #end(letter: Outgoing, isThere: boolean): void {
-    this.#outgoing.delete(letter.number);
+  #end(frame: Outgoing, isThere: boolean): void {
+    this.#outgoing.delete(frame.number);
     this.#plan();
-    letter.done?.(isThere);
+    frame.done?.(isThere);
   }
 
   #plan(): void {
@@ -181,28 +181,28 @@ export class Channel {
     if (!isRight || (count - 1) * PART_BYTES >= this.#bytesMax || (this.#ahead?.size ?? 0) >= AHEAD_MAX) return false;
     if (count === 1) return this.#finish(number, bytes.slice());
     this.#incoming ??= new Map();
-    let letter = this.#incoming.get(number);
-    if (letter === undefined) {
+    let frame = this.#incoming.get(number);
+    if (frame === undefined) {
       if (this.#incoming.size >= UNFINISHED_MAX) return false;
-      letter = { parts: new Array(count), missing: count };
-      this.#incoming.set(number, letter);
+      frame = { parts: new Array(count), missing: count };
+      this.#incoming.set(number, frame);
     }
-    if (letter.parts.length !== count) return false;
-    if (letter.parts[index] !== undefined) return undefined;
-    letter.parts[index] = bytes.slice();
-    if (--letter.missing > 0) return undefined;
+    if (frame.parts.length !== count) return false;
+    if (frame.parts[index] !== undefined) return undefined;
+    frame.parts[index] = bytes.slice();
+    if (--frame.missing > 0) return undefined;
     this.#incoming.delete(number);
-    return this.#finish(number, concatBytes(letter.parts as Uint8Array[]));
+    return this.#finish(number, concatBytes(frame.parts as Uint8Array[]));
   }
 
-  #finish(number: number, letter: Uint8Array): Uint8Array {
+  #finish(number: number, frame: Uint8Array): Uint8Array {
     if (number !== this.#arrived + 1) {
       this.#ahead ??= new Set();
       this.#ahead.add(number);
-      return letter;
+      return frame;
     }
     this.#arrived = number;
     while (this.#ahead?.delete(this.#arrived + 1)) this.#arrived++;
-    return letter;
+    return frame;
   }
 }

@@ -1,7 +1,8 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { Rendezvous } from '../../util/rendezvous.ts';
-import { CORE, type Fields, textField } from './message.ts';
+import type { ByteReader } from '../../wire/binary.ts';
+import { CORE, textField } from './message.ts';
 
 /** Leaves that this member knows for others. */
 export const RECORDS_MAX = 262_144;
@@ -67,8 +68,8 @@ export class Directory {
   }
 
   /** Another member says where leaves are. */
-  onTold(nowMs: number, from: MemberRef, fields: Fields): void {
-    const isHere = fields.byte() === 1;
+  onTold(nowMs: number, from: MemberRef, fields: ByteReader): void {
+    const isHere = fields.u8() === 1;
     while (!fields.isAtEnd) this.#note(nowMs, fields.text(), from.name, isHere);
   }
 

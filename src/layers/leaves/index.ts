@@ -1,6 +1,7 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { type Address, socketHost } from '../../util/address.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { countOf, idOf, lifeOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
@@ -8,11 +9,10 @@ import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
 import {
   CORE,
-  encodeLetter,
-  Fields,
+  encodeFrame,
+  FRAME,
+  type Frame,
   LEAVES_LAYER,
-  LETTER,
-  type Letter,
   OUTCOME,
   parseLeafMessage,
   SUBJECT,
@@ -83,7 +83,7 @@ class Leaves implements Layer {
     this.#directory = new Directory(port);
     const host = {
       changed: (nowMs: number, name: string, isHere: boolean) => this.#directory.noteOwn(nowMs, name, isHere),
-      letter: (nowMs: number, leaf: AttachedLeaf, letter: Letter) => this.#onLetter(nowMs, leaf, letter),
+      frame: (nowMs: number, leaf: AttachedLeaf, frame: Frame) => this.#onFrame(nowMs, leaf, frame),
       places: (name: string) => this.#places(name),
     };
     this.#leaves = new AttachedLeaves(port, host, secret);
@@ -106,9 +106,9 @@ class Leaves implements Layer {
     if (message) this.#leaves.receive(nowMs, from, message);
     else if (from.name === '') this.#port.refuse();
     else {
-      const fields = new Fields(body.subarray(1));
+      const fields = new ByteReader(body.subarray(1));
       if (body[0] === CORE.ask) this.#calls.onAsk(nowMs, from, fields);
-      else if (body[0] === CORE.answer) this.#calls.onAnswer(fields);
+      else if (body[0] === CORE.answer) this.#calls.onAnswer(from, fields);
       else if (body[0] === CORE.told) this.#directory.onTold(nowMs, from, fields);
       else this.#port.refuse();
     }
@@ -144,24 +144,24 @@ class Leaves implements Layer {
     for (const part of [this.#leaves, this.#directory, this.#calls]) if (nowMs >= part.dueMs) part.tick(nowMs);
   }
 
-  #onLetter(nowMs: number, leaf: AttachedLeaf, letter: Letter): void {
-    const { type, question, fields } = letter;
+  #onFrame(nowMs: number, leaf: AttachedLeaf, frame: Frame): void {
+    const { type, question, fields } = frame;
     const answer = (isDone: boolean, data: Uint8Array): void => this.#answer(leaf, question, isDone, data);
-    if (type === LETTER.want) this.#leaves.repeat(nowMs, leaf, letter);
-    else if (type === LETTER.broadcast) this.#broadcast(leaf, fields, answer);
-    else if (type === LETTER.send) {
+    if (type === FRAME.want) this.#leaves.repeat(nowMs, leaf, frame);
+    else if (type === FRAME.broadcast) this.#broadcast(leaf, fields, answer);
+    else if (type === FRAME.send) {
       const to = fields.text();
       this.#send(nowMs, to, leaf.name, fields.rest(), (isThere) =>
         answer(isThere, bytesOf(isThere ? '' : unknown(to))),
       );
-    } else if (type === LETTER.find)
+    } else if (type === FRAME.find)
       this.#find(nowMs, fields.text(), (cores) => answer(true, concatBytes(cores.map(textField))));
-    else if (type === LETTER.ask) this.#ask(leaf, question, fields.rest());
+    else if (type === FRAME.ask) this.#ask(leaf, question, fields.rest());
     else this.#port.refuse();
   }
 
-  #broadcast(leaf: AttachedLeaf, fields: Fields, answer: (isDone: boolean, data: Uint8Array) => void): void {
-    const id = idOf(fields.word(), fields.word());
+  #broadcast(leaf: AttachedLeaf, fields: ByteReader, answer: (isDone: boolean, data: Uint8Array) => void): void {
+    const id = idOf(fields.u32(), fields.u32());
     const request = { data: fields.rest().slice(), wantsReport: true, leaf: { id, name: leaf.name } };
     this.#port.callLayer('broadcast', 'send', request, (result) => {
       if (result instanceof Error) answer(false, bytesOf(result.message));
@@ -181,9 +181,7 @@ class Leaves implements Layer {
     }
     const number = ++this.#lastQuestion;
     this.#questions.set(number, { leaf, question });
-    const event = new Uint8Array(8 + text.length);
-    new DataView(event.buffer).setFloat64(0, number, true);
-    event.set(text, 8);
+    const event = new ByteWriter(8 + text.length).f64(number).bytes(text).finish();
     this.#port.emit(event, { name: leaf.name, address: leaf.address.address });
   }
 
@@ -203,7 +201,7 @@ class Leaves implements Layer {
     // It may have gone in the meantime.
     if (this.#leaves.find(leaf.name) !== leaf) return;
     const outcome = Uint8Array.of(isDone ? OUTCOME.done : OUTCOME.failed);
-    this.#leaves.post(nowMs, leaf, encodeLetter(LETTER.answer, question, outcome, data));
+    this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.answer, question, outcome, data));
   }
 
   /** Sends a message to the program of a member or a leaf, wherever it is. */
@@ -239,14 +237,14 @@ class Leaves implements Layer {
     if (to === this.#port.self.name) {
       this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
       done(true);
-    } else if (leaf) this.#leaves.post(nowMs, leaf, encodeLetter(LETTER.message, 0, textField(from), data), done);
+    } else if (leaf) this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.message, 0, textField(from), data), done);
     else done(false);
   }
 
   /** The names of the core members to which a leaf is attached. Empty: there is no such leaf. */
   #find(nowMs: number, name: string, done: (cores: string[]) => void): void {
     this.#calls.ask(nowMs, this.#directory.owner(nowMs, name), SUBJECT.find, [textField(name)], (answer) => {
-      const fields = new Fields(answer ?? NO.subarray(1));
+      const fields = new ByteReader(answer ?? NO.subarray(1));
       const cores: string[] = [];
       while (!fields.isAtEnd) cores.push(fields.text());
       done(cores);

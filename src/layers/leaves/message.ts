@@ -1,4 +1,5 @@
-import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
+import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /** Id of the layer `leaves` on the wire. */
 export const LEAVES_LAYER = 7;
@@ -68,25 +69,19 @@ export function encodeLeafMessage(
   words: readonly number[],
   bytes?: Uint8Array,
 ): Uint8Array {
-  const end = HEADER_BYTES + 4 * words.length;
-  const out = new Uint8Array(end + (bytes?.length ?? 0));
-  const view = new DataView(out.buffer);
-  out[0] = kind;
-  view.setFloat64(1, number, true);
-  for (let i = 0; i < words.length; i++) view.setUint32(HEADER_BYTES + 4 * i, words[i] as number, true);
-  if (bytes) out.set(bytes, end);
-  return out;
+  const out = new ByteWriter(HEADER_BYTES + 4 * words.length + (bytes?.length ?? 0)).u8(kind).f64(number);
+  for (const word of words) out.u32(word);
+  return (bytes ? out.bytes(bytes) : out).finish();
 }
 
 /** Returns undefined when the message is invalid. */
 export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
   const kind = body[0] ?? LEAF_MESSAGE_MAX + 1;
   if (kind > LEAF_MESSAGE_MAX || body.length < HEADER_BYTES + 4 * (WORDS[kind] as number)) return undefined;
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
   return {
     kind,
-    number: view.getFloat64(1, true),
-    word: (index) => view.getUint32(HEADER_BYTES + 4 * index, true),
+    number: new ByteReader(body, 1).f64(),
+    word: (index) => new ByteReader(body, HEADER_BYTES + 4 * index).u32(),
     after: (words) => body.subarray(HEADER_BYTES + 4 * words),
   };
 }
@@ -95,7 +90,7 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
  * Frames travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of
  * a question or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
  */
-export const LETTER = {
+export const FRAME = {
   /** A leaf's broadcast: id (two words) | data. */
   broadcast: 0,
   /** Name of the receiver | data. */
@@ -115,87 +110,38 @@ export const LETTER = {
   /** Addresses of other core members: length u8 | ip | port u16. */
   places: 8,
 } as const;
-const LETTER_HEADER_BYTES = 5;
+const FRAME_HEADER_BYTES = 5;
 
 /** What became of a leaf's question. */
 export const OUTCOME = { done: 0, failed: 1 } as const;
 
-export interface Letter {
+export interface Frame {
   readonly type: number;
   readonly question: number;
-  readonly fields: Fields;
+  readonly fields: ByteReader;
 }
 
-export function encodeLetter(type: number, question: number, ...fields: readonly Uint8Array[]): Uint8Array {
+export function encodeFrame(type: number, question: number, ...fields: readonly Uint8Array[]): Uint8Array {
   return concatBytes([Uint8Array.of(type), words(question), ...fields]);
 }
 
 /** Returns undefined when the frame has no header. */
-export function parseLetter(bytes: Uint8Array): Letter | undefined {
-  if (bytes.length < LETTER_HEADER_BYTES) return undefined;
-  const fields = new Fields(bytes.subarray(1));
-  return { type: bytes[0] as number, question: fields.word(), fields };
+export function parseFrame(bytes: Uint8Array): Frame | undefined {
+  if (bytes.length < FRAME_HEADER_BYTES) return undefined;
+  const fields = new ByteReader(bytes.subarray(1));
+  return { type: bytes[0] as number, question: fields.u32(), fields };
 }
 
 export function words(...numbers: readonly number[]): Uint8Array {
-  const view = new DataView(new ArrayBuffer(4 * numbers.length));
-  for (const [i, number] of numbers.entries()) view.setUint32(4 * i, number, true);
-  return new Uint8Array(view.buffer);
+  const out = new ByteWriter(4 * numbers.length);
+  for (const number of numbers) out.u32(number);
+  return out.finish();
 }
 
 /** A text with its length in front. */
 export function textField(text: string): Uint8Array {
   const bytes = bytesOf(text);
-  return concatBytes([Uint8Array.of(bytes.length & 255, bytes.length >> 8), bytes]);
-}
-
-/** Reads fields one after the other. What lies behind the end is 0 or empty, and then `isWhole` is false. */
-export class Fields {
-  readonly #bytes: Uint8Array;
-  #at = 0;
-  isWhole = true;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  get isAtEnd(): boolean {
-    return this.#at >= this.#bytes.length;
-  }
-
-  byte(): number {
-    return this.#next(1)[0] ?? 0;
-  }
-
-  word(): number {
-    const [a = 0, b = 0, c = 0, d = 0] = this.#next(4);
-    return (a | (b << 8) | (c << 16) | (d << 24)) >>> 0;
-  }
-
-  text(): string {
-    const [low = 0, high = 0] = this.#next(2);
-    return textOf(this.#next(low | (high << 8)));
-  }
-
-  bytes(length: number): Uint8Array {
-    return this.#next(length);
-  }
-
-  rest(): Uint8Array {
-    return this.#next(this.#bytes.length - this.#at);
-  }
-
-  #next(length: number): Uint8Array {
-    const end = this.#at + length;
-    if (end > this.#bytes.length) {
-      this.isWhole = false;
-      this.#at = this.#bytes.length;
-      return this.#bytes.subarray(0, 0);
-    }
-    const field = this.#bytes.subarray(this.#at, end);
-    this.#at = end;
-    return field;
-  }
+  return new ByteWriter(2 + bytes.length).text(bytes).finish();
 }
 
 /** What core members say to each other. The numbers are above those of Leaf. */

@@ -1,5 +1,5 @@
 import { idOf } from '../broadcast/id.ts';
-import { encodeLetter, LETTER, textField, words } from './message.ts';
+import { encodeFrame, FRAME, textField, words } from './message.ts';
 
 /** How many broadcasts are kept for leaves, and how many bytes they may have together. */
 export const UPDATES_MAX = 4096;
@@ -15,7 +15,7 @@ export interface News {
   readonly origin: string;
   readonly data: Uint8Array;
   /** What leaves get. It is made for the first of them. */
-  letter?: Uint8Array;
+  frame?: Uint8Array;
 }
 
 /** The last broadcasts, numbered from 1 up. */
@@ -73,6 +73,6 @@ export class UpdateLog {
 }
 
 export function letterOf(news: News): Uint8Array {
-  news.letter ??= encodeLetter(LETTER.news, 0, words(news.life, news.count), textField(news.origin), news.data);
-  return news.letter;
+  news.frame ??= encodeFrame(FRAME.news, 0, words(news.life, news.count), textField(news.origin), news.data);
+  return news.frame;
 }

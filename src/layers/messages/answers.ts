@@ -1,5 +1,6 @@
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
-import type { Letter } from './envelope.ts';
+import { ByteReader } from '../../wire/binary.ts';
+import type { Envelope } from './envelope.ts';
 import { ABOUT, OUTCOME, QUESTION_BYTES_MAX } from './questions.ts';
 
 /** Most questions of others that are remembered: open ones, and those that were answered a moment ago. */
@@ -35,8 +36,8 @@ export class Answerer {
     this.#port = port;
   }
 
-  /** `isNew`: this letter has arrived for the first time. */
-  question(nowMs: number, { id, from, data }: Letter, isNew: boolean): void {
+  /** `isNew`: this envelope has arrived for the first time. */
+  question(nowMs: number, { id, from, data }: Envelope, isNew: boolean): void {
     const key = `${id} ${from}`;
     const known = this.#open.get(key);
     if (known !== undefined) {
@@ -54,7 +55,7 @@ export class Answerer {
       this.#port.send(nowMs, from, id, outcomeOf(OUTCOME.error, text));
       return;
     }
-    const timeoutMs = new DataView(data.buffer, data.byteOffset).getUint32(1, true);
+    const timeoutMs = new ByteReader(data, 1).u32();
     const open: Open = { from, id, endMs: nowMs + timeoutMs, isEmitted: false, answer: undefined };
     this.#open.set(key, open);
     const answer = data[0] === ABOUT.keys ? this.#port.keyStep(nowMs, data.subarray(5)) : undefined;

@@ -4,7 +4,7 @@ const KEPT_MS = 90_000;
 export const ENVELOPE_IDS_MAX = 131_072;
 
 /**
- * Remembers the ids of received letters. They are divided into two halves by time, and the older half is
+ * Remembers the ids of received envelopes. They are divided into two halves by time, and the older half is
  * forgotten as a whole.
  */
 export class EnvelopeIds {
@@ -12,13 +12,13 @@ export class EnvelopeIds {
   #previous = new Set<number>();
   #beganMs = 0;
   /**
-   * All letters since this time are remembered; an older one may have arrived before. The first value is 0,
-   * the start of this process on the engine's clock: older letters were meant for an earlier life of this
+   * All envelopes since this time are remembered; an older one may have arrived before. The first value is 0,
+   * the start of this process on the engine's clock: older envelopes were meant for an earlier life of this
    * node.
    */
   sinceMs = 0;
 
-  /** Returns false when the letter has arrived before. */
+  /** Returns false when the envelope has arrived before. */
   add(nowMs: number, id: number): boolean {
     if (nowMs - this.#beganMs >= KEPT_MS || this.#current.size >= ENVELOPE_IDS_MAX) {
       this.sinceMs = this.#beganMs;

@@ -5,8 +5,8 @@ const WAIT_MS = 1000;
 
 /**
  * Remembers which members have asked for our clock. Until a member has asked, it does not deliver our
- * letters. If a program sent a letter and stopped its node at once, the letter would be lost. So send() over
- * a stream waits here.
+ * envelopes. If a program sent an envelope and stopped its node at once, the envelope would be lost. So
+ * send() over a stream waits here.
  */
 export class FirstContacts {
   readonly #known = new WeakSet<MemberRef>();

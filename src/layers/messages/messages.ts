@@ -1,7 +1,8 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { ByteWriter } from '../../wire/binary.ts';
 import type { TopicArrival } from '../topics/index.ts';
 import { Answerer } from './answers.ts';
-import { encodeLetter, LETTER, type Letter, parseLetter } from './envelope.ts';
+import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
 import { ABOUT, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
@@ -67,19 +68,19 @@ class Messages implements Layer {
     const randomId = (): number => this.#randomId();
     this.#senders = new Senders({
       randomId,
-      askClock: (nowMs, { letter, by }, id, isReliable) =>
-        void this.#send(nowMs, LETTER.clockQuestion, letter.from, id, { by, isReliable }),
+      askClock: (nowMs, { envelope, by }, id, isReliable) =>
+        void this.#send(nowMs, ENVELOPE.clockQuestion, envelope.from, id, { by, isReliable }),
       deliver: (nowMs, arrival, isNew) => this.#open(nowMs, arrival, isNew),
       refuse: () => port.refuse(),
     });
     this.#asker = new Asker({
       randomId,
       members: port,
-      send: (nowMs, to, id, data) => this.#send(nowMs, LETTER.question, to, id, { data }),
+      send: (nowMs, to, id, data) => this.#send(nowMs, ENVELOPE.question, to, id, { data }),
     });
     this.#answerer = new Answerer({
       emit: (from, id, about, data) => this.#emit(from, id, about, data),
-      send: (nowMs, to, id, data) => void this.#send(nowMs, LETTER.answer, to, id, { data }),
+      send: (nowMs, to, id, data) => void this.#send(nowMs, ENVELOPE.answer, to, id, { data }),
       keyStep: (nowMs, data) => keys.handleStep(nowMs, data),
       refuse: () => port.refuse(),
     });
@@ -94,7 +95,7 @@ class Messages implements Layer {
   }
 
   wrap(nowMs: number, { name }: MemberRef, payload: Uint8Array): Uint8Array {
-    return encodeLetter(this.#letter(nowMs, LETTER.message, name, this.#randomId(), payload));
+    return encodeEnvelope(this.#envelope(nowMs, ENVELOPE.message, name, this.#randomId(), payload));
   }
 
   written(nowMs: number, to: MemberRef, done: () => void): void {
@@ -102,16 +103,16 @@ class Messages implements Layer {
   }
 
   receive(nowMs: number, by: MemberRef, body: Uint8Array, isReliable: boolean): void {
-    const letter = parseLetter(body);
-    if (letter === undefined || letter.to !== this.#port.self.name) this.#port.refuse();
-    else if (letter.kind === LETTER.clockQuestion) {
-      this.#send(nowMs, LETTER.clockAnswer, letter.from, letter.id, { by, isReliable });
-      const asker = this.#port.find(letter.from);
+    const envelope = parseEnvelope(body);
+    if (envelope === undefined || envelope.to !== this.#port.self.name) this.#port.refuse();
+    else if (envelope.kind === ENVELOPE.clockQuestion) {
+      this.#send(nowMs, ENVELOPE.clockAnswer, envelope.from, envelope.id, { by, isReliable });
+      const asker = this.#port.find(envelope.from);
       if (asker) this.#contacts.onAsked(asker);
-    } else if (letter.kind === LETTER.clockAnswer) this.#senders.onClockAnswer(nowMs, letter);
+    } else if (envelope.kind === ENVELOPE.clockAnswer) this.#senders.onClockAnswer(nowMs, envelope);
     // It has the id of a question that we have asked, so it is new.
-    else if (letter.kind === LETTER.answer) this.#asker.onAnswer(letter.id, letter.from, letter.data);
-    else this.#senders.receive(nowMs, { letter, by, isReliable });
+    else if (envelope.kind === ENVELOPE.answer) this.#asker.onAnswer(envelope.id, envelope.from, envelope.data);
+    else this.#senders.receive(nowMs, { envelope, by, isReliable });
   }
 
   command(nowMs: number, name: string, args: unknown, answer: (result: unknown) => void): void {
@@ -139,14 +140,14 @@ class Messages implements Layer {
     for (const part of this.#parts) if (part.dueMs !== undefined && nowMs >= part.dueMs) part.tick(nowMs);
   }
 
-  /** Opens a letter. It is certain that no observer has repeated it; its sender may repeat a question. */
-  #open(nowMs: number, { letter, by, isReliable }: Arrival, isNew: boolean): void {
-    if (letter.kind === LETTER.question) this.#answerer.question(nowMs, letter, isNew);
+  /** Opens an envelope. It is certain that no observer has repeated it; its sender may repeat a question. */
+  #open(nowMs: number, { envelope, by, isReliable }: Arrival, isNew: boolean): void {
+    if (envelope.kind === ENVELOPE.question) this.#answerer.question(nowMs, envelope, isNew);
     else {
-      const from = by.name === letter.from ? by : this.#port.find(letter.from);
+      const from = by.name === envelope.from ? by : this.#port.find(envelope.from);
       if (!from || !isNew) this.#port.refuse();
-      else if (letter.kind === LETTER.topicMessage) this.#deliverTopic({ from, frame: letter.data, isReliable });
-      else this.#port.deliver(from, letter.data, isReliable);
+      else if (envelope.kind === ENVELOPE.topicMessage) this.#deliverTopic({ from, frame: envelope.data, isReliable });
+      else this.#port.deliver(from, envelope.data, isReliable);
     }
   }
 
@@ -169,8 +170,8 @@ class Messages implements Layer {
         // Through a command, so that the engine passes the present time and reads our timers afterwards.
         else this.#port.callLayer('messages', 'written', member, () => answer(undefined));
       };
-      const letter = this.#letter(nowMs, LETTER.topicMessage, to, this.#randomId(), frame);
-      this.#port.send(member, encodeLetter(letter), { isReliable, done });
+      const envelope = this.#envelope(nowMs, ENVELOPE.topicMessage, to, this.#randomId(), frame);
+      this.#port.send(member, encodeEnvelope(envelope), { isReliable, done });
     }
   }
 
@@ -182,28 +183,25 @@ class Messages implements Layer {
     id: number,
     { data = NO_DATA, by, isReliable = data.length > PACKET_DATA_MAX }: SendOptions,
   ): boolean {
-    const letter = this.#letter(nowMs, kind, to, id, data);
+    const envelope = this.#envelope(nowMs, kind, to, id, data);
     if (to === this.#port.self.name) {
-      if (kind === LETTER.question) this.#answerer.question(nowMs, letter, true);
+      if (kind === ENVELOPE.question) this.#answerer.question(nowMs, envelope, true);
       else this.#asker.onAnswer(id, to, data);
       return true;
     }
     const member = by?.name === to ? by : this.#port.find(to);
     if (member === undefined) return true;
-    this.#port.send(member, encodeLetter(letter), { isReliable });
+    this.#port.send(member, encodeEnvelope(envelope), { isReliable });
     return this.#port.has(member);
   }
 
-  #letter(nowMs: number, kind: number, to: string, id: number, data: Uint8Array): Letter {
+  #envelope(nowMs: number, kind: number, to: string, id: number, data: Uint8Array): Envelope {
     this.#clockMs ??= Math.floor(this.#randomId() / 2);
     return { kind, id, sentMs: this.#clockMs + nowMs, to, from: this.#port.self.name, data };
   }
 
   #emit(from: string, id: number, about: number, data: Uint8Array): boolean {
-    const event = new Uint8Array(9 + data.length);
-    new DataView(event.buffer).setFloat64(0, id, true);
-    event[8] = about;
-    event.set(data, 9);
+    const event = new ByteWriter(9 + data.length).f64(id).u8(about).bytes(data).finish();
     const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
     if (member) this.#port.emit(event, member);
     return member !== undefined;

@@ -1,4 +1,5 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { ByteWriter } from '../../wire/binary.ts';
 
 /**
  * The subject of a question. The engine's thread answers questions about keys, and confirms the notice
@@ -82,9 +83,12 @@ export interface AskerPort {
   send(nowMs: number, to: string, id: number, data: Uint8Array): boolean;
 }
 
-/** Asks members questions, a few at a time, and collects the answers. */
+/**
+ * The layers' requests: sends them a few at a time, repeats them until answered, and collects the answers.
+ */
 export class Asker {
   readonly #port: AskerPort;
+  readonly #asksMax: number;
   readonly #asks = new Map<number, Ask>();
   /** Questions that are not sent yet. */
   #fresh: Question[] = [];
@@ -95,21 +99,19 @@ export class Asker {
   #goneDueMs: number | undefined;
   dueMs: number | undefined;
 
-  constructor(port: AskerPort) {
+  constructor(port: AskerPort, asksMax = ASKS_MAX) {
+    this.#asksMax = asksMax;
     this.#port = port;
   }
 
   /** Does not throw. The result is an Error when too many calls are running. */
   ask(nowMs: number, { to, about, data, timeoutMs }: AskRequest, done: (result: AskResult | Error) => void): void {
-    if (this.#asks.size >= ASKS_MAX) {
-      done(new Error(`${ASKS_MAX} calls of ask() are under way; wait for one of them`));
+    if (this.#asks.size >= this.#asksMax) {
+      done(new Error(`${this.#asksMax} calls of ask() are under way; wait for one of them`));
       return;
     }
     const id = this.#port.randomId();
-    const question = new Uint8Array(5 + data.length);
-    question[0] = about;
-    new DataView(question.buffer).setUint32(1, timeoutMs, true);
-    question.set(data, 5);
+    const question = new ByteWriter(5 + data.length).u8(about).u32(timeoutMs).bytes(data).finish();
     const waiting = new Map<string, MemberRef | undefined>(to.map((name) => [name, undefined]));
     const endMs = Number.POSITIVE_INFINITY;
     const ask: Ask = { id, data: question, waiting, silent: [], answers: [], timeoutMs, endMs, done };

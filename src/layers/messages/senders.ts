@@ -1,12 +1,12 @@
 import type { MemberRef } from '../../protocol/layer.ts';
-import type { Letter } from './envelope.ts';
+import type { Envelope } from './envelope.ts';
 import { EnvelopeIds } from './envelope-ids.ts';
 
-/** Letters that were sent longer ago are refused, ms. */
+/** Envelopes that were sent longer ago are refused, ms. */
 export const ENVELOPE_AGE_MAX_MS = 60_000;
-/** If a letter seems to come from the future by more than this, we ask the sender for its clock, ms. */
+/** If an envelope seems to come from the future by more than this, we ask the sender for its clock, ms. */
 const AHEAD_MAX_MS = 1000;
-/** How long a letter waits for the clock of its sender, ms. */
+/** How long an envelope waits for the clock of its sender, ms. */
 export const HELD_MS = 10_000;
 export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -17,9 +17,9 @@ const PACKETS = 3;
 /** Most senders whose clocks are remembered. A forgotten sender is asked again. */
 const SENDERS_MAX = 131_072;
 
-/** A letter as it arrived. */
+/** An envelope as it arrived. */
 export interface Arrival {
-  readonly letter: Letter;
+  readonly envelope: Envelope;
   /** The member at the address from which it came. */
   readonly by: MemberRef;
   readonly isReliable: boolean;
@@ -32,7 +32,7 @@ interface Held extends Arrival {
 interface Sender {
   /** The difference between our clock and the sender's. undefined until the sender has told its clock. */
   offsetMs: number | undefined;
-  /** Letters that wait for the sender's clock. */
+  /** Envelopes that wait for the sender's clock. */
   held: Held[];
   /** The id of our question for the clock. */
   question: number;
@@ -43,29 +43,29 @@ interface Sender {
 export interface SendersPort {
   /** A random integer below 2^53. */
   randomId(): number;
-  /** Asks the sender of a letter for its clock. */
+  /** Asks the sender of an envelope for its clock. */
   askClock(nowMs: number, arrival: Arrival, question: number, isReliable: boolean): void;
-  /** Delivers a letter that was sent a moment ago. `isNew`: it has arrived for the first time. */
+  /** Delivers an envelope that was sent a moment ago. `isNew`: it has arrived for the first time. */
   deliver(nowMs: number, arrival: Arrival, isNew: boolean): void;
   refuse(): void;
 }
 
 /**
- * Separates new letters from those that an observer has recorded and repeats. A letter is accepted if it was
- * sent within the last minute and its id has not arrived before.
+ * Separates new envelopes from those that an observer has recorded and repeats. An envelope is accepted if it
+ * was sent within the last minute and its id has not arrived before.
  *
- * Clocks of machines are often wrong, and they may be set back. So the time in a letter is that of a special
- * clock, which starts at a random number whenever the sender's process starts. The receiver asks the sender
- * for this clock: at the first letter, and when a letter seems to be old or to come from the future. The
- * letter waits for the answer. So a restart of either side loses no letters, and letters from or to an
- * earlier life are refused. An observer cannot repeat the answer either, because it has the id of one
- * question.
+ * Clocks of machines are often wrong, and they may be set back. So the time in an envelope is that of a
+ * special clock, which starts at a random number whenever the sender's process starts. The receiver asks the
+ * sender for this clock: at the first envelope, and when an envelope seems to be old or to come from the
+ * future. The envelope waits for the answer. So a restart of either side loses no envelopes, and envelopes
+ * from or to an earlier life are refused. An observer cannot repeat the answer either, because it has the id
+ * of one question.
  */
 export class Senders {
   readonly #port: SendersPort;
   readonly #ids = new EnvelopeIds();
   readonly #senders = new Map<string, Sender>();
-  /** Senders with waiting letters. */
+  /** Senders with waiting envelopes. */
   readonly #waiting = new Map<string, Sender>();
   #heldEnvelopes = 0;
   #heldBytes = 0;
@@ -76,24 +76,24 @@ export class Senders {
   }
 
   receive(nowMs: number, arrival: Arrival): void {
-    const { from } = arrival.letter;
+    const { from } = arrival.envelope;
     const sender = this.#senders.get(from);
-    if (sender && this.#isRecent(nowMs, sender, arrival.letter)) this.#deliver(nowMs, arrival);
+    if (sender && this.#isRecent(nowMs, sender, arrival.envelope)) this.#deliver(nowMs, arrival);
     else this.#hold(nowMs, sender ?? this.#add(from), { ...arrival, sinceMs: nowMs });
   }
 
   /** A sender has answered the question for its clock. */
-  onClockAnswer(nowMs: number, { id, from, sentMs }: Letter): void {
+  onClockAnswer(nowMs: number, { id, from, sentMs }: Envelope): void {
     const sender = this.#waiting.get(from);
     if (sender === undefined || sender.question !== id) return;
     sender.offsetMs = nowMs - sentMs;
     for (const held of this.#release(from, sender)) {
-      if (this.#isRecent(nowMs, sender, held.letter)) this.#deliver(nowMs, held);
+      if (this.#isRecent(nowMs, sender, held.envelope)) this.#deliver(nowMs, held);
       else this.#port.refuse();
     }
   }
 
-  /** Repeats questions without an answer, and drops letters that have waited too long. */
+  /** Repeats questions without an answer, and drops envelopes that have waited too long. */
   tick(nowMs: number): void {
     this.dueMs = undefined;
     for (const [name, sender] of this.#waiting) {
@@ -108,16 +108,16 @@ export class Senders {
   }
 
   #deliver(nowMs: number, arrival: Arrival): void {
-    this.#port.deliver(nowMs, arrival, this.#ids.add(nowMs, arrival.letter.id));
+    this.#port.deliver(nowMs, arrival, this.#ids.add(nowMs, arrival.envelope.id));
   }
 
-  #isRecent(nowMs: number, sender: Sender, letter: Letter): boolean {
+  #isRecent(nowMs: number, sender: Sender, envelope: Envelope): boolean {
     if (sender.offsetMs === undefined) return false;
-    const sentMs = letter.sentMs + sender.offsetMs;
+    const sentMs = envelope.sentMs + sender.offsetMs;
     if (sentMs > nowMs + AHEAD_MAX_MS || sentMs < Math.max(nowMs - ENVELOPE_AGE_MAX_MS, this.#ids.sinceMs))
       return false;
-    // No letter arrives before it was sent. So the answer with the clock took longer than this letter, or one
-    // of the clocks is slightly fast.
+    // No envelope arrives before it was sent. So the answer with the clock took longer than this envelope, or
+    // one of the clocks is slightly fast.
     if (sentMs > nowMs) sender.offsetMs -= sentMs - nowMs;
     return true;
   }
@@ -136,7 +136,7 @@ export class Senders {
   }
 
   #hold(nowMs: number, sender: Sender, held: Held): void {
-    const { from, data } = held.letter;
+    const { from, data } = held.envelope;
     if (this.#heldEnvelopes >= HELD_ENVELOPES_MAX || this.#heldBytes + data.length > HELD_BYTES_MAX) {
       this.#port.refuse();
       if (sender.offsetMs === undefined && sender.held.length === 0) this.#senders.delete(from);
@@ -163,7 +163,7 @@ export class Senders {
     sender.held = [];
     this.#waiting.delete(name);
     this.#heldEnvelopes -= held.length;
-    for (const { letter } of held) this.#heldBytes -= letter.data.length;
+    for (const { envelope } of held) this.#heldBytes -= envelope.data.length;
     return held;
   }
 }

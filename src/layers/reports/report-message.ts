@@ -1,4 +1,5 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
  * What members say in the layer `reports` (docs/wire.md §15), all little-endian:
@@ -53,48 +54,30 @@ interface ReportRumor {
 
 export function encodeReportQuestion({ id, sentMs, about, agoMs, text }: Omit<ReportQuestion, 'kind'>): Uint8Array {
   const name = bytesOf(text);
-  const view = begin(HEADER_BYTES + 5 + name.length, REPORT.question, id, sentMs);
-  view.setUint8(HEADER_BYTES, about);
-  view.setUint32(HEADER_BYTES + 1, agoMs, true);
-  const out = new Uint8Array(view.buffer);
-  out.set(name, HEADER_BYTES + 5);
-  return out;
+  const out = new ByteWriter(HEADER_BYTES + 5 + name.length).u8(REPORT.question).f64(id).f64(sentMs);
+  return out.u8(about).u32(agoMs).bytes(name).finish();
 }
 
 export function encodeReportAnswer({ id, sentMs, values }: Omit<ReportAnswer, 'kind'>): Uint8Array {
-  const view = begin(ANSWER_BYTES, REPORT.answer, id, sentMs);
-  for (const [i, value] of values.entries()) view.setUint32(HEADER_BYTES + 4 * i, value, true);
-  return new Uint8Array(view.buffer);
+  const out = new ByteWriter(ANSWER_BYTES).u8(REPORT.answer).f64(id).f64(sentMs);
+  return out.u32(values[0]).u32(values[1]).u32(values[2]).finish();
 }
 
 export function encodeReportRumor(id: number): Uint8Array {
-  return new Uint8Array(begin(RUMOR_BYTES, REPORT.rumor, id).buffer);
+  return new ByteWriter(RUMOR_BYTES).u8(REPORT.rumor).f64(id).finish();
 }
 
 /** Returns undefined when the body is not valid. */
 export function parseReport(body: Uint8Array): ReportQuestion | ReportAnswer | ReportRumor | undefined {
-  if (body.length < RUMOR_BYTES) return undefined;
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
-  const id = view.getFloat64(1, true);
+  const input = new ByteReader(body);
+  const [kind, id] = [input.u8(), input.f64()];
   if (!Number.isSafeInteger(id)) return undefined;
-  if (body[0] === REPORT.rumor && body.length === RUMOR_BYTES) return { kind: REPORT.rumor, id };
-  if (body.length < HEADER_BYTES + 5) return undefined;
-  const sentMs = view.getFloat64(9, true);
+  if (kind === REPORT.rumor && body.length === RUMOR_BYTES) return { kind, id };
+  const sentMs = input.f64();
   if (!Number.isSafeInteger(sentMs)) return undefined;
-  if (body[0] === REPORT.answer && body.length === ANSWER_BYTES) {
-    const value = (i: number): number => view.getUint32(HEADER_BYTES + 4 * i, true);
-    return { kind: REPORT.answer, id, sentMs, values: [value(0), value(1), value(2)] };
-  }
-  const about = view.getUint8(HEADER_BYTES);
-  if (body[0] !== REPORT.question || about > REPORT_ABOUT.rumor) return undefined;
-  const agoMs = view.getUint32(HEADER_BYTES + 1, true);
-  return { kind: REPORT.question, id, sentMs, about, agoMs, text: textOf(body.subarray(HEADER_BYTES + 5)) };
-}
-
-function begin(length: number, kind: number, id: number, sentMs?: number): DataView<ArrayBuffer> {
-  const view = new DataView(new ArrayBuffer(length));
-  view.setUint8(0, kind);
-  view.setFloat64(1, id, true);
-  if (sentMs !== undefined) view.setFloat64(9, sentMs, true);
-  return view;
+  if (kind === REPORT.answer && body.length === ANSWER_BYTES)
+    return { kind, id, sentMs, values: [input.u32(), input.u32(), input.u32()] };
+  const [about, agoMs] = [input.u8(), input.u32()];
+  if (!input.isWhole || kind !== REPORT.question || about > REPORT_ABOUT.rumor) return undefined;
+  return { kind, id, sentMs, about, agoMs, text: textOf(input.rest()) };
 }

@@ -1,5 +1,6 @@
 import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentUpdate } from '../../protocol/layer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/questions.ts';
 import {
   encodeReportAnswer,
@@ -199,9 +200,7 @@ class Reports implements Layer {
   ): void {
     const members = count === undefined ? this.#port.members() : this.#port.sample(count);
     const name = bytesOf(text);
-    const data = new Uint8Array(8 + name.length);
-    new DataView(data.buffer).setFloat64(0, heardMs);
-    data.set(name, 8);
+    const data = new ByteWriter(8 + name.length).f64(heardMs).bytes(name).finish();
     const to = members.map((member) => member.name);
     this.#asker.ask(this.#nowMs, { to, about, data, timeoutMs }, (result) =>
       result instanceof Error ? fail(result) : finish(result),
@@ -215,7 +214,7 @@ class Reports implements Layer {
   #ask(nowMs: number, to: string, id: number, asked: Uint8Array): boolean {
     const member = this.#port.find(to);
     if (member === undefined) return true;
-    const heardMs = new DataView(asked.buffer, asked.byteOffset).getFloat64(5);
+    const heardMs = new ByteReader(asked, 5).f64();
     const agoMs = Math.min(MS_MAX, Math.max(0, nowMs - heardMs));
     const text = textOf(asked.subarray(13));
     this.#port.send(member, encodeReportQuestion({ id, sentMs: nowMs, about: asked[0] as number, agoMs, text }));

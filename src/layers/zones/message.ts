@@ -1,4 +1,5 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
  * What members say in the layer `zones` (docs/internals/wire.md §17), all little-endian:
@@ -78,64 +79,53 @@ export interface LinesQuestion {
 }
 
 export function encodeLines({ reports }: Omit<Lines, 'kind'>): Uint8Array {
-  const view = new DataView(new ArrayBuffer(1 + REPORT_BYTES * reports.size));
-  view.setUint8(0, ZONE_MESSAGE.lines);
-  let at = 1;
+  const out = new ByteWriter(1 + REPORT_BYTES * reports.size).u8(ZONE_MESSAGE.lines);
   for (const [zone, report] of reports) {
-    view.setUint32(at, zone, true);
-    for (const [i, field] of REPORT_FIELDS.entries()) view.setFloat32(at + 4 + 4 * i, report[field] ?? -1, true);
-    at += REPORT_BYTES;
+    out.u32(zone);
+    for (const field of REPORT_FIELDS) out.f32(report[field] ?? -1);
   }
-  return new Uint8Array(view.buffer);
+  return out.finish();
 }
 
-function decodeLines(view: DataView): Lines {
+function decodeLines(input: ByteReader): Lines {
   const reports = new Map<number, LineReport>();
-  for (let at = 1; at < view.byteLength; at += REPORT_BYTES) {
-    const read = (i: number): number => view.getFloat32(at + 4 + 4 * i, true);
-    const values = REPORT_FIELDS.map((_, i) => (Number.isFinite(read(i)) ? Math.max(0, read(i)) : 0));
-    const [turn = 0, , lagMs = 0, sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0] = values;
-    const roundTripMs = read(1) >= 0 ? values[1] : undefined;
-    reports.set(view.getUint32(at, true), {
-      turn: Math.floor(turn),
-      roundTripMs,
-      lagMs,
-      sent,
-      received,
-      sentPerSecond,
-      receivedPerSecond,
+  const sane = (value = input.f32()): number => (Number.isFinite(value) ? Math.max(0, value) : 0);
+  while (!input.isAtEnd) {
+    const [zone, turn, roundTripMs] = [input.u32(), Math.floor(sane()), input.f32()];
+    reports.set(zone, {
+      turn,
+      roundTripMs: roundTripMs >= 0 ? sane(roundTripMs) : undefined,
+      lagMs: sane(),
+      sent: sane(),
+      received: sane(),
+      sentPerSecond: sane(),
+      receivedPerSecond: sane(),
     });
   }
   return { kind: ZONE_MESSAGE.lines, reports };
 }
 
 export function encodeHeartbeat({ kind, sentMs, digest, heard }: Heartbeat): Uint8Array {
-  const view = new DataView(new ArrayBuffer(HEADER_BYTES + 4 * heard.length));
-  view.setUint8(0, kind);
-  for (const [i, value] of [sentMs, ...digest, ...heard].entries()) view.setUint32(1 + 4 * i, value, true);
-  return new Uint8Array(view.buffer);
+  const out = new ByteWriter(HEADER_BYTES + 4 * heard.length).u8(kind);
+  for (const value of [sentMs, ...digest, ...heard]) out.u32(value);
+  return out.finish();
 }
 
 export function encodeZoneState({ turn, zone }: Omit<ZoneState, 'kind'>): Uint8Array {
   const name = bytesOf(zone);
-  const out = new Uint8Array(STATE_BYTES + name.length);
-  out[0] = ZONE_MESSAGE.state;
-  new DataView(out.buffer).setUint32(1, turn, true);
-  out.set(name, STATE_BYTES);
-  return out;
+  return new ByteWriter(STATE_BYTES + name.length).u8(ZONE_MESSAGE.state).u32(turn).bytes(name).finish();
 }
 
 /** Returns undefined when the message is invalid. */
 export function parseZoneMessage(body: Uint8Array): Heartbeat | ZoneState | Lines | LinesQuestion | undefined {
-  const view = new DataView(body.buffer, body.byteOffset, body.length);
+  const input = new ByteReader(body, 1);
   const kind = body[0];
   if (kind === ZONE_MESSAGE.state && body.length > STATE_BYTES)
-    return { kind, turn: view.getUint32(1, true), zone: textOf(body.subarray(STATE_BYTES)) };
-  if (kind === ZONE_MESSAGE.ask && body.length === 1) return { kind };
-  if (kind === ZONE_MESSAGE.lines && (body.length - 1) % REPORT_BYTES === 0) return decodeLines(view);
+    return { kind, turn: input.u32(), zone: textOf(input.rest()) };
+  if (kind === ZONE_MESSAGE.ask && input.isAtEnd) return { kind };
+  if (kind === ZONE_MESSAGE.lines && input.left % REPORT_BYTES === 0) return decodeLines(input);
   if (kind !== ZONE_MESSAGE.question && kind !== ZONE_MESSAGE.answer) return undefined;
-  if (body.length < HEADER_BYTES || (body.length - HEADER_BYTES) % 4 !== 0) return undefined;
-  const word = (i: number): number => view.getUint32(1 + 4 * i, true);
-  const heard = Array.from({ length: (body.length - HEADER_BYTES) / 4 }, (_, i) => word(3 + i));
-  return { kind, sentMs: word(0), digest: [word(1), word(2)], heard };
+  if (body.length < HEADER_BYTES || input.left % 4 !== 0) return undefined;
+  const [sentMs, digest] = [input.u32(), [input.u32(), input.u32()] as const];
+  return { kind, sentMs, digest, heard: Array.from({ length: input.left / 4 }, () => input.u32()) };
 }

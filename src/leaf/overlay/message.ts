@@ -1,6 +1,7 @@
-import { Fields, textField } from '../../layers/leaves/message.ts';
+import { textField } from '../../layers/leaves/message.ts';
 import type { MemberRef } from '../../protocol/layer.ts';
 import { concatBytes, latin1 } from '../../util/bytes.ts';
+import { ByteReader } from '../../wire/binary.ts';
 import type { PartialMessage } from './member.ts';
 import type { Sighting } from './passive-view.ts';
 import type { Announcement } from './plumtree.ts';
@@ -85,25 +86,25 @@ export function parsePartial(
   address: MemberRef['address'],
   body: Uint8Array,
 ): { readonly from: MemberRef; readonly message: PartialMessage } | undefined {
-  const fields = new Fields(body);
-  const kind = KINDS[fields.byte()];
+  const fields = new ByteReader(body);
+  const kind = KINDS[fields.u8()];
   const from = { name: fields.text(), address };
   const message = kind && from.name !== '' ? messageOf(kind, fields, from) : undefined;
   return message && fields.isWhole && fields.isAtEnd ? { from, message } : undefined;
 }
 
-function messageOf(kind: PartialMessage['kind'], fields: Fields, from: MemberRef): PartialMessage {
+function messageOf(kind: PartialMessage['kind'], fields: ByteReader, from: MemberRef): PartialMessage {
   switch (kind) {
     case 'walk':
-      return { kind, steps: fields.byte(), member: memberOf(fields, from) };
+      return { kind, steps: fields.u8(), member: memberOf(fields, from) };
     case 'ask':
-      return { kind, isUrgent: fields.byte() === 1 };
+      return { kind, isUrgent: fields.u8() === 1 };
     case 'answer':
-      return { kind, isAccepted: fields.byte() === 1, replaced: fields.isAtEnd ? undefined : memberOf(fields, from) };
+      return { kind, isAccepted: fields.u8() === 1, replaced: fields.isAtEnd ? undefined : memberOf(fields, from) };
     case 'part':
-      return { kind, isLeaving: fields.byte() === 1, others: listOf(fields, () => entryOf(fields, from)) };
+      return { kind, isLeaving: fields.u8() === 1, others: listOf(fields, () => entryOf(fields, from)) };
     case 'shuffle':
-      return { kind, steps: fields.byte(), others: listOf(fields, () => entryOf(fields, from)) };
+      return { kind, steps: fields.u8(), others: listOf(fields, () => entryOf(fields, from)) };
     case 'exchange':
       return { kind, others: listOf(fields, () => entryOf(fields, from)) };
     case 'payload':
@@ -126,20 +127,16 @@ function short(value: number): Uint8Array {
   return Uint8Array.of(bounded & U8_MAX, bounded >> 8);
 }
 
-function shortOf(fields: Fields): number {
-  return fields.byte() | (fields.byte() << 8);
-}
-
 function memberField(sender: string, { name, address }: MemberRef): Uint8Array[] {
   if (name === sender) return [textField(name), Uint8Array.of(0)];
   return [textField(name), Uint8Array.of(address.ip.length), address.ip, short(address.port)];
 }
 
-function memberOf(fields: Fields, from: MemberRef): MemberRef {
+function memberOf(fields: ByteReader, from: MemberRef): MemberRef {
   const name = fields.text();
-  const length = fields.byte();
+  const length = fields.u8();
   if (length === 0) return from;
-  const address = { ip: fields.bytes(length).slice(), port: shortOf(fields) };
+  const address = { ip: fields.bytes(length).slice(), port: fields.u16() };
   if (name === '' || (length !== 4 && length !== 16) || address.port === 0) fields.isWhole = false;
   return { name, address };
 }
@@ -153,24 +150,24 @@ function entriesField(sender: string, others: readonly Sighting[]): Uint8Array[]
   });
 }
 
-function entryOf(fields: Fields, from: MemberRef): Sighting {
-  return { ageMs: SECOND_MS * shortOf(fields), member: memberOf(fields, from) };
+function entryOf(fields: ByteReader, from: MemberRef): Sighting {
+  return { ageMs: SECOND_MS * fields.u16(), member: memberOf(fields, from) };
 }
 
 function announcementField({ id, hops, ageMs }: Announcement): Uint8Array[] {
   return [idField(id), Uint8Array.of(Math.min(U8_MAX, hops)), short(ageMs)];
 }
 
-function announcementOf(fields: Fields): Announcement {
-  return { id: latin1(fields.bytes(ID_BYTES)), hops: fields.byte(), ageMs: shortOf(fields) };
+function announcementOf(fields: ByteReader): Announcement {
+  return { id: latin1(fields.bytes(ID_BYTES)), hops: fields.u8(), ageMs: fields.u16() };
 }
 
 function idField(id: string): Uint8Array {
-  return Uint8Array.from(id, (letter) => letter.charCodeAt(0));
+  return Uint8Array.from(id, (frame) => frame.charCodeAt(0));
 }
 
 /** Reads items up to the end. */
-function listOf<Item>(fields: Fields, read: () => Item): Item[] {
+function listOf<Item>(fields: ByteReader, read: () => Item): Item[] {
   const items: Item[] = [];
   while (!fields.isAtEnd) items.push(read());
   return items;
