@@ -62,7 +62,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   // A layer knows only the port of the engine.
   layers: { rooms: ['util', 'wire', 'wire/constants', 'protocol/port'], modules: [] },
   // A node without a list of members. It has its own small engine.
-  leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', 'protocol'], modules: [] },
+  leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', ...ENGINE], modules: [] },
   state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net'] },
@@ -104,12 +104,12 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/transport/proc-drops.ts': ['node:fs'],
   // It hashes single keys. A call into C++ pays only for many at once.
   'src/state/reconcile/hashes.ts': ['../../kernels/js/hash64.ts'],
-  'src/state/store/snapshot.ts': ['../kernels/js/hash64.ts'],
+  'src/state/store/snapshot.ts': ['../../kernels/js/hash64.ts'],
   'src/state/replication/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.
   'src/util/options.ts': ['node:process'],
   // Logs which profile its Cluster has chosen.
-  'src/agent/agent.ts': ['../protocol/tuning.ts'],
+  'src/agent/agent.ts': ['../protocol/base/tuning.ts'],
   // Sends datagrams to a unix socket. Node cannot do this.
   'src/agent/system/systemd.ts': ['../../kernels/native.ts'],
 };
