@@ -48,14 +48,7 @@ export class FastPath implements UrgentPath {
     this.lists = new JoinLists(context, this.leaders, parts.listSender);
     this.#twoHop = new TwoHop(context, parts.outbox, this.leaders);
     this.#deaths = new Deaths(context, this.leaders, parts);
-    context.joinBurst.STAGE1 = (nowMs) => this.lists.STAGE1() && this.#STAGE1(nowMs); //STAGE1
   }
-
-  #STAGE1(nowMs: number): boolean {
-    //STAGE1
-    if (this.#isJoinRateHigh(nowMs)) this.#context.joinBurst.extend(nowMs, false); //STAGE1
-    return this.#context.joinBurst.phase(nowMs) > 0; //STAGE1
-  } //STAGE1
 
   send(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number {
     if (urgency === URGENCY.none) return 0;
@@ -78,7 +71,6 @@ export class FastPath implements UrgentPath {
     const { joinBurst, scope, self } = this.#context;
     // A relay has to inform the other zones, whoever informs ours.
     if (urgency !== URGENCY.joinPassedOn || scope.isRelay || !self.isFast) return false;
-    if (joinBurst.phase(nowMs) < BURST.listExpected) this.#STAGE1(nowMs); //STAGE1
     if (joinBurst.phase(nowMs) === BURST.none) return false;
     this.leaders.update();
     if (this.leaders.isLeader) return false;
@@ -165,7 +157,7 @@ export class FastPath implements UrgentPath {
 
   #countJoins(nowMs: number, count: number): void {
     this.#joins.note(nowMs, count);
-    //STAGE2 if (this.#isJoinRateHigh(nowMs)) this.#context.joinBurst.extend(nowMs, this.lists.isPossible);
+    if (this.#isJoinRateHigh(nowMs)) this.#context.joinBurst.extend(nowMs, this.lists.isPossible);
   }
 
   #isJoinRateHigh(nowMs: number): boolean {

@@ -81,12 +81,6 @@ export class JoinLists {
     return this.#isEnabled && !this.#leaders.isMixed;
   }
 
-  STAGE1(): boolean {
-    //STAGE1
-    if (this.#isEnabled) this.#leaders.update(); //STAGE1
-    return this.isPossible; //STAGE1
-  } //STAGE1
-
   /**
    * A member has joined through us. Returns true when so many do that a round tells of them, and nothing else
    * should.

@@ -87,7 +87,7 @@ export class AddressValidation {
       from.changeCount = members.changeCount;
       return;
     }
-    const isBurst = this.#context.joinBurst.phase(nowMs) >= BURST.batched || this.#context.joinBurst.STAGE1(nowMs);
+    const isBurst = this.#context.joinBurst.phase(nowMs) >= BURST.batched;
     let left = ANSWERS_MAX;
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);

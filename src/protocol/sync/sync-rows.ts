@@ -95,9 +95,7 @@ export class SyncRows {
     if (problem === undefined) {
       // A relay passes on all rows, because our zone may have no other source of updates about other zones.
       const { joinBurst, scope, timers } = this.#context;
-      const isBulk =
-        (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched || joinBurst.STAGE1(timers.nowMs)) &&
-        !scope.isRelay;
+      const isBulk = (rows > FEW_ROWS || joinBurst.phase(timers.nowMs) >= BURST.batched) && !scope.isRelay;
       const source = isBulk ? SOURCE.bulk : SOURCE.exchange;
       for (const [i, block] of blocks.entries()) {
         if (i > 0) yield;

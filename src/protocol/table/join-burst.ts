@@ -51,7 +51,6 @@ export class JoinBurst {
   #isBatched = false;
   /** The member that we joined through; undefined once a list has come. */
   #from: Address | undefined;
-  STAGE1: (nowMs: number) => boolean = () => false; //STAGE1
 
   constructor(members: TableView, listener: JoinBurstListener) {
     this.#members = members;
