@@ -205,14 +205,14 @@ export function readPushPullHeader(reader: MsgpackReader): PushPullHeader {
   let nodes = 0;
   let userStateLength = 0;
   let join = false;
-  let crowd = 0;
+  let batch = 0;
   each(reader, FIELDS.pushPullHeader, (field) => {
     if (field === 0) nodes = reader.readMachineInt();
     else if (field === 1) userStateLength = reader.readMachineInt();
     else if (field === 2) join = reader.readBool();
-    else crowd = reader.readUint(0xffffffff);
+    else batch = reader.readUint(0xffffffff);
   });
-  return { nodes, userStateLength, join, crowd };
+  return { nodes, userStateLength, join, batch };
 }
 
 /**

@@ -4,9 +4,9 @@ import { type MsgpackReader, STRUCT } from './msgpack.ts';
 
 const EXT = bytesOf(EXT_KEY);
 const LAYERS = bytesOf(LAYERS_KEY);
-const CROWD = bytesOf(BATCH_KEY);
+const BATCH = bytesOf(BATCH_KEY);
 /** hearsay's own fields. */
-const OWN: readonly Uint8Array[] = [EXT, LAYERS, CROWD];
+const OWN: readonly Uint8Array[] = [EXT, LAYERS, BATCH];
 
 /**
  * Field names of every body in declaration order (protocol §4.2), which is the order of the list form (§3.2).
@@ -22,7 +22,7 @@ export const FIELDS = {
   /** For suspect and dead messages. */
   accusation: keys('Incarnation', 'Node', 'From'),
   alive: keys('Incarnation', 'Node', 'Addr', 'Port', 'Meta', 'Vsn', EXT, LAYERS),
-  pushPullHeader: keys('Nodes', 'UserStateLen', 'Join', CROWD),
+  pushPullHeader: keys('Nodes', 'UserStateLen', 'Join', BATCH),
   nodeState: keys('Name', 'Addr', 'Port', 'Meta', 'Incarnation', 'State', 'Vsn', EXT, LAYERS),
   userHeader: keys('UserMsgLen', 'Node'),
   compress: keys('Algo', 'Buf'),

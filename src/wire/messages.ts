@@ -89,14 +89,14 @@ export interface PushPullHeader {
   readonly userStateLength: number;
   readonly join: boolean;
   /** Number of members that are left out, because a list of all who join at this time follows. */
-  readonly crowd?: number;
+  readonly batch?: number;
 }
 
 const KEY = {
   addr: key('Addr'),
   algo: key('Algo'),
   buf: key('Buf'),
-  crowd: key(BATCH_KEY),
+  batch: key(BATCH_KEY),
   error: key('Error'),
   ext: key(EXT_KEY),
   from: key('From'),
@@ -263,8 +263,8 @@ export function encodePushPullHeader(out: Uint8Array, at: number, header: PushPu
   const w = writer
     .reset(out, at)
     .byte(MESSAGE.pushPull)
-    .mapHeader(header.crowd ? 4 : 3);
-  if (header.crowd) w.verbatim(KEY.crowd).int(header.crowd);
+    .mapHeader(header.batch ? 4 : 3);
+  if (header.batch) w.verbatim(KEY.batch).int(header.batch);
   w.verbatim(KEY.join).bool(header.join);
   w.verbatim(KEY.nodes).int(header.nodes);
   w.verbatim(KEY.userStateLen).int(header.userStateLength);

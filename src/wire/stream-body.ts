@@ -181,7 +181,7 @@ export class BodyScan {
 /** The parts of a push/pull, as offsets into the message. */
 export interface PushPullHead {
   /** Number of members that are left out, because a list of all who join at this time follows. */
-  readonly crowd: number;
+  readonly batch: number;
   readonly join: boolean;
   readonly nodes: number;
   /** Where the first node state starts. */
@@ -200,14 +200,14 @@ export function parsePushPull(message: Uint8Array, limits: StreamLimits = STREAM
   if (message.length === 0) return -REJECT.empty;
   if (message[0] !== MESSAGE.pushPull) return -REJECT.unknownType;
   const reader = new MsgpackReader(message, 1);
-  const { crowd = 0, join, nodes, userStateLength } = readPushPullHeader(reader);
+  const { batch = 0, join, nodes, userStateLength } = readPushPullHeader(reader);
   if (!reader.ok) return -reader.status;
   if (!within(nodes, limits.nodes) || !within(userStateLength, limits.userBytes)) return -REJECT.oversized;
   const userStateOffset = message.length - userStateLength;
   if (userStateOffset - reader.pos < nodes) return -REJECT.truncated;
   // Without this check a few bytes of LZW could become a million empty entries, which cost seconds of work.
   if (userStateOffset - reader.pos < nodes * limits.nodeBytesMin) return -REJECT.malformed;
-  return { crowd, join, nodes, nodesOffset: reader.pos, userStateLength, userStateOffset };
+  return { batch, join, nodes, nodesOffset: reader.pos, userStateLength, userStateOffset };
 }
 
 function within(value: number, limit: number): boolean {

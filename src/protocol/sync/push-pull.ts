@@ -229,8 +229,8 @@ export class PushPull {
    * Returns a function that exchanges state with a member. It begins with the rows of this join burst, which
    * the member probably lacks. They are written only once.
    */
-  listSender(crowd: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
-    const announcement = this.#sync.announcement(crowd);
+  listSender(batch: Uint32Array): (nowMs: number, slot: number, done: (nowMs: number) => void) => void {
+    const announcement = this.#sync.announcement(batch);
     return (nowMs, slot, done) => this.exchangeWith(nowMs, slot, done, announcement);
   }
 
@@ -324,7 +324,7 @@ export class PushPull {
     if (head.nodes !== 1 || this.#context.joinBurst.batch === undefined) return 'join';
     const record = this.#merger.peek(message, head);
     const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
-    return readsLists && this.#context.members.find(record.name) < 0 ? 'crowd' : 'join';
+    return readsLists && this.#context.members.find(record.name) < 0 ? 'batched' : 'join';
   }
 
   /** Our state as a push/pull message, written in several turns. */
@@ -332,8 +332,8 @@ export class PushPull {
     const { config, kernels, unverified } = this.#context;
     const join = state !== 'exchange';
     const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
-    const crowd = state === 'crowd' ? this.#context.joinBurst.batch : undefined;
-    return new StateDraft(kernels.table, unverified, userState, join, undefined, crowd);
+    const batch = state === 'batched' ? this.#context.joinBurst.batch : undefined;
+    return new StateDraft(kernels.table, unverified, userState, join, undefined, batch);
   }
 
   /**
@@ -353,7 +353,7 @@ export class PushPull {
       report(nowMs, `push/pull answer of ${message.length} bytes cannot be read`);
       return;
     }
-    if (head.crowd > 0) this.#context.joinBurst.awaitList(nowMs, from, head.crowd);
+    if (head.batch > 0) this.#context.joinBurst.awaitList(nowMs, from, head.batch);
     this.#merger.start(nowMs, message, head, join, source, true, report);
   }
 
