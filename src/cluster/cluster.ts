@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
+import { SERVICE } from '../calls/request.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
@@ -21,6 +22,7 @@ import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import type { ClusterMap } from './features/map.ts';
 import { driveMaps } from './features/map-host.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
+import { MemberCalls } from './features/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
@@ -87,7 +89,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #maps: ClusterMaps | undefined;
   readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
   #registry: Registry | undefined;
-  readonly #questions = new Questions((...command) => this.#call('layer', ...command));
+  readonly #calls: MemberCalls;
+  readonly #questions: Questions;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
   readonly #slices: EventBatcher<GossipEvent>;
 
@@ -97,9 +100,23 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#snapshot = new MemberSnapshot(settings.name);
     this.#logger = logger;
     this.#clock = clock;
+    this.#calls = new MemberCalls({
+      clock,
+      link: () => this.#require(),
+      member: (name) => this.member(name),
+      handler: (service) => (service === SERVICE.questions ? this.#questions.handler : undefined),
+      events: (events, taken) => this.#slices.push(events, taken),
+      warn: (fields, message) => warn(logger, 'HEARSAY_LINK_FAULT', { cluster: this.name, ...fields }, message),
+    });
+    this.#questions = new Questions((...command) => this.#call('layer', ...command), this.#calls, clock);
+    const call: HostLink['call'] = (name, ...args) => this.#call(name, ...args);
+    const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
+    this.admin = new ClusterAdmin(call, () => clock, this.#questions, operator);
+    this.keys = new ClusterKeys(call, this.#questions);
     this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
       member: (member) => {
         this.#maps?.onMembersChanged();
+        this.#calls.onMemberChange(member);
         this.#registry?.onMemberChange(member);
       },
       zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
@@ -127,7 +144,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   static [ATTACH]({ settings, clock, openLink, driveMaps }: Attachment): Cluster {
     const cluster = new Cluster(settings, silentLogger, clock, driveMaps);
     cluster.#link = openLink(cluster.#sink());
-    cluster.#slices.release();
+    cluster.#release();
     return cluster;
   }
 
@@ -183,7 +200,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     // Reading `self` builds the list of all members, so do it only when somebody reads the log.
     if (cluster.#logger !== silentLogger)
       logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
-    setImmediate(() => cluster.#slices.release());
+    setImmediate(() => cluster.#release());
     return cluster;
   }
 
@@ -264,7 +281,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
     const isReliable = booleanArgument('reliable', reliable, false);
-    await this.#call('send', target, framedArgument('data', data, topic), isReliable, topic !== undefined);
+    const bytes = framedArgument('data', data, topic);
+    const hasTopic = topic !== undefined;
+    const send = (message: Uint8Array) => this.#call('send', target, message, isReliable, hasTopic);
+    await (isReliable ? this.#calls.send(target, bytes, hasTopic, send) : send(bytes));
   }
 
   /**
@@ -426,22 +446,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** Counters, health and queue lengths; see ClusterStats. After the node has stopped: the last ones. */
   stats(): Promise<ClusterStats> {
-    return this.#lastStats ?? this.#call('stats');
+    return this.#lastStats ?? this.#withOwnStats(this.#call('stats'));
   }
 
   /**
    * Questions of operators: do all members agree, which members answer, why was a member declared dead, how
    * far has a piece of news spread.
    */
-  readonly admin = new ClusterAdmin(
-    (name, ...args) => this.#call(name, ...args),
-    () => this.#clock,
-    this.#questions,
-    { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] },
-  );
+  readonly admin: ClusterAdmin;
 
   /** The keys of this node. rotate() changes those of all members. */
-  readonly keys = new ClusterKeys((name, ...args) => this.#call(name, ...args), this.#questions);
+  readonly keys: ClusterKeys;
 
   /**
    * Events as an async iterator, without 'rejoined', 'progress', 'error' and 'handle' (use on() for those).
@@ -483,10 +498,11 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
     try {
-      const leave = (ms: number) => this.#call('leave', ms);
+      const leave = (ms: number) => this.#calls.beforeLeaving(ms, (leftMs) => this.#call('leave', leftMs));
       await (this.#maps?.beforeLeaving(timeoutMs, leave) ?? leave(timeoutMs));
       if (lingerMs > 0 && !this.#stopping)
         await this.#clock.during(new Promise<void>((resolve) => this.#clock.after(lingerMs, resolve)));
+      await this.#calls.goodbye(timeoutMs);
     } finally {
       await this.stop();
     }
@@ -496,16 +512,30 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const link = this.#link;
     if (!link) return;
     this.#forgetSignal();
+    this.#calls.stop();
     this.#maps?.stop();
     this.#registry?.end();
-    this.#lastStats = link.call('stats');
+    this.#lastStats = this.#withOwnStats(link.call('stats'));
     this.#lastStats.catch(() => undefined);
     await link.call('stop').catch(() => undefined);
     await link.close();
+    this.#calls.flush();
     this.#slices.release();
     await this.#slices.drained();
     this.#dispatch.streams.close();
     this.#logger.info({ cluster: this.name }, 'cluster stopped');
+  }
+
+  /** Lets events reach the program. */
+  #release(): void {
+    this.#calls.release();
+    this.#slices.release();
+  }
+
+  /** Adds the counters of the application's thread. */
+  async #withOwnStats(ofHost: Promise<ClusterStats>): Promise<ClusterStats> {
+    const links = this.#calls.stats;
+    return { ...(await ofHost), ...(links && { links }) };
   }
 
   async #call<K extends HostCommandName>(
@@ -538,6 +568,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #sink(): HostSink {
     return {
       events: (events, taken) => this.#slices.push(events, taken),
+      peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
         if (code) warn(this.#logger, code, { cluster: this.name, ...fields }, message);
         else this.#logger[level]({ cluster: this.name, ...fields }, message);

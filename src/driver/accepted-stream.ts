@@ -3,8 +3,9 @@ import type { StreamAnswer } from '../protocol/base/types.ts';
 import { ANSWER_RATIO } from '../protocol/packets/gate.ts';
 import { formatIp } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
-import { REJECT } from '../wire/constants.ts';
+import { MESSAGE, REJECT } from '../wire/constants.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
+import type { PeerLink } from './links/peer-link.ts';
 import type { NodeStreams } from './node-streams.ts';
 import type { StreamAccount } from './stream-budget.ts';
 
@@ -40,6 +41,8 @@ export class AcceptedStream {
   #isHeard = false;
   /** Number of answers that the system has not taken yet. */
   #unsent = 0;
+  /** The link that has taken over the stream. */
+  #link: PeerLink | undefined;
 
   constructor(connection: StreamConnection, streams: NodeStreams) {
     const { engine, budget } = streams;
@@ -51,8 +54,8 @@ export class AcceptedStream {
       engine.noteStreamError(REJECT.oversized, connection.remote);
       this.#abandon();
     });
-    connection.onData((chunk) => this.#read(chunk));
-    connection.onEnd((error) => this.#hearEnd(error));
+    connection.onData((chunk) => (this.#link ? this.#link.read(chunk) : this.#read(chunk)));
+    connection.onEnd((error) => (this.#link ? this.#link.end(error) : this.#hearEnd(error)));
   }
 
   #setDeadline(): void {
@@ -80,6 +83,10 @@ export class AcceptedStream {
       this.#answerShortly(result.answer, false);
       return;
     }
+    if (result.message[0] === MESSAGE.link) {
+      this.#becomeLink(result.message);
+      return;
+    }
     this.#account.hold(result.message.length, false);
     const begun = turn((nowMs) => engine.handleStream(nowMs, this.#connection.remote, result.message, true));
     this.#streams.complete(
@@ -87,6 +94,17 @@ export class AcceptedStream {
       () => this.#isOver,
       (answer) => this.#choose(answer),
     );
+  }
+
+  #becomeLink(hello: Uint8Array): void {
+    const isFirst = this.#messages === 1 && !this.#isHeard;
+    this.#link = isFirst ? this.#streams.links()?.accept(this.#connection, hello) : undefined;
+    if (!this.#link) {
+      this.#abandon();
+      return;
+    }
+    this.#forgetDeadline();
+    this.#account.close();
   }
 
   /** Writes a complete answer, unless it is too long for this receiver. */

@@ -1,6 +1,7 @@
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
+import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { STREAM_BYTES_MAX } from './stream-budget.ts';
 import type { NodeWorld } from './world.ts';
@@ -16,6 +17,9 @@ export class NodeDriver {
   readonly #streamBytesMax: number;
   /** Created for the first stream, because a process may simulate thousands of nodes. */
   #openStreams: NodeStreams | undefined;
+  /** Without it, links are refused. */
+  linkOwner: LinkOwner | undefined;
+  #links: PeerLinks | undefined;
   /** The time of the last wakeAt() call. */
   #dueMs: number | undefined;
   #isStopped = false;
@@ -30,6 +34,12 @@ export class NodeDriver {
   /** The engine's time: whole ms. */
   get nowMs(): number {
     return Math.floor(this.#world.now());
+  }
+
+  /** Created for the first link. */
+  get links(): PeerLinks | undefined {
+    if (this.linkOwner && !this.#isStopped) this.#links ??= new PeerLinks(this.engine, this.#world, this.linkOwner);
+    return this.#links;
   }
 
   /** Calls the engine, then does what it asks for. */
@@ -100,10 +110,14 @@ export class NodeDriver {
   stop(): void {
     this.#isStopped = true;
     this.#openStreams?.stop();
+    this.#links?.stop();
   }
 
   get #streams(): NodeStreams {
-    this.#openStreams ??= new NodeStreams(this.engine, this.#world, (step) => this.turn(step), this.#streamBytesMax);
+    if (!this.#openStreams) {
+      this.#openStreams = new NodeStreams(this.engine, this.#world, (step) => this.turn(step), this.#streamBytesMax);
+      this.#openStreams.links = () => this.links;
+    }
     return this.#openStreams;
   }
 }

@@ -3,6 +3,7 @@ import type { GossipEngine } from '../protocol/engine.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import { AcceptedStream } from './accepted-stream.ts';
+import type { PeerLinks } from './links/peer-links.ts';
 import { OpenedStream } from './opened-stream.ts';
 import { OwnState } from './own-state.ts';
 import { Pace } from './pace.ts';
@@ -23,6 +24,8 @@ export class NodeStreams {
   readonly budget: StreamBudget;
   readonly ownState: OwnState;
   isStopped = false;
+  /** undefined when no program would answer on a link. */
+  links: () => PeerLinks | undefined = () => undefined;
   readonly pace: Pace;
 
   constructor(engine: GossipEngine, world: StreamWorld, turn: Turn, bytesMax?: number) {

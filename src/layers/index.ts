@@ -4,6 +4,7 @@ import { broadcast } from './broadcast/index.ts';
 import type { ProgramQueue } from './broadcast/receiver.ts';
 import { coordinates } from './coordinates/coordinates.ts';
 import { leaves } from './leaves/index.ts';
+import { links } from './links.ts';
 import { maps } from './maps.ts';
 import type { KeyAccess } from './messages/key-steps.ts';
 import { messages } from './messages/messages.ts';
@@ -21,6 +22,7 @@ export const OWN_LAYERS: readonly LayerSetup[] = [
   { kind: broadcast },
   { kind: leaves },
   { kind: topics },
+  { kind: links },
 ];
 
 /**

@@ -9,6 +9,7 @@ export interface Passage {
   readonly to: Address;
   /**
    * 'stream' means opening one. Bytes on an open stream are not changed, because TCP repairs losses itself.
+   * A link stays open, so the rules also judge each write of the side that opened it; 'drop' ends the link.
    */
   readonly kind: 'packet' | 'stream';
 }
@@ -119,7 +120,7 @@ export class FaultyTransport implements Transport {
 
   connect(to: Address, timeoutMs: number): Promise<StreamConnection> {
     const verdict = this.#decide(to, 'stream');
-    if (verdict === 'pass') return this.#inner.connect(to, timeoutMs);
+    if (verdict === 'pass') return this.#open(to, timeoutMs);
     if (this.#closed) return Promise.reject(closedError());
     return new Promise((resolve, reject) => {
       this.#connecting.add(reject);
@@ -132,7 +133,7 @@ export class FaultyTransport implements Transport {
         const error = new HearsayError('ERR_STREAM_TIMEOUT', `no stream within ${timeoutMs} ms (injected fault)`);
         when(timeoutMs, () => reject(error));
       } else {
-        when(verdict.delayMs, () => this.#inner.connect(to, timeoutMs).then(resolve, reject));
+        when(verdict.delayMs, () => this.#open(to, timeoutMs).then(resolve, reject));
       }
     });
   }
@@ -144,6 +145,25 @@ export class FaultyTransport implements Transport {
     for (const reject of this.#connecting) reject(closedError());
     this.#connecting.clear();
     await this.#inner.close();
+  }
+
+  async #open(to: Address, timeoutMs: number): Promise<StreamConnection> {
+    const inner = await this.#inner.connect(to, timeoutMs);
+    let isLink = false;
+    return {
+      remote: inner.remote,
+      localIp: inner.localIp,
+      onData: (handler) => inner.onData(handler),
+      onEnd: (handler) => inner.onEnd(handler),
+      write: (bytes, sent) =>
+        isLink && this.#decide(to, 'stream') === 'drop' ? inner.destroy() : inner.write(bytes, sent),
+      persist: () => {
+        isLink = true;
+        inner.persist?.();
+      },
+      end: () => inner.end(),
+      destroy: () => inner.destroy(),
+    };
   }
 
   #decide(to: Address, kind: Passage['kind']): Verdict {

@@ -176,6 +176,7 @@ export class TcpEndpoint {
     this.stats.streamsAccepted++;
     socket.once('close', leave);
     const stream = new NetStream(socket, { ip, port: socket.remotePort ?? 0 }, this.#idleTimeoutMs, this.#pace);
+    stream.releaseSlot = leave;
     this.#track(stream, socket);
     this.#handlers.stream(stream);
   }
@@ -195,6 +196,8 @@ class NetStream implements StreamConnection {
   readonly remote: Address;
   readonly localIp: Uint8Array | undefined;
   error: Error | undefined;
+  /** Only an accepted stream has a slot. */
+  releaseSlot: (() => void) | undefined;
   readonly #socket: Socket;
   readonly #pace: ReadPace;
   #ended = false;
@@ -248,6 +251,11 @@ class NetStream implements StreamConnection {
     socket.write(bytes, (error) => {
       if (!error) sent?.();
     });
+  }
+
+  persist(): void {
+    this.#socket.setTimeout(0);
+    this.releaseSlot?.();
   }
 
   end(): void {

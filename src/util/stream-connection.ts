@@ -20,6 +20,11 @@ export interface StreamConnection {
    * called when the stream fails first.
    */
   write(bytes: Uint8Array, sent?: () => void): void;
+  /**
+   * The stream has become a link, which has its own limits and keepalive. It no longer counts as one of the
+   * short streams.
+   */
+  persist?(): void;
   /** Sends everything written so far, then closes our direction. */
   end(): void;
   /** Closes at once. */

@@ -39,6 +39,8 @@ export const MESSAGE = {
    * §3). Sent only to members that announced that layer.
    */
   layer: 204,
+  /** The hello of a link. On streams, only to members that announced the layer `links`. */
+  link: 205,
   label: 244,
 } as const;
 

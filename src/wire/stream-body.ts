@@ -44,13 +44,13 @@ export const STREAM_LIMITS: StreamLimits = {
 };
 
 /**
- * True for a message type that may arrive on a stream. An acceptor gets ping, push/pull, user, layer and
- * sync; the initiator gets ack, push/pull, error and sync.
+ * True for a message type that may arrive on a stream. An acceptor gets ping, push/pull, user, layer, link
+ * and sync; the initiator gets ack, push/pull, error and sync.
  */
 export function isStreamType(type: number, acceptor: boolean): boolean {
   if (type === MESSAGE.pushPull || type === MESSAGE.sync) return true;
   if (!acceptor) return type === MESSAGE.ack || type === MESSAGE.error;
-  return type === MESSAGE.ping || hasUserHeader(type);
+  return type === MESSAGE.ping || type === MESSAGE.link || hasUserHeader(type);
 }
 
 /** True for types that begin with the header of a user message, which says how many bytes follow. */
@@ -59,7 +59,7 @@ function hasUserHeader(type: number): boolean {
 }
 
 const STAGE = { value: 0, pushPullHeader: 1, userHeader: 2, node: 3, raw: 4, sync: 5 } as const;
-/** A delta push-pull begins with its length. */
+/** A delta push-pull and the hello of a link begin with their length. */
 const LENGTH_BYTES = 4;
 
 /**
@@ -89,7 +89,7 @@ export class BodyScan {
         ? STAGE.pushPullHeader
         : hasUserHeader(type)
           ? STAGE.userHeader
-          : type === MESSAGE.sync
+          : type === MESSAGE.sync || type === MESSAGE.link
             ? STAGE.sync
             : STAGE.value;
     this.#valueLimit = type === MESSAGE.compress ? limits.compressedBytes : limits.valueBytes;

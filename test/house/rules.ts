@@ -66,11 +66,28 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net'] },
+  // Requests and replies over links, on the application's thread.
+  calls: { rooms: ['util'], modules: [] },
+  // Like the registry, it knows the cluster only as an interface.
+  shards: { rooms: ['util', 'calls'], modules: [] },
   transport: { rooms: [...PORT, 'kernels/native'], modules: ['node:dgram', 'node:net', 'node:stream'] },
   driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state'], modules: [] },
   pool: { rooms: [...PORT, 'kernels/backend', 'wire'], modules: ['node:fs', 'node:module', 'node:url', 'piscina'] },
   cluster: {
-    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'registry', 'driver', 'transport', 'pool'],
+    rooms: [
+      ...ALL_KERNELS,
+      'wire',
+      ...ENGINE,
+      'layers',
+      'leaf',
+      'state',
+      'registry',
+      'calls',
+      'shards',
+      'driver',
+      'transport',
+      'pool',
+    ],
     modules: ['node:*'],
   },
   // The exports of `hearsay/prometheus`. It imports only types of the cluster, no code.
@@ -93,7 +110,19 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
     modules: ['node:*', 'commander', 'nanotar', 'picocolors'],
   },
   root: {
-    rooms: [...PORT, 'kernels/backend', 'wire', ...ENGINE, 'leaf', 'state', 'registry', 'transport', 'cluster'],
+    rooms: [
+      ...PORT,
+      'kernels/backend',
+      'wire',
+      ...ENGINE,
+      'leaf',
+      'state',
+      'registry',
+      'calls',
+      'shards',
+      'transport',
+      'cluster',
+    ],
     modules: [],
   },
 };
@@ -161,7 +190,7 @@ interface BannedWord {
 }
 
 const PURE =
-  /^src\/(util|protocol|leaf|state|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout|grow)\.ts/;
+  /^src\/(util|protocol|leaf|state|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout|grow)\.ts/;
 const KERNELS = /^native\/kernels\//;
 
 export const BANNED: readonly BannedWord[] = [

@@ -1,3 +1,4 @@
+import type { Handler } from '../../calls/request.ts';
 import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
 import type { TreeAnswerRequest } from '../../layers/broadcast/receiver.ts';
 import type { Tally } from '../../layers/broadcast/tally.ts';
@@ -12,6 +13,7 @@ import {
 } from '../../layers/messages/questions.ts';
 import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
 import {
@@ -25,6 +27,8 @@ import {
 } from '../input/arguments.ts';
 import { dataProblem } from '../input/checks.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
+import { type MemberCalls, prefixed } from './member-calls.ts';
+import { SingleQuestions } from './single-questions.ts';
 
 /** Most characters of an error that are sent to the asking member. */
 const ERROR_CHARACTERS = 1000;
@@ -77,6 +81,7 @@ type CallLayer = (
 /** Questions and answers between programs, on the application's thread. */
 export class Questions {
   readonly #call: CallLayer;
+  readonly #single: SingleQuestions;
   /** By topic. Questions without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
   /** Describes the problem of an instance that runs on this node. */
@@ -88,9 +93,24 @@ export class Questions {
   /** Number of questions that the handler has not answered yet. */
   #open = 0;
 
-  constructor(call: CallLayer) {
+  constructor(call: CallLayer, links: MemberCalls, clock: Clock) {
     this.#call = call;
+    this.#single = new SingleQuestions(
+      links,
+      clock,
+      (request) => call('messages', 'ask', request) as Promise<AskResult>,
+    );
   }
+
+  /** Answers a question that has come on a link. */
+  readonly handler: Handler = (from, body, reply) => {
+    const isOfProgram = body[0] === ABOUT.program || body[0] === ABOUT.topic;
+    if (!isOfProgram || body.length > 1 + QUESTION_BYTES_MAX) reply(undefined);
+    else
+      void this.#answer(from, body.slice(1), body[0] === ABOUT.topic).then(({ outcome, data }) =>
+        reply(prefixed(outcome, data)),
+      );
+  };
 
   /** Checks the arguments of Cluster.answer(). */
   setHandler(handler: QuestionHandler | undefined, options: unknown): void {
@@ -116,7 +136,10 @@ export class Questions {
         `ask: expected a question of at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`,
       );
     }
-    const result = (await this.#call('messages', 'ask', { to, about, data, timeoutMs })) as AskResult;
+    const request = { to, about, data, timeoutMs };
+    const result = (await (to.length === 1
+      ? this.#single.ask(request)
+      : this.#call('messages', 'ask', request))) as AskResult;
     const answers = new Map<string, Uint8Array>();
     const errors = new Map<string, string>();
     const unable: string[] = [];

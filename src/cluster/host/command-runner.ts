@@ -127,6 +127,11 @@ export class CommandRunner {
     return !answers.includes(false);
   }
 
+  /** The address of a living member that accepts links. A node without the layer finds none. */
+  findLinkable(member: string): Promise<Address | undefined> {
+    return this.call('layer', 'links', 'find', member).catch(() => undefined) as Promise<Address | undefined>;
+  }
+
   /** Joins through each address, a few at a time. Each answers with everything that it knows. */
   async joinAddresses(addresses: readonly Address[]): Promise<Omit<JoinOutcome, 'onlySelf'>> {
     const left = addresses.entries();

@@ -15,6 +15,7 @@ import { GossipEngine } from '../../protocol/engine.ts';
 import type { Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
 import { Prng } from '../../util/prng.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { REFUSED, SerfPool } from '../features/serf-pool.ts';
@@ -144,6 +145,10 @@ export class ClusterHost {
         stop: () => this.stop(),
       });
       this.#commands = commands;
+      this.#driver.linkOwner = {
+        find: (member) => commands.findLinkable(member),
+        deliver: (events) => this.#sink.peerLinks(events),
+      };
       this.#driver.turn((now) => this.#engine.start(now));
       this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
       const { seeds } = this.#rejoiner;
@@ -210,6 +215,10 @@ export class ClusterHost {
   async call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {
     this.#assertRunning();
     return (this.#commands as CommandRunner).call(name, ...args);
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    this.#driver.links?.run(commands);
   }
 
   #assertRunning(): void {

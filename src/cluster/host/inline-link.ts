@@ -1,4 +1,5 @@
 import type { MemberInfo } from '../../protocol/base/types.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from '../link/link.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { ClusterHost } from './host.ts';
@@ -16,6 +17,10 @@ class InlineLink implements HostLink {
 
   call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {
     return this.#host.call(name, ...args);
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    this.#host.drivePeerLinks(commands);
   }
 
   members(): readonly MemberInfo[] {

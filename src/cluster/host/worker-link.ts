@@ -2,6 +2,7 @@ import { Worker } from 'node:worker_threads';
 import { workerFileProblem } from '../../pool/worker-file.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
 import { stopped } from '../link/abort.ts';
 import type {
   FromWorker,
@@ -113,6 +114,10 @@ export class WorkerLink implements HostLink {
     });
   }
 
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    if (!this.#closing) this.#worker.postMessage({ kind: 'peerLinks', commands } satisfies ToWorker);
+  }
+
   members(): readonly MemberInfo[] {
     return this.#reader.read();
   }
@@ -187,6 +192,7 @@ function workerEnv(): NodeJS.ProcessEnv {
 function deliverEarly(worker: Worker, message: FromWorker, sink: HostSink): void {
   if (message.kind === 'events')
     sink.events(message.events, () => worker.postMessage({ kind: 'taken' } satisfies ToWorker));
+  else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
   else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
 }
 

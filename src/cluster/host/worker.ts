@@ -23,6 +23,7 @@ export function runEngineThread(): void {
       untaken.push(taken);
       post({ kind: 'events', events });
     },
+    peerLinks: (events) => post({ kind: 'peerLinks', events }),
     log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
     error: (error) => post({ kind: 'failed', error: flatten(error) }),
     arenas: (arenas) => post({ kind: 'arenas', arenas }),
@@ -31,6 +32,10 @@ export function runEngineThread(): void {
   port.on('message', (message: ToWorker) => {
     if (message.kind === 'taken') {
       untaken.shift()?.();
+      return;
+    }
+    if (message.kind === 'peerLinks') {
+      host.drivePeerLinks(message.commands);
       return;
     }
     if (message.kind === 'recovered') {

@@ -1,5 +1,6 @@
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
+import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-table.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
@@ -71,6 +72,8 @@ export interface HostSink {
    * the process.
    */
   log(level: LogLevel, fields: object, message: string, code?: WarningCode): void;
+  /** What has happened on the links to other members. Their windows limit how much can wait. */
+  peerLinks(events: readonly LinkEvent[]): void;
   /** The node has ended because of an error. Running commands are rejected with the same error. */
   error(error: Error): void;
   /** The shared arenas were replaced by larger ones. */
@@ -81,6 +84,10 @@ export interface HostSink {
 export interface HostLink {
   readonly hello: HostHello;
   call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']>;
+  /** Commands for the links to other members. They have no answer. */
+  drivePeerLinks(commands: readonly LinkCommand[]): void;
+  /** Runs in the next pass of the event loop. Default: `soon` of the clock. */
+  nextPass?(run: () => void): void;
   members(): readonly MemberInfo[];
   /** Shared memory with the members; undefined when they are not shared. */
   readonly arenas: SharedArenas | undefined;
@@ -102,6 +109,7 @@ export interface WireError {
  */
 export type ToWorker =
   | { readonly kind: 'call'; readonly id: number; readonly name: HostCommandName; readonly args: readonly unknown[] }
+  | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };
 
@@ -115,6 +123,7 @@ export type FromWorker =
   /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
   | { readonly kind: 'events'; readonly events: readonly GossipEvent[] }
+  | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
   | {
       readonly kind: 'log';
       readonly level: LogLevel;

@@ -2,6 +2,7 @@ import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Fifo } from '../../util/fifo.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
 import { STREAM_LIMITS } from '../../wire/stream-body.ts';
 import type { SharedArenas } from '../members/shared-table.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink } from './link.ts';
@@ -63,6 +64,10 @@ export class PacedLink implements HostLink {
 
   get arenas(): SharedArenas | undefined {
     return this.#link.arenas;
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    this.#link.drivePeerLinks(commands);
   }
 
   members(): readonly MemberInfo[] {

@@ -1,3 +1,4 @@
+import type { LinkStats } from '../../calls/calls.ts';
 import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { TransportStats } from '../../transport/transport.ts';
@@ -36,6 +37,8 @@ export interface ClusterStats {
   readonly transport: TransportStats & { readonly faults: number };
   /** Events on their way to the program, and those that were dropped because it was too slow. */
   readonly events: EventStats;
+  /** The links to other members. Absent until the first one. */
+  readonly links?: LinkStats;
 }
 
 /** The engine's part of the statistics. These are copies, because the engine continues to count. */

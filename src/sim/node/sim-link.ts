@@ -7,11 +7,15 @@ import type { MapDriver } from '../../driver/map-driver.ts';
 import { MemberList } from '../../driver/member-list.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { SimNode } from './sim-node.ts';
 import { resolveSeeds } from './sim-seeds.ts';
 import type { Surroundings } from './surroundings.ts';
+
+/** Duration of a call that does not leave the process, ms. */
+const LOCAL_CALL_MS = 0.1;
 
 /** Creates the Cluster for the present life of a node. */
 export function openCluster(node: SimNode, surroundings: Surroundings, driveMaps: () => MapDriver): Cluster {
@@ -63,6 +67,14 @@ export class SimLink implements HostLink {
       leaving: () => node.rejoiner.stop(),
       stop: async () => this.#stop(),
     });
+    node.driver.linkOwner = {
+      find: (member) => this.#commands.findLinkable(member),
+      deliver: (events) => {
+        if (this.#isOver) return;
+        surroundings.onInput();
+        sink.peerLinks(events);
+      },
+    };
     // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
     // Cluster.start().
     for (const member of this.#members.read()) {
@@ -79,8 +91,17 @@ export class SimLink implements HostLink {
       : new Promise(() => {});
   }
 
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    if (!this.#isOver) this.#node.driver.links?.run(commands);
+  }
+
   members(): readonly MemberInfo[] {
     return this.#members.read();
+  }
+
+  /** A call to this member itself takes time too. Otherwise a loop of such calls would stop virtual time. */
+  nextPass(run: () => void): void {
+    this.#surroundings.clock.after(LOCAL_CALL_MS, run);
   }
 
   close(): Promise<void> {

@@ -1,0 +1,328 @@
+import type { Address } from '../util/address.ts';
+import type { Clock } from '../util/clock.ts';
+import { LINKS_MAX, type LinkCommand, type LinkEvent } from '../util/link-port.ts';
+import type { Channel } from './channel.ts';
+import { Inbound } from './inbound.ts';
+import { Outbound } from './outbound.ts';
+import { type Handler, type Outcome, Request, SERVICE, type Service } from './request.ts';
+
+/** A link without requests is closed after this time, ms. */
+export const LINK_IDLE_MS = 60_000;
+/** Memory of this member's unfinished requests, and what each needs beside its body, bytes. */
+export const REQUEST_QUEUE_BYTES = 256 * 1024 * 1024;
+const REQUEST_COST_BYTES = 1024;
+/** Memory that all accepted links may hold. Above it the link that holds most is closed. */
+export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
+/** After a link could not be opened, requests to that member fail at once for this time, ms. */
+const REDIAL_MS = 50;
+/**
+ * Messages and questions can also travel without a link. They are given back when their link has not opened,
+ * or no message has moved, for this time, ms.
+ */
+const PATIENCE_MS = 1000;
+const SWEEP_MS = 250;
+/** Least time between two warnings, ms. */
+const WARNING_PAUSE_MS = 10_000;
+
+/** What calls need from their Cluster. */
+export interface CallsHost {
+  readonly name: string;
+  readonly clock: Clock;
+  drive(commands: readonly LinkCommand[]): void;
+  /** Runs a request of this member to itself in the next pass of the event loop. */
+  nextPass(run: () => void): void;
+  handler(service: number): Handler | undefined;
+  message(from: string, address: Address, body: Uint8Array, taken: () => void): void;
+  warn(fields: object, message: string): void;
+}
+
+/** The links of a member, and its counters since the start. */
+export interface LinkStats {
+  /** Open links that this member has opened, and that it has accepted. */
+  readonly outbound: number;
+  readonly inbound: number;
+  /** Memory of this member's unfinished requests, bytes. */
+  readonly queuedBytes: number;
+  /** Links that were closed because the other side broke the protocol or did not read. */
+  readonly faults: number;
+}
+
+/**
+ * Requests and replies between members, over one link per caller and receiver. A request runs at most once.
+ * Everything that one turn of the event loop produces for a link leaves in one write.
+ */
+export class Calls {
+  readonly #host: CallsHost;
+  readonly #channels = new Map<number, Outbound | Inbound>();
+  /** The link that takes new requests, by member. */
+  readonly #current = new Map<string, Outbound>();
+  /** Members to which a link could not be opened a moment ago. */
+  readonly #unreachable = new Map<string, { readonly untilMs: number; readonly why: string }>();
+  readonly #local = new Set<Request>();
+  readonly #dirty = new Set<Channel>();
+  /** The memory of each accepted link when it was last counted. */
+  readonly #held = new Map<Inbound, number>();
+  #heldBytes = 0;
+  #commands: LinkCommand[] = [];
+  #outboundCount = 0;
+  #queuedBytes = 0;
+  #faults = 0;
+  #lastId = 0;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+  #isPlanned = false;
+  #cancelSweep: (() => void) | undefined;
+  /** Why no more requests are taken. */
+  #ending: string | undefined;
+  #onQuiet: (() => void) | undefined;
+
+  constructor(host: CallsHost) {
+    this.#host = host;
+  }
+
+  get stats(): LinkStats {
+    const inbound = this.#channels.size - this.#outboundCount;
+    return { outbound: this.#outboundCount, inbound, queuedBytes: this.#queuedBytes, faults: this.#faults };
+  }
+
+  /**
+   * Sends a request. `done` is called once, and never before this returns. Do not change `body` afterwards.
+   * A request of the service `messages` has no reply: it is done when the receiver's engine has it.
+   */
+  request(to: string, service: Service, body: Uint8Array, done: (outcome: Outcome) => void): Request {
+    const cost = body.length + REQUEST_COST_BYTES;
+    this.#queuedBytes += cost;
+    const request = new Request(service, body, (outcome) => {
+      this.#queuedBytes -= cost;
+      done(outcome);
+    });
+    // A queue that is full of calls must not stop a handoff.
+    const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service !== SERVICE.shardControl;
+    const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
+    if (why !== undefined) this.#host.clock.soon(() => request.fail(why));
+    return request;
+  }
+
+  receive(events: readonly LinkEvent[]): void {
+    for (const event of events) {
+      const channel = this.#channels.get(event.id);
+      if (!channel) {
+        if (event.kind === 'opened' && event.id < 0) this.#accept(event.id, event.member, event.address);
+      } else if (event.kind === 'closed') this.#onClosed(channel, event.why, event.isFault);
+      else {
+        this.#wake(channel);
+        if (event.kind === 'data') {
+          if (!channel.receive(event.data, event.credit)) this.#fault(channel, 'a frame is malformed');
+        } else if (channel instanceof Outbound) {
+          if (event.kind === 'opened') channel.isOpen = true;
+          else channel.onReceipt();
+        }
+      }
+    }
+  }
+
+  /** A member is dead or has left. Replies of one that has left may still be on their way. */
+  onGone(member: string, hasLeft: boolean): void {
+    const link = this.#current.get(member);
+    if (link?.isOpen && hasLeft) link.retire('it has left');
+    else if (link) this.#close(link, hasLeft ? 'it has left' : 'it was declared dead');
+  }
+
+  /** Resolves when no message or request waits in a queue, or after `limitMs`. */
+  flushed(limitMs: number): Promise<void> {
+    return this.#until(() => ![...this.#current.values()].some((link) => link.isWaiting), limitMs);
+  }
+
+  /**
+   * Takes no more requests, in either direction. Resolves when the open ones have their replies, or after
+   * `limitMs`.
+   */
+  goodbye(limitMs: number): Promise<void> {
+    this.#ending ??= 'this member is leaving';
+    for (const channel of this.#channels.values()) {
+      if (channel instanceof Inbound) channel.sayGoodbye();
+      else channel.retire(this.#ending);
+    }
+    return this.#until(() => this.#channels.size === 0, limitMs);
+  }
+
+  /** Writes what the windows allow, and fails all requests. */
+  stop(): void {
+    this.#ending = 'this member has stopped';
+    this.#flush();
+    for (const channel of [...this.#channels.values()]) this.#forget(channel, this.#ending);
+    for (const request of this.#local) request.fail(this.#ending);
+    this.#cancelSweep?.();
+    this.#onQuiet?.();
+  }
+
+  /** Returns the reason when the request cannot be queued. */
+  #route(to: string, request: Request): string | undefined {
+    if (to === this.#host.name) {
+      this.#runLocally(request);
+      return undefined;
+    }
+    const nowMs = this.#host.clock.now();
+    let link = this.#current.get(to);
+    if (!link || link.isRetired) {
+      const failed = this.#unreachable.get(to);
+      if (failed && nowMs < failed.untilMs) return failed.why;
+      if (this.#outboundCount >= LINKS_MAX && !this.#evict()) return `${LINKS_MAX} links are in use`;
+      link = this.#dial(to);
+    }
+    if (!link.isOpen && request.service <= SERVICE.questions && nowMs - link.progressMs >= PATIENCE_MS)
+      return 'the link does not open';
+    if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) link.progressMs = nowMs;
+    link.usedMs = nowMs;
+    link.add(request);
+    return undefined;
+  }
+
+  #runLocally(request: Request): void {
+    this.#local.add(request);
+    request.onCancel = () => this.#local.delete(request);
+    this.#host.nextPass(() => {
+      if (request.isOver) return;
+      const reply = (body: Uint8Array | undefined): void => {
+        this.#local.delete(request);
+        if (body) request.finish(body);
+        else request.fail('it takes no such requests now', false);
+      };
+      request.id = 1;
+      const handler = this.#host.handler(request.service);
+      if (handler) handler(this.#host.name, request.body, reply);
+      else reply(undefined);
+    });
+  }
+
+  #dial(member: string): Outbound {
+    const { clock } = this.#host;
+    const link = new Outbound(
+      ++this.#lastId,
+      member,
+      () => clock.now(),
+      (channel) => this.#wake(channel),
+    );
+    this.#channels.set(link.id, link);
+    this.#current.set(member, link);
+    this.#outboundCount++;
+    this.#commands.push({ kind: 'open', id: link.id, member });
+    this.#cancelSweep ??= clock.after(SWEEP_MS, () => this.#sweep());
+    return link;
+  }
+
+  /** Closes the idle link that was used least recently. Returns false when all are busy. */
+  #evict(): boolean {
+    let oldest: Outbound | undefined;
+    for (const link of this.#current.values())
+      if (link.usedMs < (oldest?.usedMs ?? Number.POSITIVE_INFINITY) && link.isIdle) oldest = link;
+    if (oldest) this.#close(oldest, 'the link was idle');
+    return oldest !== undefined;
+  }
+
+  #accept(id: number, member: string, address: Address): void {
+    const host = this.#host;
+    const link = new Inbound(id, member, {
+      handler: (service) => host.handler(service),
+      message: (body, taken) => host.message(member, address, body, taken),
+      wake: (channel) => this.#wake(channel),
+    });
+    this.#channels.set(id, link);
+    if (this.#ending !== undefined) link.sayGoodbye();
+  }
+
+  #onClosed(channel: Outbound | Inbound, why: string, isFault: boolean): void {
+    if (channel instanceof Outbound && !channel.isOpen)
+      this.#unreachable.set(channel.member, { untilMs: this.#host.clock.now() + REDIAL_MS, why });
+    if (isFault) this.#fault(channel, why);
+    else this.#forget(channel, why);
+  }
+
+  #fault(channel: Outbound | Inbound, why: string): void {
+    this.#faults++;
+    this.#close(channel, why);
+    const nowMs = this.#host.clock.now();
+    if (nowMs - this.#warnedMs < WARNING_PAUSE_MS) return;
+    this.#warnedMs = nowMs;
+    this.#host.warn({ member: channel.member }, `closed the link with ${JSON.stringify(channel.member)}: ${why}`);
+  }
+
+  #close(channel: Outbound | Inbound, why: string): void {
+    this.#commands.push({ kind: 'close', id: channel.id });
+    this.#forget(channel, why);
+  }
+
+  #forget(channel: Outbound | Inbound, why: string): void {
+    if (!this.#channels.delete(channel.id)) return;
+    this.#wake(channel);
+    if (channel instanceof Inbound) {
+      channel.isClosed = true;
+      this.#heldBytes -= this.#held.get(channel) ?? 0;
+      this.#held.delete(channel);
+      return;
+    }
+    this.#outboundCount--;
+    if (this.#current.get(channel.member) === channel) this.#current.delete(channel.member);
+    channel.end(why);
+  }
+
+  #wake(channel: Channel): void {
+    this.#dirty.add(channel);
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    this.#host.clock.soon(() => this.#flush());
+  }
+
+  #flush(): void {
+    for (const channel of this.#dirty) {
+      this.#dirty.delete(channel);
+      if (!this.#channels.has(channel.id)) continue;
+      channel.flush(this.#commands);
+      if (channel instanceof Inbound) this.#count(channel);
+      else if (channel instanceof Outbound && channel.isRetired && channel.isIdle) this.#close(channel, 'retired');
+    }
+    this.#isPlanned = false;
+    const commands = this.#commands;
+    this.#commands = [];
+    if (commands.length > 0) this.#host.drive(commands);
+    this.#onQuiet?.();
+  }
+
+  #count(link: Inbound): void {
+    this.#heldBytes += link.heldBytes - (this.#held.get(link) ?? 0);
+    this.#held.set(link, link.heldBytes);
+    while (this.#heldBytes > INBOUND_BYTES_MAX) {
+      const [largest] = [...this.#held].reduce((a, b) => (b[1] > a[1] ? b : a));
+      this.#fault(largest, 'its requests and unread replies take too much memory');
+    }
+  }
+
+  #sweep(): void {
+    const { clock } = this.#host;
+    const nowMs = clock.now();
+    for (const link of [...this.#current.values()]) {
+      if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
+      else if (nowMs - link.progressMs >= PATIENCE_MS) {
+        link.expel(SERVICE.messages, 'the link does not move');
+        if (!link.isOpen) link.expel(SERVICE.questions, 'the link does not open');
+      }
+    }
+    for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
+    this.#cancelSweep = this.#current.size > 0 ? clock.after(SWEEP_MS, () => this.#sweep()) : undefined;
+    this.#onQuiet?.();
+  }
+
+  #until(isQuiet: () => boolean, limitMs: number): Promise<void> {
+    if (isQuiet()) return Promise.resolve();
+    const { clock } = this.#host;
+    const quiet = new Promise<void>((resolve) => {
+      const end = (): void => {
+        cancel();
+        this.#onQuiet = undefined;
+        resolve();
+      };
+      const cancel = clock.after(limitMs, end);
+      this.#onQuiet = () => isQuiet() && end();
+    });
+    return clock.during(quiet);
+  }
+}

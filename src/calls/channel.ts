@@ -1,0 +1,52 @@
+import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from '../util/link-port.ts';
+import { FRAME_HEAD_BYTES, type Frame, FrameReader, FrameWriter } from './frames.ts';
+
+/** Credit travels with data. Without data it gets its own record when this much is due. */
+const CREDIT_BYTES = WINDOW_BYTES / 4;
+
+/** What both ends of a link do on the application's thread: framing and flow control. */
+export abstract class Channel {
+  readonly id: number;
+  readonly member: string;
+  protected readonly writer = new FrameWriter();
+  protected readonly reader = new FrameReader();
+  /** Bytes that the other side still accepts. */
+  protected windowBytes = WINDOW_BYTES;
+  #creditBytes = 0;
+  readonly #onFrame = (frame: Frame): void => this.onFrame(frame);
+
+  constructor(id: number, member: string) {
+    this.id = id;
+    this.member = member;
+  }
+
+  /** Takes the data of a record. Returns false when it breaks the protocol. */
+  receive(data: Uint8Array, credit: number): boolean {
+    this.windowBytes += credit;
+    this.#creditBytes += data.length;
+    return this.windowBytes <= WINDOW_BYTES && this.reader.push(data, this.#onFrame);
+  }
+
+  /**
+   * Adds the writes that the window allows. `wantsReceipt` is for the last of them. A side that `isBehind`
+   * grants no credit.
+   */
+  protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
+    while (this.#canWrite || (this.#creditBytes >= CREDIT_BYTES && !isBehind)) {
+      const data = this.writer.take(Math.min(this.windowBytes, RECORD_DATA_BYTES));
+      const credit = isBehind ? 0 : this.#creditBytes;
+      this.windowBytes -= data.length;
+      this.#creditBytes -= credit;
+      commands.push({ kind: 'write', id: this.id, data, credit, wantsReceipt: wantsReceipt && !this.#canWrite });
+    }
+  }
+
+  get #canWrite(): boolean {
+    return this.writer.bytes > 0 && this.windowBytes >= FRAME_HEAD_BYTES;
+  }
+
+  /** Adds the commands of this turn. */
+  abstract flush(commands: LinkCommand[]): void;
+
+  protected abstract onFrame(frame: Frame): void;
+}

@@ -1,0 +1,127 @@
+import { concatBytes } from '../util/bytes.ts';
+import { Fifo } from '../util/fifo.ts';
+
+/**
+ * Frames are the messages of a link. They are packed into records without regard to their boundaries.
+ *
+ *   kind u8 | service u8 | id u32 | length u32 | body
+ */
+export const FRAME = {
+  request: 0,
+  reply: 1,
+  /** The request did not run. */
+  refusal: 2,
+  /** A message without a reply. */
+  message: 3,
+  /** Requests with a higher id than this frame's did not run, and never will. */
+  goodbye: 4,
+} as const;
+
+export const FRAME_HEAD_BYTES = 10;
+/** Longest body: the state of a shard, and room for its offer. */
+export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
+
+const SHORT_PIECE_BYTES = 1024;
+
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
+
+export interface Frame {
+  readonly kind: number;
+  readonly service: number;
+  readonly id: number;
+  readonly body: Uint8Array;
+}
+
+/** Frames that wait to be written, in order. */
+export class FrameWriter {
+  readonly #frames = new Fifo<Frame>();
+  /** Bytes of the first frame's body that are written; -1 before its header. */
+  #at = -1;
+  /** Bytes that wait, with headers. */
+  bytes = 0;
+
+  get frames(): number {
+    return this.#frames.size;
+  }
+
+  /** Do not change the body afterwards. */
+  add(frame: Frame): void {
+    this.#frames.push(frame);
+    this.bytes += FRAME_HEAD_BYTES + frame.body.length;
+  }
+
+  /** The next bytes, at most `bytesMax`. It may be fewer than wait, because a header is never split. */
+  take(bytesMax: number): Uint8Array {
+    const out = new Uint8Array(Math.min(bytesMax, this.bytes));
+    const view = new DataView(out.buffer);
+    let end = 0;
+    for (let frame = this.#frames.first; frame; frame = this.#frames.first) {
+      const { body } = frame;
+      if (this.#at < 0) {
+        if (out.length - end < FRAME_HEAD_BYTES) break;
+        out[end] = frame.kind;
+        out[end + 1] = frame.service;
+        view.setUint32(end + 2, frame.id);
+        view.setUint32(end + 6, body.length);
+        end += FRAME_HEAD_BYTES;
+        this.#at = 0;
+      }
+      const length = Math.min(body.length - this.#at, out.length - end);
+      out.set(length === body.length ? body : body.subarray(this.#at, this.#at + length), end);
+      end += length;
+      this.#at += length;
+      if (this.#at < body.length) break;
+      this.#frames.shift();
+      this.#at = -1;
+    }
+    this.bytes -= end;
+    return end === out.length ? out : out.subarray(0, end);
+  }
+}
+
+/** Reads frames from the data of records. Its memory grows only with the bytes that have arrived. */
+export class FrameReader {
+  /** The frame whose body is incomplete. */
+  #partial: (Omit<Frame, 'body'> & { readonly length: number; readonly pieces: Uint8Array[] }) | undefined;
+  heldBytes = 0;
+
+  /** Passes on each complete frame; its body may be a view of `data`. Returns false for malformed input. */
+  push(data: Uint8Array, onFrame: (frame: Frame) => void): boolean {
+    const view = new DataView(data.buffer, data.byteOffset, data.length);
+    let at = this.#continue(data, onFrame);
+    while (at < data.length) {
+      if (data.length - at < FRAME_HEAD_BYTES) return false;
+      const kind = data[at] as number;
+      const service = data[at + 1] as number;
+      const id = view.getUint32(at + 2);
+      const length = view.getUint32(at + 6);
+      if (kind > FRAME.goodbye || length > FRAME_BYTES_MAX) return false;
+      const body = data.subarray(at + FRAME_HEAD_BYTES, at + FRAME_HEAD_BYTES + length);
+      at += FRAME_HEAD_BYTES + length;
+      if (body.length === length) onFrame({ kind, service, id, body });
+      else {
+        this.#partial = { kind, service, id, length, pieces: [] };
+        this.#continue(body, onFrame);
+      }
+    }
+    return true;
+  }
+
+  /** Returns how many bytes belong to the incomplete frame. */
+  #continue(data: Uint8Array, onFrame: (frame: Frame) => void): number {
+    if (!this.#partial) return 0;
+    const { kind, service, id, length, pieces } = this.#partial;
+    const piece = data.subarray(0, length - this.heldBytes);
+    // Short pieces are joined, so that a sender of single bytes cannot make us keep an object for each.
+    const last = pieces.at(-1);
+    if (last && last.length + piece.length < SHORT_PIECE_BYTES) pieces[pieces.length - 1] = concatBytes([last, piece]);
+    else pieces.push(piece);
+    this.heldBytes += piece.length;
+    if (this.heldBytes === length) {
+      this.#partial = undefined;
+      this.heldBytes = 0;
+      onFrame({ kind, service, id, body: concatBytes(pieces) });
+    }
+    return piece.length;
+  }
+}

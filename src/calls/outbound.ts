@@ -1,0 +1,159 @@
+import { Fifo } from '../util/fifo.ts';
+import type { LinkCommand } from '../util/link-port.ts';
+import { Channel } from './channel.ts';
+import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from './frames.ts';
+import { REQUESTS_OPEN_MAX, type Request, SERVICE, type Service } from './request.ts';
+
+/** A link is replaced before its ids run out. */
+const ID_MAX = 2 ** 32 - 1;
+/** The queue of a service is rebuilt when it holds this many cancelled requests, and they are most of it. */
+const CANCELLED_MAX = 16;
+
+/** The requests of one service. Services take turns, so slow calls cannot block a handoff. */
+interface Lane {
+  waiting: Fifo<Request>;
+  cancelled: number;
+  open: number;
+}
+
+/** A link that this member has opened: its queue, and the requests that wait for replies. */
+export class Outbound extends Channel {
+  isOpen = false;
+  /** It takes no more requests, and is closed when the open ones have ended. */
+  isRetired = false;
+  /** When it was last given a request, and when it last wrote one. */
+  usedMs: number;
+  progressMs: number;
+  readonly #lanes: readonly Lane[] = Object.values(SERVICE).map(() => ({ waiting: new Fifo(), cancelled: 0, open: 0 }));
+  readonly #open = new Map<number, Request>();
+  /** Messages by the receipt that will confirm them. */
+  readonly #unconfirmed = new Fifo<Request[]>();
+  readonly #wake: () => void;
+  readonly #now: () => number;
+  #lastId = 0;
+
+  constructor(id: number, member: string, now: () => number, wake: (channel: Channel) => void) {
+    super(id, member);
+    this.#now = now;
+    this.#wake = () => wake(this);
+    this.usedMs = now();
+    this.progressMs = this.usedMs;
+  }
+
+  get isIdle(): boolean {
+    return this.#open.size === 0 && this.#unconfirmed.size === 0 && !this.isWaiting;
+  }
+
+  /** True when a request is in the queue. */
+  get isWaiting(): boolean {
+    return this.#lanes.some(({ waiting, cancelled }) => waiting.size > cancelled);
+  }
+
+  add(request: Request): void {
+    request.onCancel = this.#onCancel;
+    this.#lane(request.service).waiting.push(request);
+    this.#wake();
+  }
+
+  flush(commands: LinkCommand[]): void {
+    if (!this.isOpen) return;
+    const messages: Request[] = [];
+    const before = this.#lastId;
+    for (let isMoving = true; isMoving; ) {
+      isMoving = false;
+      for (const lane of this.#lanes) isMoving = this.#start(lane, messages) || isMoving;
+    }
+    if (this.#lastId > before) this.progressMs = this.#now();
+    if (messages.length > 0) this.#unconfirmed.push(messages);
+    this.write(commands, messages.length > 0);
+    if (this.#lastId === ID_MAX) this.retire('the link is being replaced');
+  }
+
+  onReceipt(): void {
+    for (const message of this.#unconfirmed.shift() ?? []) message.finish(NO_BYTES);
+  }
+
+  /** Fails the queued requests of a service. They did not run. */
+  expel(service: Service, why: string): void {
+    const lane = this.#lane(service);
+    const { waiting } = lane;
+    lane.waiting = new Fifo();
+    lane.cancelled = 0;
+    while (waiting.size > 0) waiting.shift()?.fail(why);
+  }
+
+  retire(why: string): void {
+    this.isRetired = true;
+    for (const service of Object.values(SERVICE)) this.expel(service, why);
+    this.#wake();
+  }
+
+  /** The link is gone. */
+  end(why: string): void {
+    this.isOpen = false;
+    this.retire(why);
+    for (const request of this.#open.values()) request.fail(why);
+    this.#open.clear();
+    while (this.#unconfirmed.size > 0) for (const message of this.#unconfirmed.shift() ?? []) message.fail(why);
+  }
+
+  protected onFrame({ kind, id, body }: Frame): void {
+    if (kind === FRAME.goodbye) {
+      this.retire('it is leaving');
+      for (const later of [...this.#open.keys()]) if (later > id) this.#take(later)?.fail('it is leaving', false);
+    } else if (kind === FRAME.reply) this.#take(id)?.finish(body);
+    else if (kind === FRAME.refusal) this.#take(id)?.fail('it takes no such requests now', false);
+  }
+
+  /** Writes the next request of a lane, if it may start. Returns false when the lane cannot move. */
+  #start(lane: Lane, messages: Request[]): boolean {
+    const request = lane.waiting.first;
+    if (!request) return false;
+    if (request.isOver) {
+      lane.waiting.shift();
+      lane.cancelled--;
+      return true;
+    }
+    const { service, body } = request;
+    const isMessage = service === SERVICE.messages;
+    // A receipt confirms whole messages, so a message starts only when all of it fits into the window.
+    const room = this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length : 0);
+    if (room < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;
+    lane.waiting.shift();
+    request.id = ++this.#lastId;
+    this.writer.add({ kind: isMessage ? FRAME.message : FRAME.request, service, id: request.id, body });
+    if (isMessage) messages.push(request);
+    else {
+      lane.open++;
+      this.#open.set(request.id, request);
+    }
+    return true;
+  }
+
+  #take(id: number): Request | undefined {
+    const request = this.#open.get(id);
+    if (!request) return undefined;
+    this.#open.delete(id);
+    this.#lane(request.service).open--;
+    return request;
+  }
+
+  readonly #onCancel = (request: Request): void => {
+    this.#wake();
+    if (request.id > 0) {
+      this.#take(request.id);
+      return;
+    }
+    const lane = this.#lane(request.service);
+    if (++lane.cancelled < Math.max(CANCELLED_MAX, lane.waiting.size / 2)) return;
+    const { waiting } = lane;
+    lane.waiting = new Fifo();
+    lane.cancelled = 0;
+    for (let next = waiting.shift(); next; next = waiting.shift())
+      if (!next.isOver && next !== request) lane.waiting.push(next);
+  };
+
+  #lane(service: Service): Lane {
+    return this.#lanes[service] as Lane;
+  }
+}

@@ -1,0 +1,54 @@
+/** Who handles a request on the other side. Append only. */
+export const SERVICE = { messages: 0, questions: 1, shardCalls: 2, shardControl: 3 } as const;
+export type Service = (typeof SERVICE)[keyof typeof SERVICE];
+
+/** Most requests of one service that wait for their replies on one link. More wait in the caller's queue. */
+export const REQUESTS_OPEN_MAX = 1024;
+
+/** A request without a reply. */
+export interface Failure {
+  /** False: the request did not run and never will, so it is safe to repeat. True: it may have run. */
+  readonly isSent: boolean;
+  readonly why: string;
+}
+
+/** The body of a reply may be a view of a larger buffer. */
+export type Outcome = Uint8Array | Failure;
+
+/** Handles the requests of one service. It calls `reply` once; undefined says that nothing ran. */
+export type Handler = (from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void) => void;
+
+/** A request or message of this member. */
+export class Request {
+  readonly service: Service;
+  readonly body: Uint8Array;
+  /** Its id on the link; 0 until it is sent. */
+  id = 0;
+  isOver = false;
+  /** Called when it is cancelled, to free its place. */
+  onCancel: ((request: Request) => void) | undefined;
+  readonly #done: (outcome: Outcome) => void;
+
+  constructor(service: Service, body: Uint8Array, done: (outcome: Outcome) => void) {
+    this.service = service;
+    this.body = body;
+    this.#done = done;
+  }
+
+  /** Stops waiting. `done` gets a failure at once. */
+  cancel(why: string): void {
+    if (this.isOver) return;
+    this.onCancel?.(this);
+    this.fail(why);
+  }
+
+  fail(why: string, isSent = this.id > 0): void {
+    this.finish({ isSent, why });
+  }
+
+  finish(outcome: Outcome): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.#done(outcome);
+  }
+}

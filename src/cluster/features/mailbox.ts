@@ -1,0 +1,62 @@
+import { TOPIC_EVENT } from '../../layers/topics/index.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { Address } from '../../util/address.ts';
+import { concatBytes } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
+import { Fifo } from '../../util/fifo.ts';
+
+/** Most messages that join the other events of a Cluster at a time. */
+const BATCH_MESSAGES = 128;
+const TOPIC_HEAD = Uint8Array.of(0, TOPIC_EVENT.stream);
+
+interface Mail {
+  readonly from: string;
+  readonly address: Address;
+  /** `hasTopic u8 | data` */
+  readonly body: Uint8Array;
+  readonly taken: () => void;
+}
+
+/** Turns the messages that arrive on links into events. The windows of the links bound what waits here. */
+export class Mailbox {
+  readonly #clock: Clock;
+  readonly #push: (events: readonly GossipEvent[], taken: () => void) => void;
+  readonly #waiting = new Fifo<Mail>();
+  #isBusy = false;
+
+  constructor(clock: Clock, push: (events: readonly GossipEvent[], taken: () => void) => void) {
+    this.#clock = clock;
+    this.#push = push;
+  }
+
+  add(mail: Mail): void {
+    this.#waiting.push(mail);
+    this.#plan();
+  }
+
+  /** Passes on everything that waits. */
+  flush(): void {
+    this.#deliver(this.#waiting.size);
+  }
+
+  #plan(): void {
+    if (this.#isBusy || this.#waiting.size === 0) return;
+    this.#isBusy = true;
+    this.#clock.soon(() => this.#deliver(BATCH_MESSAGES));
+  }
+
+  #deliver(count: number): void {
+    const batch = Array.from({ length: Math.min(count, this.#waiting.size) }, () => this.#waiting.shift() as Mail);
+    this.#push(batch.map(eventOf), () => {
+      for (const { taken } of batch) taken();
+      this.#isBusy = false;
+      this.#plan();
+    });
+  }
+}
+
+function eventOf({ from, address, body }: Mail): GossipEvent {
+  if (body[0] === 1)
+    return { type: 'layer', layer: 'topics', from, payload: concatBytes([TOPIC_HEAD, body.subarray(1)]) };
+  return { type: 'message', from, address, payload: body.slice(1), via: 'stream' };
+}

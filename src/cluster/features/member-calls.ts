@@ -1,0 +1,153 @@
+import { Calls, type LinkStats } from '../../calls/calls.ts';
+import { type Handler, type Outcome, SERVICE, type Service } from '../../calls/request.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { type LinkEvent, RECORD_DATA_BYTES } from '../../util/link-port.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { stopped } from '../link/abort.ts';
+import type { HostLink } from '../link/link.ts';
+import type { Member } from '../members/member.ts';
+import { Mailbox } from './mailbox.ts';
+
+/** How long a node that has left waits for the replies on its links, ms. */
+const GOODBYE_MS = 1000;
+
+/** What the links need from their Cluster. */
+export interface MemberCallsPort {
+  readonly clock: Clock;
+  link(): HostLink;
+  member(name: string): Member | undefined;
+  handler(service: number): Handler | undefined;
+  events(events: readonly GossipEvent[], taken: () => void): void;
+  warn(fields: object, message: string): void;
+}
+
+/** The links of a Cluster to other members. A member that has none creates nothing for them. */
+export class MemberCalls {
+  readonly #port: MemberCallsPort;
+  #calls: Calls | undefined;
+  #mailbox: Mailbox | undefined;
+  /** Events that wait until the program has had the chance to set its handlers. */
+  #held: (readonly LinkEvent[])[] | undefined = [];
+  #isStopped = false;
+
+  constructor(port: MemberCallsPort) {
+    this.#port = port;
+  }
+
+  get calls(): Calls {
+    this.#calls ??= this.#open();
+    return this.#calls;
+  }
+
+  /** undefined until the first link. */
+  get stats(): LinkStats | undefined {
+    return this.#calls?.stats;
+  }
+
+  receive(events: readonly LinkEvent[]): void {
+    if (this.#held) this.#held.push(events);
+    else if (!this.#isStopped) this.calls.receive(events);
+  }
+
+  release(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const events of held) this.receive(events);
+  }
+
+  onMemberChange({ name, status }: MemberInfo): void {
+    if (status > STATUS.suspect) this.#calls?.onGone(name, status === STATUS.left);
+  }
+
+  /** False when a link to this name is not worth a try. */
+  mayReach(name: string): boolean {
+    const member = this.#isStopped ? undefined : this.#port.member(name);
+    return member?.extended === true && (member.status === 'alive' || member.status === 'suspect');
+  }
+
+  /**
+   * Sends a reliable message over the link. `otherwise` sends it on a stream of its own: when it is long, or
+   * when the link has not taken it.
+   */
+  async send(
+    to: string,
+    data: Uint8Array,
+    hasTopic: boolean,
+    otherwise: (data: Uint8Array) => Promise<unknown>,
+  ): Promise<unknown> {
+    if (data.length > RECORD_DATA_BYTES || !this.mayReach(to) || to === this.#port.link().hello.name)
+      return otherwise(data);
+    const body = prefixed(hasTopic ? 1 : 0, data);
+    const outcome = await this.request(to, SERVICE.messages, body);
+    if (outcome instanceof Uint8Array) return undefined;
+    if (!outcome.isSent) return otherwise(body.subarray(1));
+    throw this.#isStopped ? stopped() : new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.why}`);
+  }
+
+  request(to: string, service: Service, body: Uint8Array, timeoutMs?: number): Promise<Outcome> {
+    const { clock } = this.#port;
+    const outcome = new Promise<Outcome>((resolve) => {
+      const request = this.calls.request(to, service, body, (result) => {
+        cancel?.();
+        resolve(result);
+      });
+      const cancel = timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => request.cancel('timed out'));
+    });
+    return clock.during(outcome);
+  }
+
+  /**
+   * Calls `leave` when the queued messages are written, which gets half of the timeout. 0 is no timeout.
+   */
+  async beforeLeaving<T>(timeoutMs: number, leave: (timeoutMs: number) => Promise<T>): Promise<T> {
+    if (!this.#calls) return leave(timeoutMs);
+    const beganMs = this.#port.clock.now();
+    await this.#calls.flushed(timeoutMs / 2 || 2 ** 31 - 1);
+    return leave(timeoutMs && Math.ceil(Math.max(timeoutMs / 2, timeoutMs - (this.#port.clock.now() - beganMs))));
+  }
+
+  /** Ends the links in order, so that callers know which of their requests ran. */
+  goodbye(timeoutMs: number): Promise<void> | undefined {
+    return this.#calls?.goodbye(Math.min(GOODBYE_MS, timeoutMs || GOODBYE_MS));
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#calls?.stop();
+  }
+
+  /** Delivers the messages that have arrived. */
+  flush(): void {
+    this.#mailbox?.flush();
+  }
+
+  #open(): Calls {
+    const { clock, handler, events, warn } = this.#port;
+    const link = this.#port.link();
+    const mailbox = new Mailbox(clock, events);
+    this.#mailbox = mailbox;
+    return new Calls({
+      name: link.hello.name,
+      clock,
+      drive: (commands) => link.drivePeerLinks(commands),
+      nextPass: (run) => (link.nextPass ? link.nextPass(run) : clock.soon(run)),
+      handler,
+      message: (from, address, body, taken) => mailbox.add({ from, address, body, taken }),
+      warn,
+    });
+  }
+}
+
+/** A copy of `data` behind one byte. */
+export function prefixed(first: number, data: Uint8Array): Uint8Array {
+  const out = new Uint8Array(1 + data.length);
+  out[0] = first;
+  out.set(data, 1);
+  return out;
+}

@@ -1,0 +1,166 @@
+import { concatBytes } from '../../util/bytes.ts';
+import { type LinkEvent, WINDOW_BYTES } from '../../util/link-port.ts';
+import type { StreamConnection } from '../../util/stream-connection.ts';
+import { REJECT } from '../../wire/constants.ts';
+import { NONCE_BYTES } from '../../wire/crypto.ts';
+import { type LinkKeys, type LinkRecord, RECORD_FLAG, RecordReader, RecordWriter } from '../../wire/link.ts';
+import { whyFailed } from '../stream-problems.ts';
+
+/** A side that has written nothing for this many ticks sends an empty record. */
+const KEEPALIVE_TICKS = 2;
+/** A side that keeps to its window never has this much waiting in the socket. */
+const UNSENT_BYTES_MAX = 2 * WINDOW_BYTES;
+/** What a waiting record costs beside its bytes. It also bounds the number of small records. */
+const RECORD_COST_BYTES = 16;
+const NO_BYTES = new Uint8Array(0);
+
+const FAULTS: Readonly<Record<number, string>> = {
+  [REJECT.oversized]: 'it sent more than is allowed',
+  [REJECT.fieldInvalid]: 'a record is damaged, replayed or out of order',
+  [REJECT.decryptFailed]: 'a record is damaged, replayed or encrypted with an unknown key',
+  [REJECT.notEncrypted]: 'a record is not encrypted',
+};
+
+/** What a link needs from its owner. */
+export interface PeerLinkPort {
+  readonly keys: LinkKeys;
+  /** A link from which nothing arrives for this many ticks is closed. */
+  readonly silentTicksMax: number;
+  emit(event: LinkEvent): void;
+  /** Counts a link that is closed for a REJECT code. */
+  reject(code: number): void;
+  count(sent: number, received: number): void;
+  forget(): void;
+}
+
+type Opened = Extract<LinkEvent, { readonly kind: 'opened' }>;
+
+/**
+ * One link after its hello: handshake, records, keepalive and the window. It is open when the first record of
+ * the other side has arrived, which a replayed hello cannot produce.
+ */
+export class PeerLink {
+  readonly #opened: Opened;
+  readonly #connection: StreamConnection;
+  readonly #port: PeerLinkPort;
+  readonly #nonce: Uint8Array;
+  /** The beginning of the acceptor's nonce. */
+  #greeting: Uint8Array = NO_BYTES;
+  #writer: RecordWriter | undefined;
+  #reader: RecordReader | undefined;
+  #isOpen = false;
+  #isClosed = false;
+  /** Received bytes that the application's thread has not taken. */
+  #untakenBytes = 0;
+  #unsentBytes = 0;
+  /** Ticks, not ms, so that a pause of this process does not count against the other side. */
+  #silentTicks = 0;
+  #idleTicks = 0;
+
+  constructor(opened: Opened, connection: StreamConnection, nonce: Uint8Array, port: PeerLinkPort) {
+    this.#opened = opened;
+    this.#connection = connection;
+    this.#nonce = nonce;
+    this.#port = port;
+  }
+
+  /** Answers the hello with this nonce. */
+  welcome(theirs: Uint8Array): void {
+    this.#connection.write(this.#nonce);
+    this.#begin(theirs);
+  }
+
+  read(chunk: Uint8Array): void {
+    if (this.#isClosed) return;
+    this.#silentTicks = 0;
+    this.#port.count(0, chunk.length);
+    const rest = this.#reader ? chunk : this.#readNonce(chunk);
+    const code = this.#reader?.push(rest, (record) => this.#receive(record)) ?? REJECT.none;
+    if (code !== REJECT.none) this.#refuse(code);
+  }
+
+  /** The stream has ended. */
+  end(error: Error | undefined): void {
+    this.#fail(error ? whyFailed(error) : 'it closed the link', false);
+  }
+
+  write(data: Uint8Array, credit: number, wantsReceipt: boolean): void {
+    this.#untakenBytes -= credit;
+    this.#send({ flags: wantsReceipt ? RECORD_FLAG.wantsReceipt : 0, credit, data });
+  }
+
+  tick(): void {
+    if (++this.#silentTicks > this.#port.silentTicksMax) this.#fail('nothing has arrived for too long', false);
+    else if (++this.#idleTicks >= KEEPALIVE_TICKS) this.#send({ flags: 0, credit: 0, data: NO_BYTES });
+  }
+
+  /** Closes without an event. */
+  close(): void {
+    this.#isClosed = true;
+    this.#connection.destroy();
+    this.#port.forget();
+  }
+
+  /** Returns the bytes after the nonce. */
+  #readNonce(chunk: Uint8Array): Uint8Array {
+    const missing = NONCE_BYTES - this.#greeting.length;
+    this.#greeting = concatBytes([this.#greeting, chunk.subarray(0, missing)]);
+    if (this.#greeting.length === NONCE_BYTES) this.#begin(this.#greeting);
+    return chunk.subarray(missing);
+  }
+
+  #begin(theirs: Uint8Array): void {
+    this.#writer = new RecordWriter(this.#port.keys, this.#nonce, theirs);
+    this.#reader = new RecordReader(this.#port.keys, theirs, this.#nonce);
+    this.#send({ flags: 0, credit: 0, data: NO_BYTES });
+  }
+
+  #receive({ flags, credit, data }: LinkRecord): void {
+    if (this.#isClosed) return;
+    const { id } = this.#opened;
+    if (!this.#isOpen) {
+      this.#isOpen = true;
+      this.#connection.persist?.();
+      this.#port.emit(this.#opened);
+    }
+    this.#untakenBytes += data.length;
+    if (this.#untakenBytes > WINDOW_BYTES) {
+      this.#refuse(REJECT.oversized);
+      return;
+    }
+    if (data.length > 0 || credit > 0) this.#port.emit({ kind: 'data', id, data, credit });
+    if (flags & RECORD_FLAG.receipt) this.#port.emit({ kind: 'receipt', id });
+    if (flags & RECORD_FLAG.wantsReceipt) this.#send({ flags: RECORD_FLAG.receipt, credit: 0, data: NO_BYTES });
+  }
+
+  #send(record: LinkRecord): void {
+    if (this.#isClosed || !this.#writer) return;
+    const cost = record.data.length + RECORD_COST_BYTES;
+    this.#unsentBytes += cost;
+    if (this.#unsentBytes > UNSENT_BYTES_MAX) {
+      this.#port.reject(REJECT.oversized);
+      this.#fail('it does not read', true);
+      return;
+    }
+    const bytes = this.#writer.write(record);
+    this.#idleTicks = 0;
+    this.#port.count(bytes.length, 0);
+    this.#connection.write(bytes, () => {
+      this.#unsentBytes -= cost;
+    });
+  }
+
+  #refuse(code: number): void {
+    if (this.#isClosed) return;
+    this.#port.reject(code);
+    this.#fail(FAULTS[code] ?? 'a record is damaged', true);
+  }
+
+  #fail(why: string, isFault: boolean): void {
+    if (this.#isClosed) return;
+    this.close();
+    const { id } = this.#opened;
+    // The application's thread knows an accepted link only once it is open.
+    if (this.#isOpen || id > 0) this.#port.emit({ kind: 'closed', id, why, isFault });
+  }
+}

@@ -1,0 +1,155 @@
+import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
+import { RECORD_DATA_BYTES } from '../util/link-port.ts';
+import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
+import { decrypt, encryptedBytes, encryptInto, NONCE_BYTES, type NonceSource } from './crypto.ts';
+import type { Keyring } from './keyring.ts';
+
+/**
+ * The bytes of a link (docs/internals/wire.md, "Links"). The initiator sends a hello as an ordinary stream
+ * message. The acceptor answers with its nonce. From then on both sides send records.
+ *
+ *   hello   cd | length u32 | version u8 | nonce 12 B | length u16 | from | to
+ *   record  flags u8 | length u32 | sequence f64 | credit u32 | data, or its envelope
+ */
+
+const VERSION = 1;
+const HELLO_NONCE_AT = 6;
+const HELLO_NAMES_AT = HELLO_NONCE_AT + NONCE_BYTES + 2;
+const HEAD_BYTES = 17;
+const BODY_BYTES_MAX = encryptedBytes(1, RECORD_DATA_BYTES);
+
+export const RECORD_FLAG = { encrypted: 1, wantsReceipt: 2, receipt: 4 } as const;
+const FLAGS_MAX = 7;
+
+export interface LinkHello {
+  readonly nonce: Uint8Array;
+  readonly from: string;
+  readonly to: string;
+}
+
+export interface LinkRecord {
+  readonly flags: number;
+  readonly credit: number;
+  readonly data: Uint8Array;
+}
+
+/** The keyring is read for each record, so a key rotation also applies to open links. */
+export interface LinkKeys {
+  readonly keyring: Keyring | undefined;
+  readonly verifyIncoming: boolean;
+  readonly verifyOutgoing: boolean;
+  readonly nonces: NonceSource;
+}
+
+export function encodeHello({ nonce, from, to }: LinkHello): Uint8Array {
+  const name = bytesOf(from);
+  const out = concatBytes([new Uint8Array(HELLO_NAMES_AT), name, bytesOf(to)]);
+  const view = new DataView(out.buffer);
+  out[0] = MESSAGE.link;
+  view.setUint32(1, out.length - 5);
+  out[5] = VERSION;
+  out.set(nonce, HELLO_NONCE_AT);
+  view.setUint16(HELLO_NAMES_AT - 2, name.length);
+  return out;
+}
+
+/** undefined when the message is malformed or has another version. */
+export function parseHello(message: Uint8Array): LinkHello | undefined {
+  if (message.length < HELLO_NAMES_AT || message.length > HELLO_NAMES_AT + 2 * NAME_BYTES_MAX) return undefined;
+  const toAt = HELLO_NAMES_AT + new DataView(message.buffer, message.byteOffset).getUint16(HELLO_NAMES_AT - 2);
+  if (message[5] !== VERSION || toAt >= message.length) return undefined;
+  return {
+    nonce: message.slice(HELLO_NONCE_AT, HELLO_NONCE_AT + NONCE_BYTES),
+    from: textOf(message.subarray(HELLO_NAMES_AT, toAt)),
+    to: textOf(message.subarray(toAt)),
+  };
+}
+
+/**
+ * Writes the records of one direction. Each is authenticated together with its header and with the nonces of
+ * both sides, the sender's first. So it is valid at only one position of one direction of one link.
+ */
+export class RecordWriter {
+  readonly #keys: LinkKeys;
+  readonly #aad: Uint8Array;
+  #sequence = 0;
+
+  constructor(keys: LinkKeys, senderNonce: Uint8Array, receiverNonce: Uint8Array) {
+    this.#keys = keys;
+    this.#aad = concatBytes([new Uint8Array(HEAD_BYTES), senderNonce, receiverNonce]);
+  }
+
+  write({ flags, credit, data }: LinkRecord): Uint8Array {
+    const { keyring, verifyOutgoing, nonces } = this.#keys;
+    const key = verifyOutgoing ? keyring?.primary : undefined;
+    const length = key ? encryptedBytes(1, data.length) : data.length;
+    const out = new Uint8Array(HEAD_BYTES + length);
+    const head = new DataView(this.#aad.buffer);
+    head.setUint8(0, key ? flags | RECORD_FLAG.encrypted : flags);
+    head.setUint32(1, length);
+    head.setFloat64(5, this.#sequence++);
+    head.setUint32(13, credit);
+    out.set(this.#aad.subarray(0, HEAD_BYTES));
+    if (key) encryptInto(out, HEAD_BYTES, key, 1, nonces, data, this.#aad);
+    else out.set(data, HEAD_BYTES);
+    return out;
+  }
+}
+
+/** Reads the records of one direction, from chunks of any size. It holds at most one record. Never throws. */
+export class RecordReader {
+  readonly #keys: LinkKeys;
+  /** Begins with the header of the current record. */
+  readonly #aad: Uint8Array;
+  readonly #head: DataView;
+  #body: Uint8Array | undefined;
+  /** Bytes of the header, or of the body, that have arrived. */
+  #filled = 0;
+  #sequence = 0;
+  #problem: number = REJECT.none;
+
+  constructor(keys: LinkKeys, senderNonce: Uint8Array, receiverNonce: Uint8Array) {
+    this.#keys = keys;
+    this.#aad = concatBytes([new Uint8Array(HEAD_BYTES), senderNonce, receiverNonce]);
+    this.#head = new DataView(this.#aad.buffer);
+  }
+
+  /** Passes on each complete record. Returns a REJECT code. After an error it reads nothing more. */
+  push(chunk: Uint8Array, onRecord: (record: LinkRecord) => void): number {
+    for (let at = 0; this.#problem === REJECT.none; ) {
+      const missing = (this.#body?.length ?? HEAD_BYTES) - this.#filled;
+      const piece = chunk.subarray(at, at + missing);
+      (this.#body ?? this.#aad).set(piece, this.#filled);
+      at += piece.length;
+      this.#filled += piece.length;
+      if (piece.length < missing) break;
+      this.#filled = 0;
+      this.#problem = this.#body ? this.#endRecord(this.#body, onRecord) : this.#endHeader();
+    }
+    return this.#problem;
+  }
+
+  #endHeader(): number {
+    const head = this.#head;
+    const flags = head.getUint8(0);
+    if (flags > FLAGS_MAX) return REJECT.unknownType;
+    if (head.getUint32(1) > (flags & RECORD_FLAG.encrypted ? BODY_BYTES_MAX : RECORD_DATA_BYTES))
+      return REJECT.oversized;
+    if (head.getFloat64(5) !== this.#sequence++) return REJECT.fieldInvalid;
+    this.#body = new Uint8Array(head.getUint32(1));
+    return REJECT.none;
+  }
+
+  #endRecord(body: Uint8Array, onRecord: (record: LinkRecord) => void): number {
+    this.#body = undefined;
+    const keys = this.#keys.keyring?.keys ?? [];
+    const flags = this.#head.getUint8(0);
+    const isEncrypted = (flags & RECORD_FLAG.encrypted) !== 0;
+    if (!isEncrypted && keys.length > 0 && this.#keys.verifyIncoming) return REJECT.notEncrypted;
+    // The version of an envelope is not authenticated, and version 0 would remove bytes as padding.
+    const data = !isEncrypted ? body : body[0] === 1 ? decrypt(keys, body, this.#aad) : undefined;
+    if (typeof data !== 'object') return REJECT.decryptFailed;
+    onRecord({ flags, credit: this.#head.getUint32(13), data });
+    return REJECT.none;
+  }
+}
