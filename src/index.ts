@@ -2,6 +2,7 @@
  * hearsay: gossip membership, compatible with memberlist. This file exports the public API and nothing else.
  */
 
+export type { LinkStats } from './calls/calls.ts';
 export { Cluster } from './cluster/cluster.ts';
 export type {
   BroadcastProgress,
@@ -35,6 +36,7 @@ export {
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
+export type { ShardCallOptions, Shards, Singleton } from './cluster/features/shards.ts';
 export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';
@@ -71,6 +73,18 @@ export type { Registration, ServiceOptions } from './registry/registration.ts';
 export type { InstanceFilter, Registry, RegistryOptions } from './registry/registry.ts';
 export type { Instance, InstanceChange, ServiceStatus } from './registry/types.ts';
 export type { Call, PickOptions, Upstream, UpstreamOptions } from './registry/upstream.ts';
+export type {
+  Drained,
+  MovingShard,
+  ShardCall,
+  ShardGain,
+  ShardHostStatus,
+  ShardPhase,
+  ShardStats,
+  ShardsOptions,
+  ShardsStatus,
+  SingletonOptions,
+} from './shards/types.ts';
 export type { Counter, MapSet, MultiRegister } from './state/crdts.ts';
 export type { MapOptions, StrategyName } from './state/map-options.ts';
 export type { ConversationStats } from './state/reconcile/port.ts';

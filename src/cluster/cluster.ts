@@ -5,9 +5,10 @@ import type { MapDriver } from '../driver/map-driver.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
+import type { ShardsOptions, SingletonOptions } from '../shards/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
-import type { HearsayError } from '../util/errors.ts';
+import type { WarningCode } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
@@ -16,6 +17,7 @@ import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
 import { type Logger, logStart, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { ClusterAdmin } from './features/admin.ts';
+import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
@@ -27,11 +29,11 @@ import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from 
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
 import { openRegistry } from './features/registry-host.ts';
+import { DRAIN_TIMEOUT_MS, type Shards, type Singleton } from './features/shards.ts';
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
-import { startInline } from './host/inline-link.ts';
-import { WorkerLink } from './host/worker-link.ts';
+import { startHost, withFreeName } from './host/start-host.ts';
 import {
   booleanArgument,
   framedArgument,
@@ -45,10 +47,9 @@ import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './link/abort.ts';
-import { ATTACH, type Attachment, type ClusterSettings } from './link/attachment.ts';
+import { ATTACH, type Attachment, type ClusterSettings, DRAIN_SHARDS } from './link/attachment.ts';
 import { type BroadcastOptions, broadcastArguments, type Delivery } from './link/delivery.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link/link.ts';
-import { PacedLink } from './link/paced-link.ts';
 import type { ClusterStats } from './link/stats.ts';
 import { systemClock } from './link/system-clock.ts';
 import type { Member } from './members/member.ts';
@@ -91,6 +92,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #questions: Questions;
+  readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
   readonly #slices: EventBatcher<GossipEvent>;
 
@@ -100,23 +102,27 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#snapshot = new MemberSnapshot(settings.name);
     this.#logger = logger;
     this.#clock = clock;
+    const tell = (code: WarningCode, fields: object, message: string): void =>
+      warn(logger, code, { cluster: this.name, ...fields }, message);
     this.#calls = new MemberCalls({
       clock,
       link: () => this.#require(),
       member: (name) => this.member(name),
-      handler: (service) => (service === SERVICE.questions ? this.#questions.handler : undefined),
+      handler: (service) => (service === SERVICE.questions ? this.#questions.handler : this.#shards.handler(service)),
       events: (events, taken) => this.#slices.push(events, taken),
-      warn: (fields, message) => warn(logger, 'HEARSAY_LINK_FAULT', { cluster: this.name, ...fields }, message),
+      warn: (fields, message) => tell('HEARSAY_LINK_FAULT', fields, message),
     });
+    this.#shards = new ClusterShards(this, this.#calls, clock, tell);
     this.#questions = new Questions((...command) => this.#call('layer', ...command), this.#calls, clock);
     const call: HostLink['call'] = (name, ...args) => this.#call(name, ...args);
     const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
-    this.admin = new ClusterAdmin(call, () => clock, this.#questions, operator);
+    this.admin = new ClusterAdmin(call, () => clock, this.#questions, operator, this.#shards);
     this.keys = new ClusterKeys(call, this.#questions);
     this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
       member: (member) => {
         this.#maps?.onMembersChanged();
         this.#calls.onMemberChange(member);
+        this.#shards.onMemberChange(member.name);
         this.#registry?.onMemberChange(member);
       },
       zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
@@ -129,15 +135,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       true,
       () => clock.now(),
     );
-    this.#driveMaps =
-      drive ??
-      (() =>
-        driveMaps(
-          this.name,
-          clock,
-          () => this.#require(),
-          (code, fields, message) => warn(logger, code, { cluster: this.name, ...fields }, message),
-        ));
+    this.#driveMaps = drive ?? (() => driveMaps(this.name, clock, () => this.#require(), tell));
   }
 
   /** Makes the Cluster of an engine that other code drives. For hearsay/sim, not for programs. */
@@ -162,35 +160,15 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   static async start(options?: ClusterOptions): Promise<Cluster>;
   static async start(options: ClusterOptions | LeafOptions = {}): Promise<Cluster | Leaf> {
     if (isLeaf(options)) return Leaf.start(options);
-    const resolved = resolveOptions(options);
-    const { settings, hooks } = resolved;
-    try {
-      return await Cluster.#start(resolved, options);
-    } catch (error) {
-      const isHostNameTaken = settings.naming === 'host' && (error as HearsayError).code === 'ERR_NAME_CONFLICT';
-      // A transport of the program cannot be started twice.
-      if (!isHostNameTaken || hooks.transport) throw error;
-      return Cluster.#start({ ...resolved, settings: { ...settings, naming: 'address' } }, options);
-    }
+    return withFreeName(resolveOptions(options), (resolved) => Cluster.#start(resolved, options));
   }
 
-  static async #start(
-    { settings, hooks, thread, requireJoin }: ResolvedOptions,
-    options: ClusterOptions,
-  ): Promise<Cluster> {
+  static async #start(resolved: ResolvedOptions, options: ClusterOptions): Promise<Cluster> {
+    const { settings } = resolved;
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(options.logger), systemClock(settings.unref));
-    const sink = cluster.#sink();
-    try {
-      const link =
-        thread === 'worker'
-          ? await WorkerLink.start(settings, requireJoin, sink, signal)
-          : await startInline(settings, hooks, requireJoin, sink, signal);
-      cluster.#link = new PacedLink(link, cluster.#clock);
-    } catch (error) {
-      throw signal?.aborted ? aborted(signal) : calledFromHere(error);
-    }
+    cluster.#link = await startHost(resolved, cluster.#sink(), cluster.#clock, signal);
     cluster.#snapshot = new MemberSnapshot(cluster.name);
     if (signal?.aborted) {
       await cluster.stop();
@@ -418,11 +396,29 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
+   * Shards: state that is keyed by user, room or device, and lives on one member at a time (docs/shards.md).
+   * A member that passes `gain` is a host. Without it, it only calls. Throws ERR_ARGUMENT_INVALID.
+   */
+  shards<S>(name: string, options: ShardsOptions<S> = {}): Shards {
+    return this.#shards.shards(name, options);
+  }
+
+  /** One shard that lives on the oldest host: a job or an object that the cluster has once. */
+  singleton<S>(name: string, options: SingletonOptions<S> = {}): Singleton {
+    return this.#shards.singleton(name, options);
+  }
+
+  /** Drains all shards and singletons without leaving. For hearsay's own use. */
+  async [DRAIN_SHARDS](timeoutMs = DRAIN_TIMEOUT_MS): Promise<void> {
+    await this.#shards.drain(timeoutMs);
+  }
+
+  /**
    * The living members that are responsible for a key: the same on every node that sees the same members. A
    * hint, not a lock: while members come and go, two may believe that they own a key (docs/services.md).
    */
   owners(key: string, options: OwnersOptions = {}): readonly Member[] {
-    return chooseOwners(this.members(), key, options);
+    return chooseOwners(this, key, options);
   }
 
   /**
@@ -468,8 +464,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Leaves on purpose: the others see 'leave' instead of 'dead'. Waits until the news is sent (or the
-   * timeout), then stops. `await using` does the same. A second call waits for the first.
+   * Leaves on purpose: the others see 'leave' instead of 'dead'. Drains its shards, waits until the news
+   * is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs } = optionsArgument(options, { timeoutMs: MS, lingerMs: MS });
@@ -498,6 +494,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
     try {
+      const drained = this.#shards.drain(DRAIN_TIMEOUT_MS);
+      if (drained) await drained;
+      if (this.#stopping) return;
       const leave = (ms: number) => this.#calls.beforeLeaving(ms, (leftMs) => this.#call('leave', leftMs));
       await (this.#maps?.beforeLeaving(timeoutMs, leave) ?? leave(timeoutMs));
       if (lingerMs > 0 && !this.#stopping)
@@ -512,6 +511,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const link = this.#link;
     if (!link) return;
     this.#forgetSignal();
+    this.#shards.stop();
     this.#calls.stop();
     this.#maps?.stop();
     this.#registry?.end();
@@ -534,8 +534,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** Adds the counters of the application's thread. */
   async #withOwnStats(ofHost: Promise<ClusterStats>): Promise<ClusterStats> {
-    const links = this.#calls.stats;
-    return { ...(await ofHost), ...(links && { links }) };
+    const [links, shards] = [this.#calls.stats, this.#shards.stats];
+    return { ...(await ofHost), ...(links && { links }), ...(shards && { shards }) };
   }
 
   async #call<K extends HostCommandName>(

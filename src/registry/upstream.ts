@@ -144,6 +144,12 @@ export class Upstream<M = Meta> {
     };
   }
 
+  /** All instances that pick() would consider for a key, its choice first. */
+  ranked(key: string): readonly Instance<M>[] {
+    const all = this.#candidates();
+    return chooseByKey(key, all, ({ id }) => id, all.length);
+  }
+
   #choose(method: string, options: PickOptions): Instance<M> {
     const { key } = readOptions(method, options, { key: AS_IS });
     const all = this.#candidates();

@@ -1,6 +1,7 @@
 import { type Distances, PLACE_NUMBERS, type Places } from '../../layers/coordinates/coordinates.ts';
 import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts';
 import type { AgedUpdate, Agreement, Arrivals } from '../../layers/reports/reports.ts';
+import type { ShardsStatus } from '../../shards/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -96,6 +97,8 @@ const KINDS = {
 } as const;
 const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind]));
 
+type Overview = { overview(): Promise<ShardsStatus[]> };
+
 /**
  * Questions of operators to a cluster. The engines answer most of them, so a busy program does not matter;
  * suspicionAt(), mapNames() and drain() need the application thread of the member that is asked.
@@ -104,8 +107,10 @@ export class ClusterAdmin {
   readonly #call: HostLink['call'];
   readonly #clock: () => Clock;
   readonly #questions: Questions;
+  readonly #shards: Overview;
 
-  constructor(call: HostLink['call'], clock: () => Clock, questions: Questions, host: OperatorHost) {
+  constructor(call: HostLink['call'], clock: () => Clock, questions: Questions, host: OperatorHost, shards: Overview) {
+    this.#shards = shards;
     this.#call = call;
     this.#clock = clock;
     this.#questions = questions;
@@ -167,6 +172,11 @@ export class ClusterAdmin {
     const name = targetArgument('suspect', suspect);
     const [report] = (await this.#ask([targetArgument('member', member)], { what: 'suspicion', name })).values();
     return isSuspicionReport(report) && report.name === name ? report : undefined;
+  }
+
+  /** All shards and singletons of the cluster: which host has what, and what is moving. */
+  shards(): Promise<ShardsStatus[]> {
+    return this.#shards.overview();
   }
 
   /** The names of the replicated maps that these members have open, in order. */

@@ -9,17 +9,40 @@ import { withTags } from './zones.ts';
 export interface OwnersOptions {
   /** Only members with these tags: `{ role: 'cache' }`. Default: all. */
   readonly tag?: Tags;
+  /**
+   * Only members that offer an instance of this service, so not those that drain. The first is the member of
+   * the instance that `upstream(service).pick({ key })` chooses.
+   */
+  readonly service?: string;
   /** Number of members that are responsible for the key. Default 1. */
   readonly copies?: number;
 }
 
+/** The parts of a Cluster that choose owners. */
+interface OwnersCluster {
+  members(): readonly Member[];
+  member(name: string): Member | undefined;
+  registry(): { upstream(name: string): { ranked(key: string): readonly { readonly member: string }[] } };
+}
+
 /** The members that rendezvous hashing chooses for a key. Throws ERR_ARGUMENT_INVALID. */
-export function chooseOwners(members: readonly Member[], key: string, options: OwnersOptions): readonly Member[] {
-  const { tag, copies = 1 } = readOptions('owners()', options, { tag: AS_IS, copies: NUMBER });
+export function chooseOwners(cluster: OwnersCluster, key: string, options: OwnersOptions): readonly Member[] {
+  const { tag, service, copies = 1 } = readOptions('owners()', options, { tag: AS_IS, service: AS_IS, copies: NUMBER });
   if (typeof key !== 'string') throw invalid(`key: expected a text, got ${typeof key}`);
   if (!isIntegerWithin(copies, 1, 1000))
     throw invalid(`copies: expected a whole number from 1 to 1000, got ${String(copies)}`);
-  return chooseByKey(key, withTags(members, tag), ({ name }) => name, copies);
+  if (service === undefined) return chooseByKey(key, withTags(cluster.members(), tag), ({ name }) => name, copies);
+  const names = new Set(
+    cluster
+      .registry()
+      .upstream(service)
+      .ranked(key)
+      .map(({ member }) => member),
+  );
+  return withTags(
+    [...names].flatMap((name) => cluster.member(name) ?? []),
+    tag,
+  ).slice(0, copies);
 }
 
 function invalid(message: string): HearsayError {

@@ -5,7 +5,7 @@ import { stopped } from '../link/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
 /**
- * Questions to one member. They travel on the link as `about u8 | data`, and the reply is `outcome u8 | data`.
+ * Questions to one member. They travel on the link as `about u8 | data`; the reply is `outcome u8 | data`.
  * One that the link has not taken goes to the layer `messages`, which takes only so many at a time.
  */
 export class SingleQuestions {

@@ -1,6 +1,7 @@
 import type { LinkStats } from '../../calls/calls.ts';
 import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { ShardStats } from '../../shards/types.ts';
 import type { TransportStats } from '../../transport/transport.ts';
 import type { EventStats } from './event-outbox.ts';
 
@@ -39,6 +40,8 @@ export interface ClusterStats {
   readonly events: EventStats;
   /** The links to other members. Absent until the first one. */
   readonly links?: LinkStats;
+  /** One entry for each name of shards() and singleton(). Absent without any. */
+  readonly shards?: readonly ShardStats[];
 }
 
 /** The engine's part of the statistics. These are copies, because the engine continues to count. */

@@ -1,0 +1,144 @@
+import type { Group } from '../../shards/group.ts';
+import { shardOfKey } from '../../shards/hosts.ts';
+import { CALL_BYTES_MAX, KEY_LENGTH_MAX } from '../../shards/messages.ts';
+import { surveyStatus } from '../../shards/status.ts';
+import type { Drained, ShardsStatus } from '../../shards/types.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { AS_IS, MS } from '../../util/options.ts';
+import { dataArgument, msArgument, optionsArgument, signalArgument } from '../input/arguments.ts';
+import { complaint } from '../input/describe.ts';
+import { stopped, whenAborted } from '../link/abort.ts';
+
+export const SHARD_COUNT_DEFAULT = 256;
+export const DRAIN_TIMEOUT_MS = 30_000;
+const CALL_TIMEOUT_MS = 5000;
+
+export interface ShardCallOptions {
+  /** How long to look for the owner and to wait for its answer, ms; 0 = no limit. Default 5000. */
+  readonly timeoutMs?: number;
+}
+
+/** What shards and singletons have in common. */
+abstract class Owned {
+  readonly name: string;
+  readonly #group: Group;
+
+  constructor(group: Group) {
+    this.name = group.context.name;
+    this.#group = group;
+  }
+
+  /**
+   * Resolves when all hosts see the same hosts, and each shard is open only at its target. Use it as the
+   * readiness check of a deployment. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose
+   * `count` differs from that of the oldest host.
+   */
+  async settled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    const signal = signalArgument('signal', optionsArgument(options, { signal: AS_IS }).signal);
+    const settled = new Promise<void>((resolve, reject) => {
+      const abort = (): void =>
+        reject(new HearsayError('ERR_ABORTED', `${this.name}: settled() was aborted`, { cause: signal?.reason }));
+      if (signal?.aborted) return abort();
+      const forget = signal && whenAborted(signal, abort);
+      void this.#group.settled(signal).then(resolve, reject).then(forget);
+    });
+    return this.#group.context.clock.during(settled);
+  }
+
+  /**
+   * Hands the shards of this host over, for good. The member can still call. Shards that are left after
+   * `timeoutMs` (default 30,000; 0 = no limit), or when no other host is left, are dropped. cluster.leave()
+   * does this first.
+   */
+  async drain(options: { readonly timeoutMs?: number } = {}): Promise<Drained> {
+    const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, DRAIN_TIMEOUT_MS);
+    const { context, host } = running(this.#group);
+    return host ? context.clock.during(host.drain(timeoutMs)) : { handedOver: 0, dropped: 0 };
+  }
+
+  /** Asks all hosts which shards they have and which are moving. */
+  async status(): Promise<ShardsStatus> {
+    const { context } = running(this.#group);
+    return context.clock.during(surveyStatus(context));
+  }
+}
+
+/**
+ * State that is keyed by user, room or device, and lives on one process at a time (docs/shards.md).
+ *
+ * ```js
+ * const carts = cluster.shards('carts', { quorum: 3, gain, answer, lose });
+ * const reply = await carts.ask('user-17', 'apple');
+ * ```
+ */
+export class Shards extends Owned {
+  readonly #group: Group;
+  readonly #count: number;
+
+  /** Created by Cluster.shards(). */
+  constructor(group: Group, count: number) {
+    super(group);
+    this.#group = group;
+    this.#count = count;
+  }
+
+  /**
+   * Calls `answer` at the owner of a key, with at most 1 MiB. The call runs at most once. Rejects with
+   * ERR_SHARD_UNAVAILABLE (it did not run), ERR_OUTCOME_UNKNOWN (it may have run) or ERR_ANSWER_FAILED.
+   */
+  ask(key: string, data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
+    return ask(this.#group, key, data, options);
+  }
+
+  /** The id of a key's shard. It uses the `count` of the hosts once one is known. */
+  shardOf(key: string): number {
+    return shardOfKey(keyArgument(key), this.#group.context.hosts.view.count ?? this.#count);
+  }
+}
+
+/** One shard that lives on the oldest host (docs/shards.md). */
+export class Singleton extends Owned {
+  readonly #group: Group;
+
+  /** Created by Cluster.singleton(). */
+  constructor(group: Group) {
+    super(group);
+    this.#group = group;
+  }
+
+  /** Calls `answer` at the owner. It rejects as Shards.ask() does. */
+  ask(data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
+    return ask(this.#group, '', data, options);
+  }
+}
+
+/** Not an async function, which would cost two more promises per call. */
+function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<Uint8Array> {
+  try {
+    const given = options === undefined ? undefined : optionsArgument(options, { timeoutMs: MS }).timeoutMs;
+    const timeoutMs = msArgument('timeoutMs', given, CALL_TIMEOUT_MS);
+    const bytes = dataArgument('data', data);
+    if (bytes.length > CALL_BYTES_MAX)
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `data: expected at most ${CALL_BYTES_MAX} bytes, got ${bytes.length}`,
+      );
+    const { caller, context } = running(group);
+    return context.clock.during(caller.ask(keyArgument(key), bytes, timeoutMs));
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+function keyArgument(key: unknown): string {
+  if (typeof key === 'string' && key.length <= KEY_LENGTH_MAX) return key;
+  throw new HearsayError(
+    'ERR_ARGUMENT_INVALID',
+    complaint('key', key, `a text of at most ${KEY_LENGTH_MAX} characters`),
+  );
+}
+
+function running(group: Group): Group {
+  if (group.context.isStopped) throw stopped();
+  return group;
+}

@@ -1,0 +1,42 @@
+import type { Clock } from '../../util/clock.ts';
+import type { HearsayError } from '../../util/errors.ts';
+import type { ResolvedOptions } from '../input/resolve-options.ts';
+import { aborted, calledFromHere } from '../link/abort.ts';
+import type { HostLink, HostSink } from '../link/link.ts';
+import { PacedLink } from '../link/paced-link.ts';
+import { startInline } from './inline-link.ts';
+import { WorkerLink } from './worker-link.ts';
+
+/** Starts the host of a Cluster, on its own thread or on this one. */
+export async function startHost(
+  { settings, hooks, thread, requireJoin }: ResolvedOptions,
+  sink: HostSink,
+  clock: Clock,
+  signal: AbortSignal | undefined,
+): Promise<HostLink> {
+  try {
+    const link =
+      thread === 'worker'
+        ? await WorkerLink.start(settings, requireJoin, sink, signal)
+        : await startInline(settings, hooks, requireJoin, sink, signal);
+    return new PacedLink(link, clock);
+  } catch (error) {
+    throw signal?.aborted ? aborted(signal) : calledFromHere(error);
+  }
+}
+
+/** Calls `start` a second time, with the address in the name, when another node has the name of this host. */
+export async function withFreeName<T>(
+  resolved: ResolvedOptions,
+  start: (resolved: ResolvedOptions) => Promise<T>,
+): Promise<T> {
+  const { settings, hooks } = resolved;
+  try {
+    return await start(resolved);
+  } catch (error) {
+    const isHostNameTaken = settings.naming === 'host' && (error as HearsayError).code === 'ERR_NAME_CONFLICT';
+    // A transport of the program cannot be started twice.
+    if (!isHostNameTaken || hooks.transport) throw error;
+    return start({ ...resolved, settings: { ...settings, naming: 'address' } });
+  }
+}

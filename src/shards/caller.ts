@@ -1,0 +1,162 @@
+import { type Outcome, type Request, SERVICE } from '../calls/request.ts';
+import { textOf } from '../util/bytes.ts';
+import { type ErrorCode, HearsayError } from '../util/errors.ts';
+import type { Context } from './context.ts';
+import { shardOfKey } from './hosts.ts';
+import { encodeCall, RESULT } from './messages.ts';
+
+/** Memory of the unfinished calls of one name, and what each needs beside its data, bytes. */
+export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
+const CALL_COST_BYTES = 1024;
+/** A call follows this many hints at once. Then it pauses before each try, for twice as long each time. */
+const QUICK_TRIES = 2;
+const PAUSE_MIN_MS = 5;
+const PAUSE_MAX_MS = 100;
+/** Every so many tries go to the target, in case the hints lead in a circle. */
+const TARGET_TRY = 6;
+
+interface Call {
+  readonly key: string;
+  readonly body: Uint8Array;
+  readonly resolve: (answer: Uint8Array) => void;
+  readonly reject: (error: Error) => void;
+  id: number;
+  tries: number;
+  /** The host of the latest try, and why that try did not run. */
+  host: string;
+  why: string;
+  request: Request | undefined;
+  cancelPause: (() => void) | undefined;
+  cancelTimeout: (() => void) | undefined;
+  isLate: boolean;
+}
+
+/** Finds the owner of a key. It repeats only calls that certainly did not run. */
+export class Caller {
+  readonly #context: Context;
+  /** The host that answered last, by shard. */
+  readonly #owners = new Map<number, string>();
+  readonly #calls = new Set<Call>();
+  #bytes = 0;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** A `timeoutMs` of 0 is no timeout. */
+  ask(key: string, data: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const { clock, counters, encodedName } = this.#context;
+    return new Promise((resolve, reject) => {
+      const call: Call = {
+        key,
+        body: encodeCall(encodedName, key, data),
+        resolve,
+        reject,
+        id: 0,
+        tries: 0,
+        host: '',
+        why: 'no host is known',
+        request: undefined,
+        cancelPause: undefined,
+        cancelTimeout: undefined,
+        isLate: false,
+      };
+      counters.calls++;
+      this.#calls.add(call);
+      this.#bytes += call.body.length + CALL_COST_BYTES;
+      if (this.#bytes > WAITING_CALLS_BYTES) {
+        this.#fail(call, 'ERR_SEND_QUEUE_FULL', 'too many calls wait; await earlier calls before making more');
+        return;
+      }
+      if (timeoutMs > 0)
+        call.cancelTimeout = clock.after(timeoutMs, () => this.#giveUp(call, `no reply within ${timeoutMs} ms`));
+      this.#try(call, undefined);
+    });
+  }
+
+  stop(): void {
+    for (const call of this.#calls) this.#giveUp(call, 'this member has stopped');
+  }
+
+  #try(call: Call, hint: string | undefined): void {
+    const { hosts, port } = this.#context;
+    const { view } = hosts;
+    call.id = shardOfKey(call.key, view.count ?? 1);
+    const known = ++call.tries % TARGET_TRY === 0 ? undefined : (hint ?? this.#owners.get(call.id));
+    const isUsable = known !== undefined && (view.host(known) ?? port.member(known)) !== undefined;
+    const host = isUsable ? known : (view.target(call.id) ?? view.predecessor(call.id, ''))?.name;
+    if (host === undefined) {
+      this.#retry(call, undefined);
+      return;
+    }
+    call.host = host;
+    call.request = port.calls.request(host, SERVICE.shardCalls, call.body, (outcome) => this.#hear(call, outcome));
+  }
+
+  #hear(call: Call, outcome: Outcome): void {
+    call.request = undefined;
+    if (outcome instanceof Uint8Array && outcome[0] === RESULT.answer) {
+      this.#owners.set(call.id, call.host);
+      this.#end(call);
+      call.resolve(outcome.slice(1));
+      return;
+    }
+    const host = JSON.stringify(call.host);
+    const unknown = (why: string): void =>
+      this.#fail(call, 'ERR_OUTCOME_UNKNOWN', `the call to ${host} may or may not have run: ${why}`);
+    if (!(outcome instanceof Uint8Array)) {
+      if (outcome.isSent) unknown(outcome.why);
+      else {
+        if (!call.isLate || call.tries === 1) call.why = `${host} was not reached: ${outcome.why}`;
+        this.#retry(call, undefined);
+      }
+      return;
+    }
+    const text = textOf(outcome.subarray(1));
+    if (outcome[0] === RESULT.failed) this.#fail(call, 'ERR_ANSWER_FAILED', `the answer of ${host} failed: ${text}`);
+    else if (outcome[0] === RESULT.moved || outcome[0] === RESULT.noQuorum) {
+      call.why = `${host} ${outcome[0] === RESULT.moved ? 'does not have it open' : 'lacks its quorum'}`;
+      this.#retry(call, text || undefined);
+    } else unknown('its shard was closed before the answer ended');
+  }
+
+  #retry(call: Call, hint: string | undefined): void {
+    this.#owners.delete(call.id);
+    if (call.isLate) this.#unavailable(call);
+    else if (hint !== undefined && hint !== call.host && call.tries <= QUICK_TRIES) this.#try(call, hint);
+    else {
+      const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** Math.max(0, call.tries - QUICK_TRIES - 1));
+      call.cancelPause = this.#context.clock.after(pauseMs, () => this.#try(call, hint));
+    }
+  }
+
+  #giveUp(call: Call, why: string): void {
+    call.isLate = true;
+    if (call.request) call.request.cancel(why);
+    else this.#unavailable(call);
+  }
+
+  #unavailable(call: Call): void {
+    if (this.#context.isStopped)
+      this.#fail(call, 'ERR_CLUSTER_STOPPED', 'the cluster was stopped; the call did not run');
+    else
+      this.#fail(
+        call,
+        'ERR_SHARD_UNAVAILABLE',
+        `the shard of this call is unavailable, so it did not run: ${call.why}`,
+      );
+  }
+
+  #fail(call: Call, code: ErrorCode, message: string): void {
+    this.#end(call);
+    this.#context.counters.callsFailed++;
+    call.reject(new HearsayError(code, `${this.#context.name}: ${message}`));
+  }
+
+  #end(call: Call): void {
+    call.cancelPause?.();
+    call.cancelTimeout?.();
+    this.#calls.delete(call);
+    this.#bytes -= call.body.length + CALL_COST_BYTES;
+  }
+}

@@ -1,0 +1,87 @@
+import { HearsayError } from '../util/errors.ts';
+import { Caller } from './caller.ts';
+import { Context } from './context.ts';
+import { encodeReply, parseCall, parseControl } from './messages.ts';
+import type { ShardsPort } from './port.ts';
+import { type HostSettings, ShardHost } from './shard-host.ts';
+import { surveyStatus } from './status.ts';
+import type { ShardStats } from './types.ts';
+
+/** settled() asks again after a pause that doubles within this range, ms. */
+const POLL_MIN_MS = 50;
+const POLL_MAX_MS = 400;
+
+/** All that one member does for one name: it calls, and it may be a host. */
+export class Group {
+  readonly context: Context;
+  readonly caller: Caller;
+  host: ShardHost | undefined;
+  readonly #isInformed: () => boolean;
+
+  constructor(name: string, port: ShardsPort, isInformed: () => boolean) {
+    this.context = new Context(name, port);
+    this.caller = new Caller(this.context);
+    this.#isInformed = isInformed;
+  }
+
+  get stats(): ShardStats {
+    const { name, counters, hosts } = this.context;
+    const copies = this.host?.copies.all() ?? [];
+    const open = copies.filter(({ phase }) => phase === 'open').length;
+    const quorum = this.host && { hasQuorum: this.host.hasQuorum };
+    return { name, hosts: hosts.view.hosts.length, open, moving: copies.length - open, ...quorum, ...counters };
+  }
+
+  becomeHost(settings: HostSettings): void {
+    this.host = new ShardHost(this.context, settings, this.#isInformed);
+  }
+
+  onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {
+    const call = parseCall(body);
+    if (!call) this.context.noteMalformed(from);
+    if (call && this.host) this.host.call({ key: call.key, data: call.data, from }, reply);
+    else reply(undefined);
+  }
+
+  async onControl(from: string, body: Uint8Array): Promise<Uint8Array | undefined> {
+    const { context } = this;
+    const request = parseControl(body);
+    if (!request) {
+      context.noteMalformed(from);
+      return undefined;
+    }
+    context.hosts.learn(from, request.record, true);
+    const fields = await this.host?.control(from, request.record, request.control, request.state);
+    return encodeReply(context.record, fields ?? {});
+  }
+
+  /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
+  async settled(signal: AbortSignal | undefined): Promise<void> {
+    const { context } = this;
+    for (let pauseMs = POLL_MIN_MS; ; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
+      if (context.isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', `${context.name}: the cluster was stopped`);
+      if (signal?.aborted) return;
+      if (this.host?.isMismatched)
+        throw new HearsayError('ERR_CONFIG_INVALID', `${context.name}: ${this.host.mismatch}`);
+      if (this.#isAtRest && (await surveyStatus(context)).isSettled) return;
+      await context.pause(pauseMs);
+    }
+  }
+
+  stop(): void {
+    this.context.stop();
+    this.caller.stop();
+    this.host?.stop();
+  }
+
+  /** False when this host alone shows that the shards have not settled. That saves asking the others. */
+  get #isAtRest(): boolean {
+    const { hosts, port } = this.context;
+    const { view } = hosts;
+    for (let id = 0; this.host && id < view.size; id++) {
+      const expected = view.target(id)?.name === port.node ? 'open' : undefined;
+      if (this.host.copies.get(id)?.phase !== expected) return false;
+    }
+    return true;
+  }
+}
