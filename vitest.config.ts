@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
 
 /** Tests in virtual time, without sockets and processes. */
-const PURE = 'test/{driver,kernels,layers,protocol,scenarios,sim,state,wire}/**/*.test.ts';
+const PURE = 'test/{calls,driver,kernels,layers,protocol,scenarios,shards,sim,state,wire}/**/*.test.ts';
 /** Real peers: `make interop`. */
 const INTEROP = 'test/interop/**';
 

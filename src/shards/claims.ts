@@ -79,7 +79,6 @@ export class Claims {
   /** Answers the survey of another host. */
   report({ digest, ids, generation }: Survey): SurveyReply {
     const copies = this.#copies;
-    const { view } = this.#context.hosts;
     copies.generation = Math.max(copies.generation, generation);
     const findings = ids.flatMap((id): Finding[] => {
       const copy = copies.get(id);
@@ -87,7 +86,7 @@ export class Claims {
       if (copy) return [{ ...found, copy: { phase: copy.phase, epoch: copy.epoch } }];
       return found.version > 0 || found.isClaiming ? [found] : [];
     });
-    const hosts = digest === view.digest ? [] : view.all;
+    const hosts = this.#context.hosts.differingFrom(digest);
     return { isReady: this.#isReady, generation: copies.generation, hosts, findings };
   }
 
@@ -135,9 +134,7 @@ export class Claims {
       if (!('record' in reply) || !reply.fields) return;
       const { isReady, hosts: named, findings } = reply.fields;
       this.#copies.generation = Math.max(this.#copies.generation, reply.fields.generation);
-      for (const { name: other, life, stage, since, count } of named) {
-        if (port.member(other)) hosts.learn(other, { life, stage, since, count }, false);
-      }
+      hosts.learnAll(named);
       // A host that it knows and we do not may have any shard.
       if (named.some((host) => !view.host(host.name))) return;
       this.#isReady ||= isReady;

@@ -226,7 +226,7 @@ export class Copies {
     return new Promise((resolve, reject) => {
       const giveUp = (): void => reject(new Error(`it has not ended within ${limitMs} ms`));
       const cancel = this.#context.after(limitMs, giveUp, giveUp);
-      Promise.resolve(value).then(resolve, reject).then(cancel);
+      void Promise.resolve(value).then(resolve, reject).then(cancel);
     });
   }
 

@@ -148,6 +148,17 @@ export class HostList {
     this.#changed();
   }
 
+  /** Learns the hosts that another host has named. */
+  learnAll(named: readonly Host[]): void {
+    for (const { name, life, stage, since, count } of named)
+      if (this.#port.member(name)) this.learn(name, { life, stage, since, count }, false);
+  }
+
+  /** The hosts for a member whose view has this digest: none when it is ours. */
+  differingFrom(digest: number): readonly Host[] {
+    return digest === this.view.digest ? [] : this.view.all;
+  }
+
   onMemberChange(member: string): void {
     if (this.#records.has(member)) this.#changed();
   }

@@ -51,7 +51,7 @@ export interface Offer {
   readonly isDoubt: boolean;
 }
 
-export type Control = Survey | Offer | { readonly what: 'status' };
+export type Control = Survey | Offer | { readonly what: 'status'; readonly digest: number };
 
 /** What a host knows about one shard. */
 export interface Finding {
@@ -79,6 +79,8 @@ export interface OfferReply {
 export interface StatusReply {
   readonly digest: number;
   readonly hasQuorum: boolean;
+  /** As in the reply to a survey. */
+  readonly hosts: readonly Host[];
   readonly copies: readonly (readonly [id: number, phase: ShardPhase])[];
 }
 
@@ -168,13 +170,12 @@ export function jsonOf(json: Uint8Array): Fields | undefined {
 function isControl(fields: Fields): fields is Fields & Control {
   const { what, digest, ids, generation, serial, life, id, epoch, hasState, isDoubt } = fields;
   if (what === 'survey') return isCounter(digest) && isCounter(generation) && isListOf(ids, isId);
-  if (what !== 'offer') return what === 'status';
+  if (what !== 'offer') return what === 'status' && isCounter(digest);
   return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
 }
 
 export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {
   const { isReady, generation, hosts, findings } = fields;
-  const isHost = (host: unknown): boolean => recordOf(host) !== undefined && typeof (host as Host).name === 'string';
   return isFlag(isReady) && isCounter(generation) && isListOf(hosts, isHost) && isListOf(findings, isFinding);
 }
 
@@ -183,9 +184,13 @@ export function isOfferReply(fields: Fields): fields is Fields & OfferReply {
 }
 
 export function isStatusReply(fields: Fields): fields is Fields & StatusReply {
-  const { digest, hasQuorum, copies } = fields;
+  const { digest, hasQuorum, hosts, copies } = fields;
   const isCopy = (copy: unknown): boolean => Array.isArray(copy) && isId(copy[0]) && PHASES.includes(copy[1]);
-  return isCounter(digest) && isFlag(hasQuorum) && isListOf(copies, isCopy);
+  return isCounter(digest) && isFlag(hasQuorum) && isListOf(hosts, isHost) && isListOf(copies, isCopy);
+}
+
+function isHost(value: unknown): boolean {
+  return recordOf(value) !== undefined && typeof (value as Host).name === 'string';
 }
 
 function isFinding(value: unknown): boolean {

@@ -70,15 +70,16 @@ export class ShardHost {
   /** Answers a control message. */
   async control(from: string, sender: HostRecord, control: Control, state: Uint8Array): Promise<object> {
     if (control.what === 'survey') return this.#claims.report(control);
-    if (control.what === 'status') return this.status();
+    if (control.what === 'status') return this.#status(control.digest);
     const verdict = await this.#handoffs.take(from, sender, control, state);
     this.#wake();
     return { verdict };
   }
 
-  status(): StatusReply {
+  #status(digest: number): StatusReply {
+    const { hosts } = this.#context;
     const copies = this.copies.all().map(({ id, phase }) => [id, phase] as const);
-    return { digest: this.#context.hosts.view.digest, hasQuorum: this.hasQuorum, copies };
+    return { digest: hosts.view.digest, hasQuorum: this.hasQuorum, hosts: hosts.differingFrom(digest), copies };
   }
 
   /** Hands all shards over, and takes no more. Of several calls, the earliest timeout counts. */

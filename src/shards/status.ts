@@ -8,8 +8,10 @@ export async function surveyStatus(context: Context): Promise<ShardsStatus> {
   const { view } = context.hosts;
   const replies = await Promise.all(
     view.all.map(async ({ name }) => {
-      const reply = await context.control(name, { what: 'status' }, isStatusReply);
-      return 'record' in reply ? reply.fields : undefined;
+      const reply = await context.control(name, { what: 'status', digest: view.digest }, isStatusReply);
+      const fields = 'record' in reply ? reply.fields : undefined;
+      context.hosts.learnAll(fields?.hosts ?? []);
+      return fields;
     }),
   );
   const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i]));

@@ -95,12 +95,12 @@ describe('ask()', () => {
     expect(sim.packetsSent - before).toBeLessThan(399 * 7);
   });
 
-  it('ask() limits the open calls and the questions that wait for a program', async () => {
+  it('ask() limits the open calls to several members, and the questions that wait for a program', async () => {
     const sim = together(3);
     const [asker, hanging] = [sim.cluster('n0'), sim.cluster('n1')];
     hanging.answer(() => new Promise(() => {}));
-    const calls = Array.from({ length: ASKS_MAX }, () => asker.ask(['n1'], 'x', { timeoutMs: 100 }));
-    await expect(asker.ask(['n1'], 'x')).rejects.toThrow(`${ASKS_MAX} calls of ask() are under way`);
+    const calls = Array.from({ length: ASKS_MAX }, () => asker.ask(['n1', 'n2'], 'x', { timeoutMs: 100 }));
+    await expect(asker.ask(['n1', 'n2'], 'x')).rejects.toThrow(`${ASKS_MAX} calls of ask() are under way`);
     await Promise.all(calls);
     for (let i = ASKS_MAX; i < QUESTIONS_OPEN_MAX; i += ASKS_MAX)
       await Promise.all(calls.map(() => asker.ask(['n1'], 'x', { timeoutMs: 100 })));

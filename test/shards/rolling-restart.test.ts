@@ -12,7 +12,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))(
   async (seed) => {
     const isSingleton = seed % 4 === 0;
     const world = await World.start(5, { seed, quorum: 3, isSingleton, answerMs: seed % 3, network: { loss: 0.02 } });
-    world.load('c', 4, 10);
+    world.load('c', 3, 20);
     await world.rollingRestart(['h0', 'h1', 'h2', 'h3', 'h4']);
     await world.unload();
     expect(world.verdict()).toEqual(FLAWLESS);
