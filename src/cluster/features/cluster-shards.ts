@@ -10,7 +10,7 @@ import { HearsayError, type WarningCode } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, NUMBER } from '../../util/options.ts';
 import { functionArgument, optionsArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import { stopped } from '../link/abort.ts';
 import type { Member } from '../members/member.ts';
 import type { ClusterMap } from './map.ts';
@@ -63,7 +63,7 @@ export class ClusterShards {
   shards(name: string, options: unknown): Shards {
     const { count = SHARD_COUNT_DEFAULT, ...others } = optionsArgument(options, { count: NUMBER, ...SINGLETON_FORMS });
     if (!isIntegerWithin(count, 1, SHARD_COUNT_MAX))
-      throw invalid(complaint('count', count, `a whole number from 1 to ${SHARD_COUNT_MAX}`));
+      throw invalid(invalidValue('count', count, `a whole number from 1 to ${SHARD_COUNT_MAX}`));
     return this.#open(name, count, others) as Shards;
   }
 
@@ -101,9 +101,9 @@ export class ClusterShards {
   #open(name: unknown, count: number, options: Readonly<Record<string, unknown>>): Shards | Singleton {
     const { quorum = 1, ...callbacks } = options;
     if (typeof name !== 'string' || !NAME_PATTERN.test(name))
-      throw invalid(complaint('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
+      throw invalid(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
     if (!isIntegerWithin(quorum, 1, QUORUM_MAX))
-      throw invalid(complaint('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
+      throw invalid(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
     for (const [field, callback] of Object.entries(callbacks)) functionArgument(field, callback);
     const { gain, answer, lose } = callbacks;
     if (!gain && (answer || lose))

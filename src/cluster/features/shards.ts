@@ -6,7 +6,7 @@ import type { Drained, ShardsStatus } from '../../shards/types.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
 import { dataArgument, msArgument, optionsArgument, signalArgument } from '../input/arguments.ts';
-import { complaint } from '../input/describe.ts';
+import { invalidValue } from '../input/describe.ts';
 import { stopped, whenAborted } from '../link/abort.ts';
 
 export const SHARD_COUNT_DEFAULT = 256;
@@ -134,7 +134,7 @@ function keyArgument(key: unknown): string {
   if (typeof key === 'string' && key.length <= KEY_LENGTH_MAX) return key;
   throw new HearsayError(
     'ERR_ARGUMENT_INVALID',
-    complaint('key', key, `a text of at most ${KEY_LENGTH_MAX} characters`),
+    invalidValue('key', key, `a text of at most ${KEY_LENGTH_MAX} characters`),
   );
 }
 
