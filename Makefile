@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -29,6 +29,9 @@ anti-entropy: build ## Watch a replicated map diverge in a partition and repair 
 
 services: build ## Processes of three services find each other by name while they crash, drain and are replaced
 	@node examples/services/main.mjs $(ARGS)
+
+shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: promises beside results
+	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
 
 datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
 	@node examples/datacenters/main.mjs $(ARGS)

@@ -15,6 +15,7 @@ import { ADDRESSES } from './scenarios/addresses.ts';
 import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
 import { LOAD } from './scenarios/load.ts';
+import { SHARDS } from './scenarios/shards.ts';
 
 interface Options {
   readonly only?: readonly Scenario[];
@@ -25,7 +26,7 @@ interface Options {
   readonly plant?: string;
 }
 
-const FIXED: readonly Scenario[] = [...CHURN, ...AGENTS, ...ADDRESSES, ...LOAD];
+const FIXED: readonly Scenario[] = [...CHURN, ...AGENTS, ...ADDRESSES, ...LOAD, ...SHARDS];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;

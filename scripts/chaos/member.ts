@@ -4,12 +4,14 @@ import { createInterface } from 'node:readline';
 import * as hearsay from 'hearsay';
 import type { Life, Report } from '../../src/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/sim/chaos/program.ts';
+import { Counters, perform } from '../shards/counters.ts';
 
 /** What a function can use that a scenario evaluates in this process. */
 export interface Scope {
   readonly hearsay: typeof hearsay;
   readonly cluster: hearsay.Cluster;
   readonly program: Program;
+  counters(call: Parameters<typeof perform>[1]): unknown;
 }
 
 export type Request =
@@ -37,11 +39,13 @@ process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
 );
 const cluster = await hearsay.Cluster.start(options);
 const program = new Program(cluster, life, (report) => reply({ report }));
+const counters = new Counters(cluster);
+const scope: Scope = { hearsay, cluster, program, counters: (call) => perform(counters, call) };
 process.once('SIGTERM', () => void cluster.leave().then(() => process.exit(0)));
 reply({ id: 0 });
 for await (const line of createInterface({ input: process.stdin })) {
   const request = JSON.parse(line) as Request;
   if ('operation' in request) program.perform(request.operation);
-  else void evaluate({ hearsay, cluster, program }, request.id, request.source, request.argument);
+  else void evaluate(scope, request.id, request.source, request.argument);
 }
 process.exit(0);

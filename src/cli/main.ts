@@ -28,6 +28,10 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'list the datacenters, and the lines between them',
       load: async () => (await import('./zones.ts')).zonesCommand(),
     },
+    shards: {
+      summary: 'list shards and singletons: who has what, and what is moving',
+      load: async () => (await import('./shards.ts')).shardsCommand(),
+    },
     top: {
       summary: 'watch the whole cluster live',
       load: async () => (await import('./top.ts')).topCommand(),

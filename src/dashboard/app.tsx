@@ -14,6 +14,7 @@ import { MapsView } from './views/maps.tsx';
 import { MembersView } from './views/members.tsx';
 import { NetworkView } from './views/network.tsx';
 import { ServicesView } from './views/services.tsx';
+import { ShardsView } from './views/shards.tsx';
 import { SpreadView } from './views/spread.tsx';
 import { TrafficView } from './views/traffic.tsx';
 
@@ -103,6 +104,7 @@ const SHOW: Readonly<Record<View, (known: Picture) => preact.JSX.Element>> = {
   network: (known) => <NetworkView picture={known} />,
   traffic: (known) => <TrafficView picture={known} />,
   events: (known) => <EventsView picture={known} />,
+  shards: () => <ShardsView />,
 };
 
 let end = follow();

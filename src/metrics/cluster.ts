@@ -2,6 +2,7 @@ import type { ZoneInfo } from '../cluster/features/zones.ts';
 import type { ClusterStats } from '../cluster/link/stats.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
 import { counter, gauge, histogram } from './metric.ts';
+import { shardMetrics } from './shards.ts';
 import type { Metric } from './text.ts';
 
 /**
@@ -19,6 +20,7 @@ export function clusterMetrics({
   engine,
   transport,
   events,
+  ...ofProgram
 }: ClusterStats): Metric[] {
   const zoneBytes = Object.entries(engine.zoneBytes);
   const direct = engine.probesAcked - engine.probesAckedIndirectly - engine.probesAckedByStream;
@@ -122,6 +124,7 @@ export function clusterMetrics({
       'Messages that were dropped because the program took them too slowly.',
       events.messagesDropped,
     ),
+    ...shardMetrics(ofProgram),
   ];
 }
 

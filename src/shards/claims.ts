@@ -4,7 +4,9 @@ import { type Copies, Copy, RETRY_MS } from './copies.ts';
 import { STAGE, type View } from './hosts.ts';
 import { compareEpochs, type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
 
-/** The hosts must be unchanged for this long before a claim, ms. Hosts that start together then meet first. */
+/**
+ * The hosts must be unchanged for this long before a claim, ms. Hosts that start together then meet first.
+ */
 export const STABLE_MS = 1000;
 /** A claim that has met an obstacle is repeated after a random time in this range, ms. */
 const BACKOFF_MIN_MS = 100;
@@ -23,8 +25,8 @@ export interface ClaimPort {
 type Round = ReadonlyMap<string, readonly Finding[]>;
 
 /**
- * Only a claim creates a shard or revives a copy in doubt. It surveys all hosts twice, because one round could
- * miss a copy that moves between two hosts while they are asked.
+ * Only a claim creates a shard or revives a copy in doubt. It surveys all hosts twice, because one round
+ * could miss a copy that moves between two hosts while they are asked.
  */
 export class Claims {
   /** Where the last survey has found the shards that this host lacks. */

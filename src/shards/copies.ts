@@ -1,6 +1,6 @@
 import { bytesOf } from '../util/bytes.ts';
 import type { Context } from './context.ts';
-import { CALL_BYTES_MAX, type Epoch, encodeResult, RESULT } from './messages.ts';
+import { type Epoch, encodeResult, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
 import type { ShardCall, ShardPhase, SingletonOptions } from './types.ts';
 
 /** How long `gain` and `lose` may take, ms. */
@@ -262,8 +262,8 @@ function resultOf(answer: unknown): Uint8Array {
   if (data === undefined)
     return failure(`answer: expected bytes, a text or a number, got ${answer === null ? 'null' : typeof answer}`);
   const result = encodeResult(RESULT.answer, data);
-  if (result.length - 1 <= CALL_BYTES_MAX) return result;
-  return failure(`answer: expected at most ${CALL_BYTES_MAX} bytes, got ${result.length - 1}`);
+  if (result.length - 1 <= SHARD_CALL_BYTES_MAX) return result;
+  return failure(`answer: expected at most ${SHARD_CALL_BYTES_MAX} bytes, got ${result.length - 1}`);
 }
 
 function textIn(answer: unknown): string | undefined {

@@ -16,7 +16,9 @@ const SYNC_MS = 10_000;
 /** How long an overview waits for the first comparison, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
-/** The handlers of a member that has opened no shards. It tells hosts that an old record of its name is void. */
+/**
+ * The handlers of a member that has opened no shards. It tells hosts that an old record of its name is void.
+ */
 export function absentHandler(service: number, life: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(life), {})) : undefined;
 }

@@ -11,7 +11,7 @@ import type { ShardPhase } from './types.ts';
  */
 
 /** Most bytes of a call's data and of its answer. */
-export const CALL_BYTES_MAX = 1024 * 1024;
+export const SHARD_CALL_BYTES_MAX = 1024 * 1024;
 export const SHARD_STATE_BYTES_MAX = 16 * 1024 * 1024;
 /** Longest key, in UTF-16 units. */
 export const KEY_LENGTH_MAX = 1024;
@@ -115,7 +115,8 @@ export function parseCall(request: Uint8Array): { readonly key: string; readonly
   const keyAt = 3 + (request[0] ?? 0);
   const length = unitAt(keyAt - 2);
   const dataAt = keyAt + 2 * length;
-  if (length > KEY_LENGTH_MAX || dataAt > request.length || request.length - dataAt > CALL_BYTES_MAX) return undefined;
+  if (length > KEY_LENGTH_MAX || dataAt > request.length || request.length - dataAt > SHARD_CALL_BYTES_MAX)
+    return undefined;
   let key = '';
   for (let at = keyAt; at < dataAt; at += 2) key += String.fromCharCode(unitAt(at));
   return { key, data: request.slice(dataAt) };

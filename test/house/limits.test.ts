@@ -8,6 +8,9 @@ import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent/http/limits.ts';
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
+import { INBOUND_BYTES_MAX, LINK_IDLE_MS, REQUEST_QUEUE_BYTES } from '../../src/calls/calls.ts';
+import { BUSY_BYTES, REQUESTS_RUNNING_MAX } from '../../src/calls/inbound.ts';
+import { REQUESTS_OPEN_MAX } from '../../src/calls/request.ts';
 import { ALL_LEAVES_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/features/leaf-services.ts';
 import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
 import { EVENT_LIMITS } from '../../src/cluster/link/event-outbox.ts';
@@ -72,11 +75,18 @@ import { ZONES_MAX } from '../../src/protocol/table/scope.ts';
 import { SUSPICIONS_KEPT } from '../../src/protocol/table/suspicion-log.ts';
 import { UPDATES_KEPT } from '../../src/protocol/table/update-memory.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
+import { WAITING_CALLS_BYTES } from '../../src/shards/caller.ts';
+import { CALLBACK_MS, RUNNING_CALLS_MS } from '../../src/shards/copies.ts';
+import { SHARD_NAMES_MAX } from '../../src/shards/groups.ts';
+import { SHARD_COUNT_MAX } from '../../src/shards/hosts.ts';
+import { KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX, SHARD_STATE_BYTES_MAX } from '../../src/shards/messages.ts';
+import { HANDOFFS_MAX } from '../../src/shards/shard-host.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { READ_MS } from '../../src/transport/read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, STREAMS_FOR_MEMBERS, STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
 import { COPIED_BYTES_MAX } from '../../src/util/bytes.ts';
+import { LINKS_MAX, RECORD_DATA_BYTES, WINDOW_BYTES } from '../../src/util/link-port.ts';
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
 import { isStreamType, STREAM_LIMITS } from '../../src/wire/stream-body.ts';
 import { LARGE_BYTES } from '../../src/wire/stream-job.ts';
@@ -184,6 +194,24 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   QUESTIONS_PER_STEP,
   STEP_MS,
   ASKS_MAX,
+  INBOUND_BYTES_MAX,
+  LINK_IDLE_MS,
+  REQUEST_QUEUE_BYTES,
+  BUSY_BYTES,
+  REQUESTS_RUNNING_MAX,
+  REQUESTS_OPEN_MAX,
+  LINKS_MAX,
+  RECORD_DATA_BYTES,
+  WINDOW_BYTES,
+  SHARD_NAMES_MAX,
+  SHARD_COUNT_MAX,
+  KEY_LENGTH_MAX,
+  SHARD_CALL_BYTES_MAX,
+  SHARD_STATE_BYTES_MAX,
+  WAITING_CALLS_BYTES,
+  HANDOFFS_MAX,
+  CALLBACK_MS,
+  RUNNING_CALLS_MS,
   'TURN_CODEC_SIZES.scratchBytes': TURN_CODEC_SIZES.scratchBytes,
   'EVENT_LIMITS.messages': EVENT_LIMITS.messages,
   'EVENT_LIMITS.messageBytes': EVENT_LIMITS.messageBytes,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { WAITING_CALLS_BYTES } from '../../src/shards/caller.ts';
-import { CALL_BYTES_MAX, SHARD_STATE_BYTES_MAX } from '../../src/shards/messages.ts';
+import { SHARD_CALL_BYTES_MAX, SHARD_STATE_BYTES_MAX } from '../../src/shards/messages.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -100,7 +100,11 @@ describe('callbacks that fail', () => {
   test.each([
     ['throws', FAULTS.throws, 'out of order'],
     ['returns an object', () => ({}), 'expected bytes, a text or a number, got object'],
-    ['returns too much', () => new Uint8Array(CALL_BYTES_MAX + 1), `expected at most ${CALL_BYTES_MAX} bytes`],
+    [
+      'returns too much',
+      () => new Uint8Array(SHARD_CALL_BYTES_MAX + 1),
+      `expected at most ${SHARD_CALL_BYTES_MAX} bytes`,
+    ],
   ])('an answer that %s rejects its call with ERR_ANSWER_FAILED', async (_, bad, text) => {
     const world = await loneHost(({ answer }) => ({
       answer: (shard, call) => (call.key === 'bad' ? (bad() as string) : answer(shard, call)),
@@ -175,8 +179,8 @@ test('a malformed record in the map of hosts is counted and ignored', async () =
 test('calls beyond the limit of memory are refused, and the others still wait', async () => {
   const world = new World();
   world.sim.addNode('c');
-  const data = new Uint8Array(CALL_BYTES_MAX);
-  const count = WAITING_CALLS_BYTES / CALL_BYTES_MAX;
+  const data = new Uint8Array(SHARD_CALL_BYTES_MAX);
+  const count = WAITING_CALLS_BYTES / SHARD_CALL_BYTES_MAX;
   const calls = Array.from({ length: count }, () =>
     world
       .handle()
@@ -200,7 +204,7 @@ test('wrong arguments are refused with what was expected', async () => {
   expect(() => cluster.singleton('w')).toThrow('is open already as shards');
   expect(cluster.shards('w')).toBe(world.handle('h0'));
   await expect(world.handle().ask(17 as never)).rejects.toThrow('key: expected a text');
-  await expect(world.handle().ask('a', new Uint8Array(CALL_BYTES_MAX + 1))).rejects.toMatchObject({
+  await expect(world.handle().ask('a', new Uint8Array(SHARD_CALL_BYTES_MAX + 1))).rejects.toMatchObject({
     code: 'ERR_MESSAGE_TOO_LARGE',
   });
   await expect(world.handle().settled({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ERR_ABORTED' });

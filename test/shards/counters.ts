@@ -1,4 +1,5 @@
-// A simulated cluster whose shards hold lists of numbered calls, with the checks that all tests of shards share.
+// A simulated cluster whose shards hold lists of numbered calls, with the checks that all tests of shards
+// share.
 import type { Shards, Singleton } from '../../src/cluster/features/shards.ts';
 import type { ShardsOptions } from '../../src/shards/types.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/simulation.ts';

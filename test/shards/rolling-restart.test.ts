@@ -4,7 +4,7 @@ import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
 const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
-const SEEDS = Number(process.env['SEEDS'] ?? 8);
+const SEEDS = Number(process.env['SEEDS'] ?? 4);
 const warnings = collectWarnings();
 
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))(

@@ -17,6 +17,7 @@ import { membersRoute } from './members.ts';
 import { withOpenApi } from './openapi.ts';
 import { selfRoute } from './self.ts';
 import { serviceRoutes } from './services.ts';
+import { shardsRoute } from './shards.ts';
 import { streamRoutes } from './streams.ts';
 import { trafficRoute } from './traffic.ts';
 import { viewRoutes } from './view.ts';
@@ -28,6 +29,7 @@ export function routesOf(agent: AgentContext, view: View, clock: Clock): readonl
     selfRoute(agent),
     membersRoute(agent),
     zonesRoute(agent),
+    shardsRoute(agent),
     ...actionRoutes(agent),
     ...adminRoutes(agent),
     ...keyringRoutes(agent),

@@ -1,6 +1,6 @@
 import type { Group } from '../../shards/group.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
-import { CALL_BYTES_MAX, KEY_LENGTH_MAX } from '../../shards/messages.ts';
+import { KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { Drained, ShardsStatus } from '../../shards/types.ts';
 import { HearsayError } from '../../util/errors.ts';
@@ -118,10 +118,10 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
     const given = options === undefined ? undefined : optionsArgument(options, { timeoutMs: MS }).timeoutMs;
     const timeoutMs = msArgument('timeoutMs', given, CALL_TIMEOUT_MS);
     const bytes = dataArgument('data', data);
-    if (bytes.length > CALL_BYTES_MAX)
+    if (bytes.length > SHARD_CALL_BYTES_MAX)
       throw new HearsayError(
         'ERR_MESSAGE_TOO_LARGE',
-        `data: expected at most ${CALL_BYTES_MAX} bytes, got ${bytes.length}`,
+        `data: expected at most ${SHARD_CALL_BYTES_MAX} bytes, got ${bytes.length}`,
       );
     const { caller, context } = running(group);
     return context.clock.during(caller.ask(keyArgument(key), bytes, timeoutMs));

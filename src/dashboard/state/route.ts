@@ -1,4 +1,14 @@
-export const VIEWS = ['members', 'failures', 'spread', 'services', 'data', 'network', 'traffic', 'events'] as const;
+export const VIEWS = [
+  'members',
+  'failures',
+  'spread',
+  'services',
+  'data',
+  'network',
+  'traffic',
+  'events',
+  'shards',
+] as const;
 export type View = (typeof VIEWS)[number];
 
 export interface Route {

@@ -13,6 +13,7 @@ import { age, num, size } from '../text.ts';
 /** The maps that hearsay itself uses, and what they hold. */
 const INTERNAL: Readonly<Record<string, string>> = {
   'hearsay.services': 'internal: the records behind Services',
+  'hearsay.shards': 'internal: the hosts behind Shards',
   'hearsay.kv': 'the KV store',
 };
 

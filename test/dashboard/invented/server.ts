@@ -105,6 +105,8 @@ function answer(cluster: InventedCluster, method: string, path: string, query: U
       return method === 'POST' ? cluster.sendRumor(now) : (cluster.spread(query.get('news') ?? '', now) ?? null);
     case 'services':
       return name ? inventInstances(members, name) : inventServices(members);
+    case 'shards':
+      return [];
     case 'map-names':
       return ['sessions', 'settings'];
     case 'check':

@@ -1,0 +1,51 @@
+/** The words for shards that the terminal and the dashboard share. */
+
+/** The answer of /v1/hearsay/shards for one name. */
+export interface ShardsSummary {
+  readonly name: string;
+  readonly isSingleton: boolean;
+  readonly count: number;
+  readonly isSettled: boolean;
+  readonly unavailable: number;
+  readonly hosts: readonly ShardHostSummary[];
+}
+
+export interface ShardHostSummary {
+  readonly name: string;
+  readonly state: keyof typeof HOST_STATES;
+  readonly open: readonly number[];
+  readonly moving: readonly { readonly id: number; readonly phase: string; readonly target: string }[];
+}
+
+export const HOST_STATES = {
+  serving: 'serving',
+  draining: 'draining',
+  noQuorum: 'no quorum',
+  mismatched: 'other count',
+  silent: 'no answer',
+} as const;
+
+/** Most groups of moving shards that are named for one host. */
+const MOVES_SHOWN = 3;
+
+export function kindOf({ isSingleton, count }: ShardsSummary): string {
+  return isSingleton ? 'singleton' : `${count} ${count === 1 ? 'shard' : 'shards'}`;
+}
+
+export function conditionOf({ isSettled, unavailable }: ShardsSummary): string {
+  if (isSettled) return 'settled';
+  return unavailable > 0 ? `${unavailable} unavailable` : 'not settled';
+}
+
+/** `12 to web-2, 1 opening`. */
+export function movesOf({ name, moving }: ShardHostSummary): string {
+  const counts = new Map<string, number>();
+  for (const { phase, target } of moving) {
+    const text = phase === 'doubt' ? 'in doubt' : target === name || target === '' ? phase : `to ${target}`;
+    counts.set(text, (counts.get(text) ?? 0) + 1);
+  }
+  const groups = [...counts].sort((a, b) => b[1] - a[1]);
+  const others = groups.slice(MOVES_SHOWN).reduce((sum, [, count]) => sum + count, 0);
+  const shown = groups.slice(0, MOVES_SHOWN).map(([text, count]) => `${count} ${text}`);
+  return [...shown, ...(others > 0 ? [`${others} more`] : [])].join(', ');
+}

@@ -1,0 +1,71 @@
+import type { ClusterStats } from '../cluster/link/stats.ts';
+import { counter, gauge } from './metric.ts';
+import type { Metric } from './text.ts';
+
+type ShardStats = NonNullable<ClusterStats['shards']>[number];
+
+/** The links of a node, and its shards and singletons by their names. */
+export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' | 'shards'>): Metric[] {
+  const byName = (value: (stats: ShardStats) => number, some = shards): [string, Record<string, number>] => [
+    'name',
+    Object.fromEntries(some.map((stats) => [stats.name, value(stats)])),
+  ];
+  const hosted = shards.filter(({ hasQuorum }) => hasQuorum !== undefined);
+  const events = hosted.flatMap(({ name, claimed, received, handedOver, dropped, callbackFaults }) =>
+    Object.entries({ claimed, received, handed_over: handedOver, dropped, callback_fault: callbackFaults }).map(
+      ([event, value]) => ({ labels: { name, event }, value }),
+    ),
+  );
+  return [
+    gauge('hearsay_links', 'Persistent streams between this node and other members.', [
+      'direction',
+      { opened: links?.outbound ?? 0, accepted: links?.inbound ?? 0 },
+    ]),
+    counter(
+      'hearsay_link_faults_total',
+      'Links that were closed because the other side broke the protocol.',
+      links?.faults ?? 0,
+    ),
+    gauge(
+      'hearsay_shard_hosts',
+      'Living hosts that this node knows.',
+      byName(({ hosts }) => hosts),
+    ),
+    gauge(
+      'hearsay_shard_quorum',
+      'Whether this host has its quorum: 1 or 0.',
+      byName(({ hasQuorum }) => Number(hasQuorum), hosted),
+    ),
+    gauge(
+      'hearsay_shards_open',
+      'Shards that answer on this host.',
+      byName(({ open }) => open, hosted),
+    ),
+    gauge(
+      'hearsay_shards_moving',
+      'Shards that this host holds and that do not answer.',
+      byName(({ moving }) => moving, hosted),
+    ),
+    {
+      name: 'hearsay_shard_events_total',
+      type: 'counter',
+      help: 'What happened to shards on this host.',
+      samples: events,
+    },
+    counter(
+      'hearsay_shard_calls_total',
+      'Calls that this node made.',
+      byName(({ calls }) => calls),
+    ),
+    counter(
+      'hearsay_shard_calls_failed_total',
+      'Calls of this node that were rejected.',
+      byName(({ callsFailed }) => callsFailed),
+    ),
+    counter(
+      'hearsay_shard_answers_total',
+      'Calls that this host ran.',
+      byName(({ answered }) => answered, hosted),
+    ),
+  ];
+}
