@@ -96,6 +96,8 @@ const sharedClasses = {
     });
   },
 };
+/** The adapter has to extend the class of the program's own Socket.IO. */
+const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 const bundles = [
   { ...esm, entryPoints: { 'esm/index': 'src/index.ts' } },
   {
@@ -119,6 +121,8 @@ const bundles = [
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses] },
+  { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
+  { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/socket-io/index.ts' } },
   // Piscina loads this package when a thread should have a lower priority. Our threads have the normal one.
   {
     ...cjs,
@@ -143,7 +147,7 @@ writeFileSync(
   ),
 );
 renameImports();
-writeTypes(['index.d.ts', 'sim/index.d.ts', 'metrics/index.d.ts', 'cluster/leaf/index.d.ts']);
+writeTypes(['index.d.ts', 'sim/index.d.ts', 'metrics/index.d.ts', 'cluster/leaf/index.d.ts', 'socket-io/index.d.ts']);
 
 // A file that this build has not written belongs to a removed module. (Remove them only now, because programs
 // may be running from dist/.)

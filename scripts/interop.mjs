@@ -6,7 +6,7 @@
 //
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul, bursts, ecosystem
+//                                           consul, bursts, ecosystem, adapters
 //     --write         installs, dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -44,6 +44,7 @@ const SUITES = [
   'dns',
   'consul',
   'ecosystem',
+  'adapters',
 ];
 /** The commit that settled the wire, and the last release. The suite `upgrade` starts from each. */
 const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
@@ -82,6 +83,7 @@ const isolated = wants('ecosystem') && !options.baseline ? findIsolation() : [];
 const hashicorp = isolated.length > 0 ? installFromConda('hashicorp', ECOSYSTEM) : '';
 if (isolated.length > 0 && !hashicorp) miss(['ecosystem'], `${ECOSYSTEM.join(', ')}: ${whyNoConda()}`, CI);
 const haproxy = hashicorp ? unpackHaproxy() : '';
+const adapters = wants('adapters') && !options.baseline ? installPackages('adapters', ['adapters']) : '';
 const results = runSuites();
 process.exitCode = summarize(results);
 
@@ -382,6 +384,7 @@ function runSuites() {
     dns,
     consul: consulGo && consulNpm,
     ecosystem: haproxy,
+    adapters,
   };
   for (const suite of options.suites) {
     if (!ready[suite]) continue;
@@ -404,6 +407,7 @@ function runSuites() {
       INTEROP_CONSUL_PROMETHEUS: discovery,
       INTEROP_HASHICORP: hashicorp,
       INTEROP_HAPROXY: haproxy,
+      INTEROP_ADAPTERS: adapters,
       INTEROP_BASELINE: options.baseline ? '1' : '',
       INTEROP_MIXED_MS: options.mixedMs,
       INTEROP_WRITE: options.write ? '1' : '',

@@ -37,6 +37,7 @@ export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
 export type { ShardCallOptions, Shards, Singleton } from './cluster/features/shards.ts';
+export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
 export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
 export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.ts';

@@ -14,10 +14,6 @@ const cluster = await Cluster.start({
   seeds: [seed],
   requireJoin: true,
 });
-const instance = await cluster.registry().register({ name: service, port: server.address().port });
+await cluster.registry().register({ name: service, port: server.address().port });
 
-process.once('SIGTERM', async () => {
-  await instance.drain(); // callers choose other instances
-  server.close(); // running requests are finished
-  await cluster.leave();
-});
+process.once('SIGTERM', () => cluster.shutdown({ close: server }));

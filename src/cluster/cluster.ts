@@ -30,6 +30,7 @@ import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
 import { openRegistry } from './features/registry-host.ts';
 import { DRAIN_TIMEOUT_MS, type Shards, type Singleton } from './features/shards.ts';
+import { type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
@@ -47,7 +48,7 @@ import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './link/abort.ts';
-import { ATTACH, type Attachment, type ClusterSettings, DRAIN_SHARDS } from './link/attachment.ts';
+import { ATTACH, type Attachment, type ClusterSettings } from './link/attachment.ts';
 import { type BroadcastOptions, broadcastArguments, type Delivery } from './link/delivery.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link/link.ts';
 import type { ClusterStats } from './link/stats.ts';
@@ -82,6 +83,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #link: HostLink | undefined;
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
+  #shutdown: Promise<void> | undefined;
   /** Asked for just before the node stops, so that stats() still answers until the process ends. */
   #lastStats: Promise<ClusterStats> | undefined;
   #forgetSignal: () => void = () => {};
@@ -138,7 +140,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#driveMaps = drive ?? (() => driveMaps(this.name, clock, () => this.#require(), tell));
   }
 
-  /** Makes the Cluster of an engine that other code drives. For hearsay/sim, not for programs. */
+  /** @internal Makes the Cluster of an engine that other code drives, for hearsay/sim. */
   static [ATTACH]({ settings, clock, openLink, driveMaps }: Attachment): Cluster {
     const cluster = new Cluster(settings, silentLogger, clock, driveMaps);
     cluster.#link = openLink(cluster.#sink());
@@ -408,11 +410,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#shards.singleton(name, options);
   }
 
-  /** Drains all shards and singletons without leaving. For hearsay's own use. */
-  async [DRAIN_SHARDS](timeoutMs = DRAIN_TIMEOUT_MS): Promise<void> {
-    await this.#shards.drain(timeoutMs);
-  }
-
   /**
    * The living members that are responsible for a key: the same on every node that sees the same members. A
    * hint, not a lock: while members come and go, two may believe that they own a key (docs/services.md).
@@ -474,6 +471,19 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (this.#stopping) return this.#stopping;
     this.#leaving ??= this.#leave(waitMs, stayMs);
     return this.#leaving;
+  }
+
+  /**
+   * The graceful end of a process, for SIGTERM: drains this node, closes the program's servers, then leaves
+   * (docs/recipes.md). A second call waits for the first.
+   */
+  async shutdown(options: ShutdownOptions = {}): Promise<void> {
+    this.#shutdown ??= shutDown(shutdownArguments(options), this.#clock, {
+      instances: this.#registry?.own ?? [],
+      drainShards: async () => this.#shards.drain(DRAIN_TIMEOUT_MS),
+      leave: () => this.leave(),
+    });
+    return this.#shutdown;
   }
 
   /** Stops at once and tells nobody: the others have to detect that this node is gone. Safe to call twice. */

@@ -9,14 +9,14 @@ export class CallSignals {
     this.#isOffered = isOffered;
   }
 
-  /** A signal for a call to a member. Call `release` when the call has ended. */
-  open(member: string): { readonly signal: AbortSignal; release(): void } {
+  /** The controller of a call to a member. Call `release` when the call has ended. */
+  open(member: string): { readonly controller: AbortController; readonly release: () => void } {
     const controller = new AbortController();
     const calls = this.#byMember.get(member) ?? new Set();
     this.#byMember.set(member, calls.add(controller));
     if (!this.#isOffered(member)) this.abort(member);
     return {
-      signal: controller.signal,
+      controller,
       release: () => {
         calls.delete(controller);
         if (calls.size === 0 && this.#byMember.get(member) === calls) this.#byMember.delete(member);

@@ -3,7 +3,7 @@ import { isIPv6 } from 'node:net';
 import type { Call } from './upstream.ts';
 
 /** Names with this ending are services: `web.service.hearsay`. */
-const SUFFIX = '.service.hearsay';
+export const SERVICE_SUFFIX = '.service.hearsay';
 
 interface LookupRecord {
   readonly address: string;
@@ -23,12 +23,12 @@ export type Lookup = (
 /** Finds services with `pick`, and all other names through the system. */
 export function makeLookup(pick: (name: string) => Call<unknown>): Lookup {
   return ({ hostname }, _, callback) => {
-    if (!hostname.endsWith(SUFFIX)) {
+    if (!hostname.endsWith(SERVICE_SUFFIX)) {
       lookupAddress(hostname, { all: true }, callback);
       return;
     }
     try {
-      const call = pick(hostname.slice(0, -SUFFIX.length));
+      const call = pick(hostname.slice(0, -SERVICE_SUFFIX.length));
       call.ok();
       const { host, port } = call.instance;
       callback(null, [{ address: host, family: isIPv6(host) ? 6 : 4, port, ttl: 0 }]);

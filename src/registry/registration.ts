@@ -33,8 +33,13 @@ const ID = /^\P{Cc}{1,255}$/u;
 export type ServiceOptions<N extends string = string, M = Meta> = {
   /** Lower-case letters, digits and hyphens, at most 63, as in a host name. */
   readonly name: N;
-  /** The port on which the instance listens, on the host of this member. */
+  /** The port on which the instance listens. */
   readonly port: number;
+  /**
+   * The IP address or host name that callers connect to, and that a certificate has to name. Default: the
+   * address of this member.
+   */
+  readonly host?: string;
   /** For callers that want only certain instances: `['v2']`. */
   readonly tags?: readonly string[];
   /** Share of the calls for this instance, compared with others, 1 to 65535. Default 1. */
@@ -67,7 +72,7 @@ export class Registration implements AsyncDisposable {
   #isTold = false;
   #isClosed = false;
 
-  /** Made by Registry.register() and announce(). */
+  /** @internal Made by Registry.register() and announce(). */
   constructor(record: ServiceRecord, check: Check | undefined, host: RegistryHost, forget: () => void) {
     encodeRecord(record);
     this.#record = record;
@@ -75,7 +80,7 @@ export class Registration implements AsyncDisposable {
     this.port = record.port;
     this.#host = host;
     this.#forget = forget;
-    this.#checker = makeChecker(check, record.port, host, (isPassing) => {
+    this.#checker = makeChecker(check, record, host, (isPassing) => {
       this.#isChecked = isPassing;
       if (!isPassing && lacksDescriptors(this.problem)) {
         const text = `${this.key} has left the rotation, because ${NO_DESCRIPTORS}: ${this.problem}`;
@@ -106,7 +111,7 @@ export class Registration implements AsyncDisposable {
       .slice(0, PROBLEM_CHARACTERS);
   }
 
-  /** For the registry: announces the instance after its first check. */
+  /** @internal For the registry: announces the instance after its first check. */
   async start(): Promise<void> {
     await this.#checker?.start();
     if (!this.#isClosed) this.#write();
@@ -127,7 +132,7 @@ export class Registration implements AsyncDisposable {
     this.#updateStatus();
   }
 
-  /** For the agent: replaces everything but name, port and id. Throws ERR_ARGUMENT_INVALID. */
+  /** @internal For the agent: replaces everything but name, port and id. Throws ERR_ARGUMENT_INVALID. */
   replace(announcement: Announcement): void {
     const { since, status } = this.#record;
     const record = { ...toAnnounced(announcement, since), status };
@@ -148,7 +153,7 @@ export class Registration implements AsyncDisposable {
     if (map.peers.length > 0) await clock.during(new Promise<void>((resolve) => clock.after(SPREAD_MS, resolve)));
   }
 
-  /** For the cluster: an operator drains the instance, or puts it back. */
+  /** @internal For the cluster: an operator drains the instance, or puts it back. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld;
     this.#updateStatus();
@@ -167,7 +172,7 @@ export class Registration implements AsyncDisposable {
     await this.close();
   }
 
-  /** For the registry: the cluster has stopped, and the record has disappeared with it. */
+  /** @internal For the registry: the cluster has stopped, and the record has disappeared with it. */
   end(): void {
     this.#isClosed = true;
     this.#checker?.end();
@@ -188,12 +193,13 @@ export class Registration implements AsyncDisposable {
 
 /** What a program says of its own service. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
 export function toRecord(service: ServiceOptions<string, object>, since: number): ServiceRecord {
-  const { name, port, tags = [], meta = {}, weight = 1, check: _, ...rest } = service;
+  const { name, port, host = '', tags = [], meta = {}, weight = 1, check: _, ...rest } = service;
   checkHostName(name);
   const problems = Object.keys(rest).map((field) => `${field}: is no field of a service`);
   if (!isIntegerWithin(port, 1, 65_535))
     problems.push(`port: expected a whole number from 1 to 65535, got ${String(port)}`);
-  return checked({ name, id: '', host: '', port, tags, meta: meta as Meta, weight }, since, problems);
+  problems.push(...hostProblems(host));
+  return checked({ name, id: '', host, port, tags, meta: meta as Meta, weight }, since, problems);
 }
 
 /** What an agent says of another program. Throws ERR_ARGUMENT_INVALID, which lists every problem. */
@@ -203,12 +209,16 @@ export function toAnnounced(announcement: Announcement, since: number): ServiceR
   const problems: string[] = [];
   if (!isIntegerWithin(port, 0, 65_535))
     problems.push(`port: expected a whole number up to 65535, got ${String(port)}`);
-  if (!isHost(host)) problems.push(`host: expected an IP address or a host name, got ${JSON.stringify(host)}`);
+  problems.push(...hostProblems(host));
   if (typeof id !== 'string' || !ID.test(id))
     problems.push(`id: expected up to 255 characters on one line, got ${JSON.stringify(id)}`);
   if (bytesOf(keyOf({ name, port, id })).length > KEY_BYTES_MAX)
     problems.push(`name, port and id: expected at most ${KEY_BYTES_MAX} bytes together`);
   return checked({ name, id, host, port, tags, meta, weight }, since, problems);
+}
+
+function hostProblems(host: unknown): string[] {
+  return isHost(host) ? [] : [`host: expected an IP address or a host name, got ${JSON.stringify(host)}`];
 }
 
 function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number, problems: string[]): ServiceRecord {
@@ -224,13 +234,13 @@ function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number,
 /** Throws ERR_ARGUMENT_INVALID. */
 function makeChecker(
   check: Check | undefined,
-  port: number,
+  { host, port }: ServiceRecord,
   { node, clock, members }: RegistryHost,
   changed: (isPassing: boolean) => void,
 ): Checker | undefined {
   if (check === undefined) return undefined;
   const self = members().find(({ name }) => name === node);
-  const plan = planCheck(check, self ? socketHost(self.address.ip) : '127.0.0.1', port);
+  const plan = planCheck(check, host || (self ? socketHost(self.address.ip) : '127.0.0.1'), port);
   if (typeof plan === 'string') throw new HearsayError('ERR_ARGUMENT_INVALID', plan);
   return new Checker(plan, clock, changed);
 }

@@ -8,6 +8,7 @@ import { differences } from './changes.ts';
 import type { Check } from './check.ts';
 import { Directory, type RegistryMember, type ZoneReader } from './directory.ts';
 import { Distances } from './distances.ts';
+import { type Fetch, ServiceFetch } from './fetch/service-fetch.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
@@ -98,9 +99,13 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #followers = new Set<(name: string) => void>();
   /** The upstreams of lookup(). */
   readonly #upstreams = new Map<string, Upstream<unknown>>();
+  readonly #fetcher = new ServiceFetch(
+    (name, tag) => this.upstream(name as keyof S & string, { pick: 'two-choices', ...(tag && { tag }) }),
+    this.#signals,
+  );
   #isEnded = false;
 
-  /** Created by Cluster.registry(). */
+  /** @internal Created by Cluster.registry(). */
   constructor(host: RegistryHost, options: RegistryOptions = {}) {
     const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
     this.#host = host;
@@ -141,7 +146,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
-   * For the agent: announces a service of another program, whose health the agent judges. Throws
+   * @internal For the agent: announces a service of another program, whose health the agent judges. Throws
    * ERR_ARGUMENT_INVALID.
    */
   async announce(announcement: Announcement, status: 'passing' | 'warning' | 'critical'): Promise<Registration> {
@@ -205,8 +210,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
-   * For the agent: calls `listener` with the name of a service whenever an instance of it, or the member of
-   * one, may have changed. Call the returned function to stop.
+   * @internal For the agent: calls `listener` with the name of a service whenever an instance of it, or
+   * the member of one, may have changed. Call the returned function to stop.
    */
   follow(listener: (name: string) => void): () => void {
     this.#followers.add(listener);
@@ -267,8 +272,15 @@ export class Registry<S extends ServicesOf<S> = Services> {
   }
 
   /**
-   * For the DNS interceptor of undici, so that it finds `http://web.service.hearsay/` (docs/services.md):
-   * `interceptors.dns({ lookup: registry.lookup })`. Each request asks again, and the instances take turns.
+   * fetch() for services: `await registry.fetch('http://web.service.hearsay/users')`. It balances, avoids
+   * instances that have failed, and retries on another instance when that is safe (docs/recipes.md). Other
+   * hosts go to the global fetch(). It is bound, so it can be passed to any client that takes a `fetch`.
+   */
+  readonly fetch: Fetch = (input, init) => this.#fetcher.fetch(input, init);
+
+  /**
+   * A `lookup` for the DNS interceptor of undici. The instances take turns, but it does not learn of failed
+   * calls. Prefer fetch().
    */
   readonly lookup: Lookup = makeLookup((name) => {
     const known = this.#upstreams.get(name) ?? this.upstream(name as keyof S & string);
@@ -278,12 +290,12 @@ export class Registry<S extends ServicesOf<S> = Services> {
     return call;
   });
 
-  /** For the cluster: another member asks for the problem of an instance on this node. */
+  /** @internal For the cluster: another member asks for the problem of an instance on this node. */
   explainOwn(key: string): string {
     return this.#own.get(key)?.problem ?? 'this member does not run it any more';
   }
 
-  /** For the cluster: a member is new or has changed. */
+  /** @internal For the cluster: a member is new or has changed. */
   onMemberChange(member: RegistryMember): void {
     const { name, status } = member;
     if (status === STATUS.alive || status === STATUS.suspect) {
@@ -297,12 +309,12 @@ export class Registry<S extends ServicesOf<S> = Services> {
     else this.#drop(name);
   }
 
-  /** For the cluster: a zone cannot be reached, or can be reached again. */
+  /** @internal For the cluster: a zone cannot be reached, or can be reached again. */
   onZoneChange(zone: string, isLost: boolean): void {
     this.#directory.setZone(zone, isLost);
   }
 
-  /** For the cluster: it has stopped. */
+  /** @internal For the cluster: it has stopped. */
   end(): void {
     this.#isEnded = true;
     this.#guard?.stop();

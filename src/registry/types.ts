@@ -23,7 +23,7 @@ export interface Instance<M = Meta> {
   readonly name: string;
   /** Name of the member that runs it. */
   readonly member: string;
-  /** IP of that member. A service that an agent announces may have another address, or a host name. */
+  /** IP of that member, unless the service was registered with another address or a host name. */
   readonly host: string;
   /** 0: a service that an agent announces, and that listens nowhere. */
   readonly port: number;

@@ -12,6 +12,7 @@ import type { Instance, Meta } from './types.ts';
 const EJECT_MS = 10_000;
 
 const PICKS = ['round-robin', 'two-choices', 'nearest'] as const;
+const PROTOCOLS = ['http', 'https'] as const;
 /**
  * Instances count as equally near when their round trip is at most twice the shortest plus half a
  * millisecond.
@@ -27,6 +28,8 @@ export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
    * respect weights. Default 'round-robin'.
    */
   readonly pick?: (typeof PICKS)[number];
+  /** The scheme of url(). Default 'http'. */
+  readonly protocol?: (typeof PROTOCOLS)[number];
 }
 
 export interface PickOptions {
@@ -69,6 +72,7 @@ export interface Call<M = Meta> {
 export class Upstream<M = Meta> {
   readonly #name: string;
   readonly #pick: NonNullable<UpstreamOptions['pick']>;
+  readonly #protocol: string;
   readonly #host: RegistryHost;
   readonly #distances: Distances;
   readonly #instances: () => readonly Instance<M>[];
@@ -81,7 +85,7 @@ export class Upstream<M = Meta> {
   /** State of the weighted turns: the credit of each instance. */
   #turns = new Map<string, number>();
 
-  /** Created by Registry.upstream(). */
+  /** @internal Created by Registry.upstream(). */
   constructor(
     name: string,
     options: UpstreamOptions,
@@ -90,11 +94,15 @@ export class Upstream<M = Meta> {
     instances: () => readonly Instance<M>[],
     signals = new CallSignals(() => true),
   ) {
-    const { pick = 'round-robin' } = readOptions('upstream()', options, { tag: AS_IS, pick: choice(PICKS) });
+    const forms = { tag: AS_IS, pick: choice(PICKS), protocol: choice(PROTOCOLS) };
+    const { pick = 'round-robin', protocol = 'http' } = readOptions('upstream()', options, forms);
+    if (!PROTOCOLS.includes(protocol))
+      throw new HearsayError('ERR_ARGUMENT_INVALID', `protocol: expected http or https, got ${String(protocol)}`);
     if (!PICKS.includes(pick))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `pick: expected one of ${PICKS.join(', ')}, got ${String(pick)}`);
     this.#name = name;
     this.#pick = pick;
+    this.#protocol = protocol;
     this.#host = host;
     this.#distances = distances;
     this.#instances = instances;
@@ -108,12 +116,25 @@ export class Upstream<M = Meta> {
    * offered.
    */
   url(path = '/', options: PickOptions = {}): string {
-    return urlOf(this.#choose('url()', options), path);
+    return urlOf(this.#protocol, this.#choose('url()', options), path);
   }
 
   /** Chooses an instance for one call. Throws ERR_SERVICE_UNAVAILABLE when none is offered. */
   pick(options: PickOptions = {}): Call<M> {
-    const instance = this.#choose('pick()', options);
+    return this.#begin(this.#choose('pick()', options));
+  }
+
+  /** @internal Chooses an instance for a retry. undefined when all have been tried. */
+  pickOther(tried: ReadonlySet<string>): Call<M> | undefined {
+    // Only half of the instances can be ejected, so ejection alone does not keep a retry from a tried one.
+    for (const all of [this.#candidates(), this.#reachable()]) {
+      const others = all.filter(({ id }) => !tried.has(id));
+      if (others.length > 0) return this.#begin(this.#balance(others));
+    }
+    return undefined;
+  }
+
+  #begin(instance: Instance<M>): Call<M> {
     const { id } = instance;
     this.#calls.set(id, (this.#calls.get(id) ?? 0) + 1);
     const signals = this.#signals;
@@ -130,11 +151,11 @@ export class Upstream<M = Meta> {
     };
     return {
       instance,
-      url: (path = '/') => urlOf(instance, path),
+      url: (path = '/') => urlOf(this.#protocol, instance, path),
       get signal(): AbortSignal {
         watch ??= signals.open(instance.member);
         if (isOver) watch.release();
-        return watch.signal;
+        return watch.controller.signal;
       },
       ok: finish,
       failed: () => {
@@ -159,13 +180,12 @@ export class Upstream<M = Meta> {
         `no instance of ${JSON.stringify(this.#name)} is offered; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
       );
     }
-    const chosen =
-      key !== undefined
-        ? chooseByKey(key, all, ({ id }) => id)[0]
-        : this.#pick === 'two-choices'
-          ? this.#lessBusy(this.#draw(all), this.#draw(all))
-          : this.#next(this.#pick === 'nearest' ? this.#near(all) : all);
-    return chosen as Instance<M>;
+    return key === undefined ? this.#balance(all) : (chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>);
+  }
+
+  #balance(all: readonly Instance<M>[]): Instance<M> {
+    if (this.#pick === 'two-choices') return this.#lessBusy(this.#draw(all), this.#draw(all));
+    return this.#next(this.#pick === 'nearest' ? this.#near(all) : all);
   }
 
   /**
@@ -259,6 +279,6 @@ export class Upstream<M = Meta> {
   }
 }
 
-function urlOf({ host, port }: Instance<unknown>, path: string): string {
-  return `http://${formatHostPort(host, port)}${path.startsWith('/') ? '' : '/'}${path}`;
+function urlOf(protocol: string, { host, port }: Instance<unknown>, path: string): string {
+  return `${protocol}://${formatHostPort(host, port)}${path.startsWith('/') ? '' : '/'}${path}`;
 }

@@ -32,6 +32,20 @@ describe('a leaf on sockets', () => {
     expect({ from, text: textOf(data), via }).toEqual({ from: phone.name, text: 'from a phone', via: 'broadcast' });
   });
 
+  it('logs its start, its core members and its stop, and refuses a logger without methods', async () => {
+    const [a] = (await startNodes(['a'])) as [Cluster];
+    const lines: object[] = [];
+    const note = (fields: object, message: string): void => void lines.push({ ...fields, message });
+    const phone = await leaf(a, { name: 'phone', logger: { debug: note, info: note, warn: note, error: note } });
+    await phone.stop();
+    expect(lines).toMatchObject([
+      { leaf: 'phone', message: 'leaf started', encrypted: false },
+      { leaf: 'phone', message: 'leaf attached', core: a.self.address },
+      { leaf: 'phone', message: 'leaf stopped' },
+    ]);
+    await expect(leaf(a, { logger: { info: note } as never })).rejects.toThrow(/logger: .* without debug, warn, error/);
+  });
+
   it('shares broadcasts with another leaf when there is no member', async () => {
     const socket = createSocket('udp4').bind(0, '127.0.0.1');
     await once(socket, 'listening');

@@ -65,7 +65,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', ...ENGINE], modules: [] },
   state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
-  registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net'] },
+  registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net', 'node:stream'] },
   // Requests and replies over links, on the application's thread.
   calls: { rooms: ['util'], modules: [] },
   // Like the registry, it knows the cluster only as an interface.
@@ -92,6 +92,8 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   },
   // The exports of `hearsay/prometheus`. It imports only types of the cluster, no code.
   metrics: { rooms: ['protocol', 'cluster'], modules: [] },
+  // The exports of `hearsay/socket.io`. It uses hearsay as any program does.
+  'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
   sim: { rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'driver', 'cluster'], modules: [] },
   loadtest: {

@@ -76,7 +76,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   /** Snapshots and restores run one after the other. */
   #disk: Promise<unknown> = Promise.resolve();
 
-  /** Created by Cluster.map(). */
+  /** @internal Created by Cluster.map(). */
   constructor(map: ReplicatedMap, clock: Clock, forget: () => void) {
     super();
     this.#map = map;

@@ -37,6 +37,15 @@ export function missingMethods(value: object, names: readonly string[]): string[
   return names.filter((name) => typeof (value as Record<string, unknown>)[name] !== 'function');
 }
 
+/** The problems of the option `logger`. */
+export function loggerProblems(logger: unknown): string[] {
+  const methods = ['debug', 'info', 'warn', 'error'];
+  if (logger === undefined || hasMethods(logger, methods)) return [];
+  const expected = `an object with the methods ${methods.join(', ')}`;
+  if (!isRecord(logger)) return [invalidValue('logger', logger, expected)];
+  return [`logger: expected ${expected}, got one without ${missingMethods(logger, methods).join(', ')}`];
+}
+
 /** The problems of a list of seeds. */
 export function seedProblems(seeds: unknown): string[] {
   if (!Array.isArray(seeds)) return [invalidValue('seeds', seeds, 'an array of "host:port"')];

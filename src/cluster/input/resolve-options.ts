@@ -21,7 +21,6 @@ import { Keyring } from '../../wire/keyring.ts';
 import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
-import type { Logger } from '../events/logger.ts';
 import { engineConfig } from '../host/engine-config.ts';
 import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from '../options.ts';
 import {
@@ -31,6 +30,7 @@ import {
   isHost,
   isRecord,
   isWildcard,
+  loggerProblems,
   missingMethods,
   parseKey,
   parseTags,
@@ -42,7 +42,6 @@ import { BACKENDS, OPTIONS, THREADS, TRANSPORTS } from './option-tables.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';
 
 const INLINE_ONLY = ['aliveFilter', 'mergeFilter', 'localState', 'mergeRemoteState'] as const;
-const LOGGER_METHODS: readonly (keyof Logger)[] = ['debug', 'info', 'warn', 'error'];
 const TRANSPORT_METHODS = ['start', 'send', 'flush', 'connect', 'close'];
 const VERSIONS = ['min', 'max', 'current'] as const;
 /** The engine's names for the parts of delegateVersions. */
@@ -380,12 +379,7 @@ class OptionReader {
       const advice = isRecord(signal) && isAbortSignal(signal['signal']) ? '; pass controller.signal' : '';
       this.#problems.push(`${invalidValue('signal', signal, 'an AbortSignal')}${advice}`);
     }
-    if (logger === undefined || hasMethods(logger, LOGGER_METHODS)) return;
-    const expected = `an object with the methods ${LOGGER_METHODS.join(', ')}`;
-    if (isRecord(logger)) {
-      const missing = missingMethods(logger, LOGGER_METHODS).join(', ');
-      this.#problems.push(`logger: expected ${expected}, got one without ${missing}`);
-    } else this.#refuse('logger', logger, expected);
+    this.#problems.push(...loggerProblems(logger));
   }
 
   /** The engine checks the ranges of its numbers. Its messages get the option names that the program used. */

@@ -12,6 +12,7 @@ import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
 import { PacketSeal } from '../../wire/packet.ts';
 import type { Message } from '../events/events.ts';
+import type { LogLevel } from '../events/logger.ts';
 import type { Answers } from '../features/questions.ts';
 import { findSeeds } from '../host/seeds.ts';
 import { dataArgument, msArgument, optionsArgument, targetArgument, targetsArgument } from '../input/arguments.ts';
@@ -92,7 +93,9 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
         error: (error) => {
           void this.stop();
           const text = `the leaf has stopped because its socket failed: ${error.message}; start a new one`;
-          this.emit('error', new HearsayError('ERR_TRANSPORT_FAILED', text, { cause: error }));
+          const failure = new HearsayError('ERR_TRANSPORT_FAILED', text, { cause: error });
+          this.#log('error', { err: failure }, text);
+          this.emit('error', failure);
         },
       },
     );
@@ -116,10 +119,24 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     await leaf.#socket.open();
     if (settings.unref) leaf.#socket.unref();
     if (signal) leaf.#forgetSignal = whenAborted(signal, () => void leaf.stop());
+    leaf.#log(
+      'info',
+      { seeds: settings.seeds, encrypted: settings.keys.length > 0, label: settings.label },
+      'leaf started',
+    );
     leaf.#plan();
     const isAttached = await leaf.#firstCore();
     if (signal?.aborted) throw aborted(signal);
-    if (isAttached || (!leaf.#isNameTaken && !settings.requireJoin)) return leaf;
+    if (isAttached) return leaf;
+    if (!leaf.#isNameTaken && !settings.requireJoin) {
+      if (leaf.neighbours.length === 0)
+        leaf.#log(
+          'warn',
+          { code: 'HEARSAY_NO_SEED', seeds: settings.seeds },
+          'no seed has answered; the leaf keeps trying',
+        );
+      return leaf;
+    }
     await leaf.stop();
     if (leaf.#isNameTaken) {
       const text = `name: another leaf has the name ${JSON.stringify(leaf.name)}; give each its own name`;
@@ -241,6 +258,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     await this.#socket.close();
     this.#engine.leave();
     this.#offers.end();
+    this.#log('info', {}, 'leaf stopped');
+  }
+
+  #log(level: LogLevel, fields: object, message: string): void {
+    this.#settings.logger[level]({ leaf: this.name, ...fields }, message);
   }
 
   readonly #askCore: AskCore = (question, data = new Uint8Array(0)) =>
@@ -272,7 +294,11 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     else if (event.type === 'neighbour') {
       // Leaves alone work, too.
       if (!this.#settings.requireJoin) this.#endStart();
-    } else this.emit(event.type, formatAddress(event.core));
+    } else {
+      const core = formatAddress(event.core);
+      this.#log('info', { core }, event.type === 'attached' ? 'leaf attached' : 'leaf detached');
+      this.emit(event.type, core);
+    }
   }
 
   /** Resolves with false when no core member has taken the leaf in time. */
@@ -335,6 +361,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
 };
 refuseCalls(Leaf.prototype, ELSEWHERE);
 refuseCalls(LeafRegistry.prototype, {
+  fetch: 'a leaf holds no list of services; choose one of instances()',
   upstream: 'a leaf holds no list of services; choose one of instances()',
   ready: 'a leaf holds no list of services; call instances() until there is one',
   watch: 'a leaf hears of no changes; call instances() again',

@@ -14,7 +14,7 @@ export class LeafMap {
   readonly name: string;
   readonly #ask: AskCore;
 
-  /** Created by Leaf.map(). */
+  /** @internal Created by Leaf.map(). */
   constructor(name: string, ask: AskCore) {
     this.name = name;
     this.#ask = ask;

@@ -34,7 +34,7 @@ export class LeafRegistration implements AsyncDisposable {
   #problem: unknown;
   #waiting: (() => void)[] = [];
 
-  /** Created by LeafRegistry.register(). */
+  /** @internal Created by LeafRegistry.register(). */
   constructor(service: LeafService, ask: AskHome, renewAll: () => void, forget: () => void) {
     this.name = service.name;
     this.port = service.port;

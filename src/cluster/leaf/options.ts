@@ -5,7 +5,8 @@ import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../util/options.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../wire/label.ts';
-import { isAbortSignal, isRecord, parseKey, seedProblems } from '../input/checks.ts';
+import { type Logger, readableLogger } from '../events/logger.ts';
+import { isAbortSignal, isRecord, loggerProblems, parseKey, seedProblems } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). */
@@ -28,6 +29,8 @@ export interface LeafOptions {
   readonly signal?: AbortSignal;
   /** True: do not keep the process alive. Default false. */
   readonly unref?: boolean;
+  /** A pino logger or `console`. It gets the start, the stop, and changes of core members. Default none. */
+  readonly logger?: Logger;
 }
 
 /** Tells whether options are those of a leaf. Programs in JavaScript may pass anything. */
@@ -43,6 +46,7 @@ export interface LeafSettings {
   readonly label: string;
   readonly requireJoin: boolean;
   readonly unref: boolean;
+  readonly logger: Logger;
 }
 
 const OPTIONS: Forms<LeafOptions> = {
@@ -55,6 +59,7 @@ const OPTIONS: Forms<LeafOptions> = {
   requireJoin: BOOLEAN,
   signal: AS_IS,
   unref: BOOLEAN,
+  logger: AS_IS,
 };
 
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
@@ -77,6 +82,7 @@ export function leafSettings(options: LeafOptions): LeafSettings {
   if (typeof requireJoin !== 'boolean') refuse('requireJoin', 'true or false');
   if (typeof unref !== 'boolean') refuse('unref', 'true or false');
   if (signal !== undefined && !isAbortSignal(signal)) refuse('signal', 'an AbortSignal');
+  problems.push(...loggerProblems(given['logger']));
   const parsed = Array.isArray(keys) ? keys.map(parseKey) : [`expected an array of keys, got ${typeof keys}`];
   for (const [i, key] of parsed.entries()) if (typeof key === 'string') problems.push(`keys[${i}]: ${key}`);
   if (problems.length > 0)
@@ -89,6 +95,7 @@ export function leafSettings(options: LeafOptions): LeafSettings {
     label: label as string,
     requireJoin: requireJoin as boolean,
     unref: unref as boolean,
+    logger: readableLogger(given['logger'] as Logger | undefined),
   };
 }
 

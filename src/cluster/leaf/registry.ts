@@ -9,7 +9,7 @@ export class LeafRegistry {
   readonly #ask: AskCore;
   readonly #offers: LeafOffers;
 
-  /** Created by Leaf.registry(). */
+  /** @internal Created by Leaf.registry(). */
   constructor(ask: AskCore, offers: LeafOffers) {
     this.#ask = ask;
     this.#offers = offers;

@@ -23,6 +23,3 @@ export interface Attachment {
  * hearsay/sim are separate bundles.
  */
 export const ATTACH: unique symbol = Symbol.for('hearsay.attach');
-
-/** Key of the method that drains all shards of a Cluster without leaving. */
-export const DRAIN_SHARDS: unique symbol = Symbol.for('hearsay.drainShards');

@@ -1,0 +1,201 @@
+// hearsay/socket.io beside @socket.io/redis-adapter, from the packed package. One of three server processes
+// emits to a room, and a client on each of the other two receives. Linux only; it needs `redis-server` and
+// the packages that `make interop ARGS=adapters` installs.
+//
+//   node --import ./test/helpers/typescript.mjs bench/socket-io.ts [--write]
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ROOT } from '../scripts/chaos/project.ts';
+import { methodLine, writeBetween } from '../scripts/markers.mjs';
+import { freePort } from '../scripts/programs.mjs';
+import { Project, type Remote, run, type Untyped } from '../test/interop/adapters/project.ts';
+import { stopChild } from '../test/interop/children.ts';
+
+/** The contenders take turns, and each figure is the median of its rounds. */
+const ROUNDS = 3;
+const PAYLOAD_BYTES = 100;
+/** A load that has not arrived after this time counts as lost, ms. */
+const LIMIT_MS = 60_000;
+/** The unit of CPU times in /proc, us. */
+const TICK_US = 10_000;
+
+interface Load {
+  readonly events: number;
+  /** 0: as fast as the server can emit. */
+  readonly perSecond: number;
+}
+const WARM_UP: Load = { events: 20_000, perSecond: 10_000 };
+const LOADS = {
+  light: { events: 150, perSecond: 50 },
+  steady: { events: 40_000, perSecond: 10_000 },
+  flood: { events: 100_000, perSecond: 0 },
+} as const satisfies Record<string, Load>;
+
+interface Result {
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  readonly cpuUs: number;
+  /** Events that were missing or out of order, at both clients together. */
+  readonly wrong: number;
+}
+
+interface Contender {
+  readonly sender: Remote;
+  readonly clients: Remote;
+  /** The processes whose CPU time counts. */
+  readonly pids: readonly number[];
+  readonly results: Record<keyof typeof LOADS, Result[]>;
+}
+
+const project = new Project(join(ROOT, 'out/interop/adapters'));
+const redisPort = await freePort();
+const redisArgs = ['--bind', '127.0.0.1', '--port', `${redisPort}`, '--save', ''];
+const redis = spawn('redis-server', redisArgs, { stdio: 'ignore' });
+try {
+  await once(redis, 'spawn');
+  await project.install();
+  const contenders = [await startContender(undefined), await startContender(redisPort)];
+  for (const contender of contenders) await measure(contender, WARM_UP);
+  for (let round = 0; round < ROUNDS; round++)
+    for (const contender of contenders)
+      for (const name of ['light', 'steady', 'flood'] as const)
+        contender.results[name].push(await measure(contender, LOADS[name]));
+  const lines = await report(contenders);
+  console.log(lines.join('\n'));
+  if (process.argv.includes('--write')) writeBetween('docs/recipes.md', 'socket-io', lines);
+} finally {
+  await project.remove();
+  if (redis.pid !== undefined) await stopChild(redis);
+}
+
+/** With a port the servers use the Redis there, else hearsay. */
+async function startContender(port: number | undefined): Promise<Contender> {
+  const servers: Remote[] = [];
+  const ports: number[] = [];
+  let seed = '';
+  for (let i = 0; i < 3; i++) {
+    const server = project.remote(process.execPath, { SEED: seed });
+    const started = await server.call(serve, `io-${i}`, port);
+    seed ||= started.address;
+    servers.push(server);
+    ports.push(started.port);
+  }
+  const [sender] = servers as [Remote];
+  const clients = project.remote(process.execPath);
+  await clients.call(async (state, targets: number[]) => {
+    const { io } = await state.load('socket.io-client');
+    state.sockets = targets.map((target) => io(`http://127.0.0.1:${target}`, { transports: ['websocket'] }));
+    for (const socket of state.sockets) if (!socket.connected) await new Promise((up) => socket.once('connect', up));
+  }, ports.slice(1));
+  while ((await sender.call(async ({ io }) => (await io.in('room').fetchSockets()).length)) < 2);
+  const pids = [...servers.map(({ child }) => child.pid), ...(port ? [redis.pid] : [])] as number[];
+  return { sender, clients, pids, results: { light: [], steady: [], flood: [] } };
+}
+
+/** Runs in a server's process. */
+async function serve(state: Untyped, name: string, port: number | null) {
+  const http = (await state.load('node:http')).createServer();
+  await new Promise((resolve) => http.listen(0, '127.0.0.1', resolve));
+  state.io = new (await state.load('socket.io')).Server(http);
+  let address = '';
+  if (port) {
+    const publisher = (await state.load('redis')).createClient({ url: `redis://127.0.0.1:${port}` });
+    const subscriber = publisher.duplicate();
+    await Promise.all([publisher.connect(), subscriber.connect()]);
+    state.io.adapter((await state.load('@socket.io/redis-adapter')).createAdapter(publisher, subscriber));
+  } else {
+    address = await state.join(name);
+    state.io.adapter((await state.load('hearsay/socket.io')).createAdapter(state.cluster));
+  }
+  state.io.on('connection', (socket: { join(room: string): void }) => socket.join('room'));
+  return { address, port: http.address().port as number };
+}
+
+async function measure({ sender, clients, pids }: Contender, load: Load): Promise<Result> {
+  // All processes of a machine share the clock of hrtime.
+  await clients.call(
+    (state, events: number, limitMs: number) => {
+      const delays: number[] = [];
+      let [firstMs, lastMs, inPlace] = [0, 0, 0];
+      state.result = new Promise((resolve) => {
+        const finish = (): void => {
+          clearTimeout(timer);
+          delays.sort((a, b) => a - b);
+          const [p50Ms, p99Ms] = [0.5, 0.99].map((share) => delays[Math.floor(share * delays.length)]);
+          resolve({ perSecond: (500 * delays.length) / (lastMs - firstMs), p50Ms, p99Ms, wrong: 2 * events - inPlace });
+        };
+        const timer = setTimeout(finish, limitMs);
+        for (const socket of state.sockets) {
+          let next = 0;
+          socket.off('event').on('event', (number: number, sentMs: number) => {
+            firstMs ||= sentMs;
+            lastMs = Number(process.hrtime.bigint()) / 1e6;
+            if (number === next) inPlace++;
+            next = number + 1;
+            if (delays.push(lastMs - sentMs) === 2 * events) finish();
+          });
+        }
+      });
+    },
+    load.events,
+    LIMIT_MS,
+  );
+  const beforeUs = cpuUsOf(pids);
+  await sender.call(
+    async ({ io }, { events, perSecond }: Load, text: string) => {
+      const beganMs = performance.now();
+      for (let sent = 0; sent < events; ) {
+        const due = perSecond ? (perSecond * (performance.now() - beganMs)) / 1000 : sent + 100;
+        while (sent < Math.min(events, due))
+          io.to('room').emit('event', sent++, Number(process.hrtime.bigint()) / 1e6, text);
+        await new Promise((resolve) => (perSecond ? setTimeout(resolve, 1) : setImmediate(resolve, 0)));
+      }
+    },
+    load,
+    'x'.repeat(PAYLOAD_BYTES),
+  );
+  const result: Omit<Result, 'cpuUs'> = await clients.call((state) => state.result);
+  return { ...result, cpuUs: (cpuUsOf(pids) - beforeUs) / load.events };
+}
+
+/** User and system time of all threads of these processes. */
+function cpuUsOf(pids: readonly number[]): number {
+  const ticks = pids.flatMap(
+    (pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ').slice(11, 13) ?? [],
+  );
+  return TICK_US * ticks.reduce((sum, count) => sum + Number(count), 0);
+}
+
+async function report(contenders: readonly Contender[]): Promise<string[]> {
+  const median = ({ results }: Contender, load: keyof typeof LOADS, field: keyof Result, digits = 0): string => {
+    const value = results[load].map((result) => result[field]).sort((a, b) => a - b)[ROUNDS >> 1] as number;
+    return value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
+  };
+  const latency = (load: keyof typeof LOADS) => (one: Contender) =>
+    `${median(one, load, 'p50Ms', 1)} / ${median(one, load, 'p99Ms', 1)}`;
+  const row = (title: string, cell: (one: Contender) => string | number): string =>
+    `| ${title} | ${contenders.map(cell).join(' | ')} |`;
+  const { version } = project.require('@socket.io/redis-adapter/package.json') as { version: string };
+  const redisVersion = /v=(\S+)/.exec((await run('redis-server', ['--version'])).stdout)?.[1];
+  return [
+    `Three servers on one machine, without encryption. One emits events of ${PAYLOAD_BYTES} bytes to a room, with a client on each of the other two. Medians of ${ROUNDS} rounds:`,
+    '',
+    `| | hearsay | \`@socket.io/redis-adapter\` ${version}, Redis ${redisVersion} |`,
+    '|---|---:|---:|',
+    row('highest throughput, events/s', (one) => median(one, 'flood', 'perSecond')),
+    row('latency at 50 events/s, p50 / p99, ms', latency('light')),
+    row('latency at 10,000 events/s, p50 / p99, ms', latency('steady')),
+    row('CPU per event at 50 events/s, servers and broker, us', (one) => median(one, 'light', 'cpuUs')),
+    row('CPU per event at 10,000 events/s, us', (one) => median(one, 'steady', 'cpuUs')),
+    row('events lost or out of order, all rounds', ({ results }) =>
+      Object.values(results)
+        .flat()
+        .reduce((sum, { wrong }) => sum + wrong, 0),
+    ),
+    '',
+    methodLine('node --import ./test/helpers/typescript.mjs bench/socket-io.ts --write'),
+  ];
+}

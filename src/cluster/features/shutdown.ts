@@ -1,0 +1,88 @@
+import type { Registration } from '../../registry/registration.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { AS_IS, MS } from '../../util/options.ts';
+import { msArgument, optionsArgument } from '../input/arguments.ts';
+import { hasMethods } from '../input/checks.ts';
+import { invalidValue } from '../input/describe.ts';
+
+/** Default time for `close`, ms. Keep-alive connections can delay a server's close() by 5 s. */
+const CLOSE_TIMEOUT_MS = 10_000;
+
+/**
+ * A function, which is awaited, or a server. Its close() either calls back or returns a promise, as those of
+ * node:http, Fastify and Socket.IO do.
+ */
+export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
+
+export interface ShutdownOptions {
+  /** What the program closes after draining, in this order. */
+  readonly close?: Closable | readonly Closable[];
+  /** Time for all of `close`, ms; 0 = no limit. Default 10000. The node leaves in any case. */
+  readonly timeoutMs?: number;
+}
+
+/** What a shutdown needs from its node. */
+export interface ShutdownHost {
+  readonly instances: readonly Registration[];
+  drainShards(): Promise<unknown>;
+  leave(): Promise<void>;
+}
+
+interface ShutdownPlan {
+  readonly closables: readonly Closable[];
+  readonly timeoutMs: number;
+}
+
+/** Throws ERR_ARGUMENT_INVALID. */
+export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
+  const { close = [], timeoutMs } = optionsArgument(options, { close: AS_IS, timeoutMs: MS });
+  const closables: unknown[] = [close].flat();
+  for (const one of closables) {
+    if (typeof one !== 'function' && !hasMethods(one, ['close']))
+      throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('close', one, 'a function or a server with close()'));
+  }
+  return { closables: closables as Closable[], timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS) };
+}
+
+/** Drains, closes and leaves. A step that fails does not stop the later ones; its error is thrown last. */
+export async function shutDown(plan: ShutdownPlan, clock: Clock, host: ShutdownHost): Promise<void> {
+  const errors: unknown[] = [];
+  const note = (error: unknown): void => void errors.push(error);
+  // Instances that this member announces for leaves run elsewhere, and go on running.
+  const own = host.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
+  await Promise.all([host.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
+  await closeAll(clock, plan, note);
+  await host.leave().catch(note);
+  if (errors.length > 1) throw new AggregateError(errors, `shutdown: ${errors.map(String).join('; ')}`);
+  if (errors.length > 0) throw errors[0];
+}
+
+async function closeAll(clock: Clock, { closables, timeoutMs }: ShutdownPlan, note: (error: unknown) => void) {
+  let cancel: (() => void) | undefined;
+  const timeout = new Promise<'late'>((resolve) => {
+    if (timeoutMs > 0) cancel = clock.after(timeoutMs, () => resolve('late'));
+  });
+  let isLate = false;
+  for (const [i, closable] of closables.entries()) {
+    // After the timeout the remaining ones are still started.
+    const closed = close(closable).catch(note);
+    if (isLate || (await clock.during(Promise.race([closed, timeout]))) !== 'late') continue;
+    isLate = true;
+    note(new HearsayError('ERR_TIMEOUT', `shutdown: close[${i}] has not finished within ${timeoutMs} ms`));
+  }
+  cancel?.();
+}
+
+async function close(closable: Closable): Promise<void> {
+  if (typeof closable === 'function') await closable();
+  else {
+    await new Promise<void>((resolve, reject) => {
+      // Socket.IO closes its HTTP server too, and a program may list both.
+      const done = (error?: NodeJS.ErrnoException): void =>
+        error && error.code !== 'ERR_SERVER_NOT_RUNNING' ? reject(error) : resolve();
+      const result = closable.close(done);
+      if (result instanceof Promise) result.then(() => resolve(), reject);
+    });
+  }
+}

@@ -1,0 +1,156 @@
+import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.io-adapter';
+
+/**
+ * The messages of Socket.IO servers, several at a time (docs/internals/wire.md §23):
+ *
+ *   length of the text u32 | text | attachments
+ *
+ * Values are JSON, as between Socket.IO and its clients. A binary value is null in the text, and is listed
+ * by its path, so no value of a program can be mistaken for a placeholder.
+ */
+export type Envelope = ClusterMessage | ClusterResponse;
+
+export interface Batch {
+  /** Identifies the sender's life. */
+  readonly sender: string;
+  /** Counts the sender's broadcasts from 1. 0 for responses. */
+  readonly sequence: number;
+  readonly messages: readonly Envelope[];
+}
+
+/** A message that is ready to be sent. */
+export interface Entry {
+  readonly text: string;
+  readonly attachments: readonly Uint8Array[];
+  /** Its approximate size. */
+  readonly bytes: number;
+}
+
+type Path = readonly string[];
+type Fields = Record<string, unknown>;
+const VERSION = 1;
+const HEADER_BYTES = 4;
+
+/** Copies all values, because the program may change them afterwards. Throws what JSON.stringify() throws. */
+export function entryOf(message: Envelope): Entry {
+  const found: [path: Path, bytes: Uint8Array][] = [];
+  const plain = withoutBinary(message, [], found);
+  const text = JSON.stringify([plain, ...found.map(([path, { length }]) => [path, length])]);
+  const attachments = found.map(([, bytes]) => bytes);
+  return { text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
+}
+
+/** Returns `value` itself when there is nothing to replace in it. */
+function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array][]): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
+    const view = ArrayBuffer.isView(value) ? value : new Uint8Array(value);
+    found.push([[...path], new Uint8Array(view.buffer, view.byteOffset, view.byteLength).slice()]);
+    return null;
+  }
+  const fields = value as Fields;
+  if (typeof fields['toJSON'] === 'function') return withoutBinary(fields['toJSON'](), path, found);
+  let copy: Fields | undefined;
+  for (const key of Object.keys(fields)) {
+    const field = fields[key];
+    if (typeof field !== 'object') continue;
+    path.push(key);
+    const plain = withoutBinary(field, path, found);
+    path.pop();
+    if (plain === field) continue;
+    copy ??= (Array.isArray(value) ? [...value] : { ...value }) as Fields;
+    copy[key] = plain;
+  }
+  return copy ?? value;
+}
+
+export function encodeBatch(sender: string, sequence: number, entries: readonly Entry[]): Uint8Array {
+  const text = Buffer.from(`[${VERSION},"${sender}",${sequence},${entries.map((entry) => entry.text).join(',')}]`);
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32LE(text.length);
+  return Buffer.concat([header, text, ...entries.flatMap((entry) => entry.attachments)]);
+}
+
+/** Returns undefined when any part of the batch is invalid. */
+export function parseBatch(data: Uint8Array): Batch | undefined {
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
+  if (bytes.length < HEADER_BYTES) return undefined;
+  let at = HEADER_BYTES + bytes.readUInt32LE(0);
+  const parsed = at <= bytes.length ? jsonOf(bytes.toString('utf8', HEADER_BYTES, at)) : undefined;
+  if (!Array.isArray(parsed)) return undefined;
+  const [version, sender, sequence, ...entries] = parsed as unknown[];
+  if (version !== VERSION || !isId(sender) || !Number.isSafeInteger(sequence)) return undefined;
+  const messages: Envelope[] = [];
+  for (const entry of entries) {
+    if (!Array.isArray(entry)) return undefined;
+    for (const attachment of entry.slice(1)) {
+      const [path, length] = Array.isArray(attachment) ? attachment : [];
+      if (!Array.isArray(path) || !Number.isInteger(length) || length < 0 || at + length > bytes.length)
+        return undefined;
+      if (!attach(entry[0], path, Buffer.from(bytes.subarray(at, at + length)))) return undefined;
+      at += length;
+    }
+    if (!isEnvelope(entry[0])) return undefined;
+    messages.push(entry[0]);
+  }
+  return at === bytes.length ? { sender, sequence: sequence as number, messages } : undefined;
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Follows own properties only, so a path cannot reach a prototype. */
+function attach(root: unknown, path: readonly unknown[], bytes: Uint8Array): boolean {
+  let holder = root;
+  for (const [i, key] of path.entries()) {
+    if (!isObject(holder) || typeof key !== 'string' || !Object.hasOwn(holder, key)) return false;
+    if (i < path.length - 1) holder = holder[key];
+    else if (holder[key] === null) return Reflect.set(holder, key, bytes);
+  }
+  return false;
+}
+
+/** Checks what the base class of the adapter reads without checking. */
+function isEnvelope(message: unknown): message is Envelope {
+  if (!isObject(message) || !isId(message['uid']) || typeof message['nsp'] !== 'string') return false;
+  const data = isObject(message['data']) ? message['data'] : undefined;
+  const { opts, packet, rooms, sockets } = data ?? {};
+  const hasTargets = isObject(opts) && Array.isArray(opts['rooms']) && Array.isArray(opts['except']);
+  switch (message['type']) {
+    case MessageType.INITIAL_HEARTBEAT:
+    case MessageType.HEARTBEAT:
+    case MessageType.ADAPTER_CLOSE:
+      return true;
+    case MessageType.BROADCAST:
+      return hasTargets && isObject(packet) && Array.isArray(packet['data']);
+    case MessageType.SOCKETS_JOIN:
+    case MessageType.SOCKETS_LEAVE:
+      return hasTargets && Array.isArray(rooms);
+    case MessageType.DISCONNECT_SOCKETS:
+    case MessageType.FETCH_SOCKETS:
+      return hasTargets;
+    case MessageType.FETCH_SOCKETS_RESPONSE:
+      return Array.isArray(sockets) && sockets.every(isObject);
+    case MessageType.SERVER_SIDE_EMIT:
+      return Array.isArray(packet);
+    case MessageType.SERVER_SIDE_EMIT_RESPONSE:
+    case MessageType.BROADCAST_CLIENT_COUNT:
+    case MessageType.BROADCAST_ACK:
+      return data !== undefined;
+    default:
+      return false;
+  }
+}
+
+function isId(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= 64;
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null;
+}

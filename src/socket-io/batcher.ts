@@ -1,0 +1,45 @@
+import type { Entry } from './batch.ts';
+
+/** Shortest time between two batches that are not full, ms. It is the most that batching delays an event. */
+export const BATCH_MS = 10;
+/** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
+export const BATCH_BYTES = 56 * 1024;
+
+/** Collects messages for one destination. The first one after a pause is sent in the same turn. */
+export class Batcher {
+  readonly #send: (entries: readonly Entry[]) => void;
+  readonly #onIdle: () => void;
+  #entries: Entry[] = [];
+  #bytes = 0;
+  #isBusy = false;
+
+  constructor(send: (entries: readonly Entry[]) => void, onIdle: () => void = () => {}) {
+    this.#send = send;
+    this.#onIdle = onIdle;
+  }
+
+  add(entry: Entry): void {
+    if (this.#bytes + entry.bytes > BATCH_BYTES) this.flush();
+    this.#entries.push(entry);
+    this.#bytes += entry.bytes;
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    queueMicrotask(() => this.#tick());
+  }
+
+  flush(): void {
+    const entries = this.#entries;
+    if (entries.length === 0) return;
+    this.#entries = [];
+    this.#bytes = 0;
+    this.#send(entries);
+  }
+
+  #tick(): void {
+    this.#isBusy = this.#entries.length > 0;
+    if (this.#isBusy) {
+      this.flush();
+      setTimeout(() => this.#tick(), BATCH_MS);
+    } else this.#onIdle();
+  }
+}

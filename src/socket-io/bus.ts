@@ -1,0 +1,147 @@
+import { randomUUID } from 'node:crypto';
+import type { Cluster, Logger, Member, TopicMessage } from '../index.ts';
+import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
+import { Batcher } from './batcher.ts';
+
+/** Each kind of problem is reported at most once in this time, with a count, ms. */
+const WARN_MS = 10_000;
+
+/** The adapter of one namespace, as the bus sees it. */
+export interface Endpoint {
+  receive(member: string, message: Envelope): void;
+  /** Tells the other servers that this one exists. */
+  announce(): void;
+  /** Forgets the servers of a member that is dead or has left. */
+  drop(member: string): void;
+}
+
+/** Carries the messages of all namespaces of one Socket.IO server over a topic. */
+export class Bus {
+  readonly #cluster: Cluster;
+  readonly #topic: string;
+  readonly #logger: Pick<Logger, 'warn'> | undefined;
+  readonly #id = randomUUID().slice(0, 8);
+  /** By namespace. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  readonly #toAll = new Batcher((entries) => this.#broadcast(entries));
+  /** Responses, by member. */
+  readonly #toOne = new Map<string, Batcher>();
+  /** The last broadcast of each member. */
+  readonly #last = new Map<string, Pick<Batch, 'sender' | 'sequence'>>();
+  readonly #problems = new Map<string, { count: number; toldMs: number }>();
+  readonly #stop: () => void;
+  #sequence = 0;
+
+  /** `onStop` is called when the last namespace has closed. Throws ERR_ARGUMENT_INVALID for a wrong topic. */
+  constructor(cluster: Cluster, topic: string, logger: Pick<Logger, 'warn'> | undefined, onStop: () => void) {
+    this.#cluster = cluster;
+    this.#topic = topic;
+    this.#logger = logger;
+    const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
+    const announce = (): void => {
+      for (const endpoint of this.#endpoints.values()) endpoint.announce();
+    };
+    const drop = ({ name }: Member): void => {
+      // The sequence of a dead member is kept, so that a gap is noticed if it returns.
+      if (cluster.member(name)?.status === 'left') this.#last.delete(name);
+      this.#drop(name);
+    };
+    cluster.on('join', announce).on('rejoined', announce).on('dead', drop).on('leave', drop);
+    this.#stop = () => {
+      unsubscribe();
+      cluster.off('join', announce).off('rejoined', announce).off('dead', drop).off('leave', drop);
+      onStop();
+    };
+  }
+
+  attach(namespace: string, endpoint: Endpoint): void {
+    this.#endpoints.set(namespace, endpoint);
+  }
+
+  /** Sends what is waiting, because the process may leave next. */
+  detach(namespace: string, endpoint: Endpoint): void {
+    for (const batcher of [this.#toAll, ...this.#toOne.values()]) batcher.flush();
+    if (this.#endpoints.get(namespace) !== endpoint) return;
+    this.#endpoints.delete(namespace);
+    if (this.#endpoints.size === 0) this.#stop();
+  }
+
+  /** Sends a message to all members, or to one. Never throws. */
+  publish(message: Envelope, member?: string): void {
+    // Heartbeats have no data, and no purpose after the cluster has stopped.
+    if (this.#cluster.isStopped && !('data' in message)) return;
+    try {
+      const entry = entryOf(message);
+      (member === undefined ? this.#toAll : this.#batcherOf(member)).add(entry);
+    } catch (error) {
+      this.warn('an event cannot be serialized', String(error));
+    }
+  }
+
+  warn(problem: string, detail: string): void {
+    const known = this.#problems.get(problem) ?? { count: 0, toldMs: Number.NEGATIVE_INFINITY };
+    this.#problems.set(problem, known);
+    known.count++;
+    if (performance.now() - known.toldMs < WARN_MS) return;
+    known.toldMs = performance.now();
+    const [code, message] = ['HEARSAY_SOCKET_IO', `Socket.IO adapter: ${problem} (${known.count} so far): ${detail}`];
+    if (this.#logger) this.#logger.warn({ code, cluster: this.#cluster.name, count: known.count }, message);
+    else process.emitWarning(message, { type: 'HearsayWarning', code });
+  }
+
+  #broadcast(entries: readonly Entry[]): void {
+    const batch = encodeBatch(this.#id, ++this.#sequence, entries);
+    this.#cluster
+      .broadcast(batch, { topic: this.#topic, order: 'sender', ack: false })
+      .catch((error: Error) => this.warn('a batch of events was not sent', error.message));
+  }
+
+  #batcherOf(member: string): Batcher {
+    const send = (entries: readonly Entry[]): void => {
+      this.#cluster
+        .send(member, encodeBatch(this.#id, 0, entries), { topic: this.#topic, reliable: true })
+        .catch((error: Error) => this.warn('a batch of responses was not sent', error.message));
+    };
+    const batcher = this.#toOne.get(member) ?? new Batcher(send, () => this.#toOne.delete(member));
+    this.#toOne.set(member, batcher);
+    return batcher;
+  }
+
+  #receive({ from, data }: TopicMessage): void {
+    const batch = parseBatch(data);
+    if (batch === undefined) {
+      this.warn('an invalid batch was dropped', `it came from ${JSON.stringify(from)}`);
+      return;
+    }
+    const status = this.#cluster.isStopped ? undefined : this.#cluster.member(from)?.status;
+    if (batch.sequence > 0 && status !== undefined) this.#noteSequence(from, batch);
+    for (const message of batch.messages) {
+      try {
+        this.#endpoints.get(message.nsp)?.receive(from, message);
+      } catch (error) {
+        // A listener of the program has thrown. That stays uncaught, but the rest of the batch is delivered.
+        process.nextTick(() => {
+          throw error;
+        });
+      }
+    }
+    // A late batch must not make requests wait for a server that is gone.
+    if (status === 'dead' || status === 'left') this.#drop(from);
+  }
+
+  #noteSequence(from: string, { sender, sequence }: Batch): void {
+    const last = this.#last.get(from);
+    if (last === undefined)
+      for (const name of this.#last.keys()) if (!this.#cluster.member(name)) this.#last.delete(name);
+    this.#last.set(from, { sender, sequence });
+    if (last?.sender !== sender || sequence <= last.sequence + 1) return;
+    this.warn(
+      'events were missed',
+      `${sequence - last.sequence - 1} batches of ${JSON.stringify(from)} did not arrive`,
+    );
+  }
+
+  #drop(member: string): void {
+    for (const endpoint of this.#endpoints.values()) endpoint.drop(member);
+  }
+}

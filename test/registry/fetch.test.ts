@@ -1,0 +1,189 @@
+// registry.fetch() against HTTP servers on loopback. Membership is simulated, so a death needs no real time.
+import { getEventListeners, once } from 'node:events';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { afterEach, describe, expect, it } from 'vitest';
+import { Simulation } from '../../src/sim/index.ts';
+
+const WEB = 'http://web.service.hearsay';
+type Handler = (request: IncomingMessage, response: ServerResponse) => void;
+
+const servers: Server[] = [];
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+async function listen(handler: Handler): Promise<{ host: string; port: number }> {
+  const server = createServer(handler).listen(0, '127.0.0.1');
+  servers.push(server);
+  await once(server, 'listening');
+  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+}
+
+const answers: Handler = (_, response) => response.end('ok');
+const resets: Handler = (request) => request.socket.destroy();
+
+/** On a loopback address of its own where there is one, so that no other test can take the port. */
+const CLOSED_HOST = process.platform === 'linux' ? '127.0.0.77' : '127.0.0.1';
+async function closedAddress(): Promise<{ host: string; port: number }> {
+  const server = createServer().listen(0, CLOSED_HOST);
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return { host: CLOSED_HOST, port };
+}
+
+/** Member nI runs an instance with handler I, or one that refuses connections. `seen` lists the requests. */
+async function service(...handlers: (Handler | 'refuses')[]) {
+  const sim = new Simulation({ seed: 1, profile: 'fast' });
+  sim.addNodes(handlers.length + 1);
+  sim.joinAll();
+  const seen: string[] = [];
+  for (const [i, handler] of handlers.entries()) {
+    const noting: Handler = async (request, response) => {
+      seen.push(`n${i} ${request.method} ${request.url} ${await text(request)}`.trim());
+      (handler as Handler)(request, response);
+    };
+    const address = await (handler === 'refuses' ? closedAddress() : listen(noting));
+    await sim
+      .cluster(`n${i}`)
+      .registry()
+      .register({ name: 'web', ...address, tags: [`t${i}`] });
+  }
+  const registry = sim.cluster(`n${handlers.length}`).registry();
+  await registry.ready('web', { atLeast: handlers.length });
+  const kill = async (name: string): Promise<void> => {
+    sim.crash(name);
+    await sim.untilAsync(() => registry.all('web').every(({ member }) => member !== name), 5000);
+  };
+  return { fetch: registry.fetch, registry, seen, kill };
+}
+
+const times = <T>(count: number, call: (i: number) => Promise<T>) =>
+  Promise.allSettled(Array.from({ length: count }, (_, i) => call(i)));
+const failures = (results: PromiseSettledResult<unknown>[]) => results.filter(({ status }) => status === 'rejected');
+
+describe('registry.fetch', () => {
+  it('spreads calls over the instances, selects by tag, and passes other hosts through', async () => {
+    const { fetch, seen } = await service(answers, answers);
+    expect(failures(await times(20, () => fetch(`${WEB}/users?a=1`)))).toEqual([]);
+    expect(new Set(seen.splice(0))).toEqual(new Set(['n0 GET /users?a=1', 'n1 GET /users?a=1']));
+    await times(5, () => fetch(new URL('http://t1.web.service.hearsay//other/x')));
+    expect(new Set(seen)).toEqual(new Set(['n1 GET //other/x']));
+    const { port } = await listen(answers);
+    expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('ok');
+    await expect(fetch('http://none.service.hearsay/')).rejects.toMatchObject({ code: 'ERR_SERVICE_UNAVAILABLE' });
+  });
+
+  it('sends each of 100 concurrent POSTs once, although two of three instances refuse connections', async () => {
+    const { fetch, seen } = await service('refuses', 'refuses', answers);
+    const post = (i: number) =>
+      i % 2 ? fetch(WEB, { method: 'POST', body: `${i}` }) : fetch(new Request(WEB, { method: 'POST', body: `${i}` }));
+    expect(failures(await times(100, post))).toEqual([]);
+    expect(seen.sort()).toEqual(Array.from({ length: 100 }, (_, i) => `n2 POST / ${i}`).sort());
+  });
+
+  it('retries a reset GET elsewhere and then avoids that instance', async () => {
+    const { fetch, seen } = await service(resets, answers);
+    for (let i = 0; i < 30; i++) expect(await (await fetch(WEB)).text()).toBe('ok');
+    expect(seen.filter((line) => line.startsWith('n0'))).toHaveLength(1);
+  });
+
+  it('tries three instances for an idempotent method, and one for POST, PATCH and a stream body', async () => {
+    const { fetch, seen } = await service(resets, resets, resets, resets);
+    const stream = { method: 'PUT', duplex: 'half' } as const;
+    const calls = [
+      () => fetch(WEB, { method: 'put', body: 'x' }),
+      () => fetch(WEB, { method: 'POST', body: 'x' }),
+      () => fetch(WEB, { method: 'PATCH', body: 'x' }),
+      () => fetch(WEB, { ...stream, body: new Blob(['x']).stream() }),
+      () => fetch(new Request(WEB, { ...stream, body: new Blob(['x']).stream() })),
+    ];
+    const tries: number[] = [];
+    for (const call of calls) {
+      await expect(call()).rejects.toThrow('fetch failed');
+      tries.push(new Set(seen.splice(0)).size);
+    }
+    expect(tries).toEqual([3, 1, 1, 1, 1]);
+  });
+
+  it('does not retry on a status code, an invalid request, or an abort by the caller', async () => {
+    const controller = new AbortController();
+    const handler: Handler = ({ url }, response) =>
+      url === '/' ? response.writeHead(503).end() : controller.abort('stop');
+    const { fetch, seen } = await service(handler, handler);
+    expect((await fetch(WEB)).status).toBe(503);
+    await expect(fetch(WEB, { body: 'x' })).rejects.toThrow(/cannot have body/);
+    await expect(fetch(`${WEB}/hang`, { signal: controller.signal })).rejects.toBe('stop');
+    await expect(fetch(WEB, { signal: controller.signal })).rejects.toBe('stop');
+    expect(seen).toHaveLength(2);
+  });
+
+  it('ends the calls of a dead member: a GET moves on, a POST and a stalled body fail', async () => {
+    const stalls: Handler = ({ url }, response) => url === '/body' && response.write('a part');
+    const { fetch, registry, seen, kill } = await service(stalls);
+    const body = (await fetch(`${WEB}/body`)).text().catch((error) => error);
+    const post = fetch(WEB, { method: 'POST' }).catch((error) => error);
+    const get = fetch(WEB);
+    await expect.poll(() => seen.length, { timeout: 30_000 }).toBe(3);
+    await registry.register({ name: 'web', ...(await listen(answers)) });
+    globalThis.gc?.();
+    await kill('n0');
+    expect(await (await get).text()).toBe('ok');
+    expect(await post).toMatchObject({ code: 'ERR_SERVICE_UNAVAILABLE' });
+    expect(await body).toBeInstanceOf(Error);
+  });
+
+  it('does not repeat a POST whose redirect leads to a closed port', async () => {
+    const { host, port } = await closedAddress();
+    const handler: Handler = (_, response) => response.writeHead(303, { location: `http://${host}:${port}/` }).end();
+    const { fetch, seen } = await service(handler, handler);
+    await expect(fetch(WEB, { method: 'POST' })).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
+    expect(seen).toHaveLength(1);
+  });
+
+  it('follows redirects as fetch() does, and keeps credentials within the service', async () => {
+    const echoes: Handler = ({ headers }, response) => response.end(headers.authorization ?? 'none');
+    const { port } = await listen(echoes);
+    const { fetch, seen } = await service((request, response) => {
+      const to = { '/302': '/end', '/307': `http://${request.headers.host}/end`, '/308': `http://127.0.0.1:${port}/` };
+      const location = request.url === '/301' ? '/301' : to[request.url as '/302'];
+      if (location) response.writeHead(Number(request.url?.slice(1)), { location }).end();
+      else echoes(request, response);
+    });
+    const init = { method: 'POST', body: 'x', headers: { authorization: 'secret' } };
+    const results: unknown[] = [];
+    for (const path of ['/302', '/307', '/308']) {
+      const response = await fetch(`${WEB}${path}`, init);
+      results.push([response.redirected, await response.text(), seen.at(-1)]);
+    }
+    expect(results).toEqual([
+      [true, 'secret', 'n0 GET /end'],
+      [true, 'secret', 'n0 POST /end x'],
+      [true, 'none', 'n0 POST /308 x'],
+    ]);
+    expect((await fetch(`${WEB}/302`, { redirect: 'manual' })).status).toBe(302);
+    await expect(fetch(`${WEB}/302`, { redirect: 'error' })).rejects.toThrow('fetch failed');
+    await expect(fetch(`${WEB}/301`)).rejects.toMatchObject({ cause: { message: 'redirect count exceeded' } });
+  });
+
+  it('leaves no listener on a shared signal, whether bodies are read or dropped', async () => {
+    const { fetch } = await service(answers);
+    const { signal } = new AbortController();
+    await times(30, async (i) => void (await fetch(WEB, { signal }).then((response) => i % 2 && response.text())));
+    const listeners = (): number => {
+      globalThis.gc?.();
+      return getEventListeners(signal, 'abort').length;
+    };
+    await expect.poll(listeners, { timeout: 30_000 }).toBe(0);
+  });
+
+  it('an upstream builds https URLs with the host that the instance has registered', async () => {
+    const { registry } = await service(answers);
+    await registry.register({ name: 'db', host: 'db-1.internal', port: 8443 });
+    expect(registry.upstream('db', { protocol: 'https' }).url('/a')).toBe('https://db-1.internal:8443/a');
+    expect(() => registry.upstream('db', { protocol: 'ftp' as never })).toThrow(/protocol: expected http or https/);
+    await expect(registry.register({ name: 'db', host: 'a/b', port: 1 })).rejects.toThrow(/host: expected/);
+  });
+});

@@ -1,0 +1,107 @@
+// The adapter without Socket.IO itself, which `make interop` adds: batches, failures and warnings.
+import type { Cluster } from 'hearsay';
+import { afterEach, describe, expect, it } from 'vitest';
+import { encodeBatch, entryOf, parseBatch } from '../../src/socket-io/batch.ts';
+import { createAdapter } from '../../src/socket-io/index.ts';
+import { PATIENCE_MS, startNode, startNodes } from '../helpers/clusters.ts';
+
+const POLL = { timeout: PATIENCE_MS };
+const emitOf = (...packet: unknown[]) => ({ type: 9, uid: 'u', nsp: '/', data: { packet } });
+const batchOf = (sequence: number, ...messages: object[]) =>
+  encodeBatch(
+    's',
+    sequence,
+    messages.map((message) => entryOf(message as never)),
+  );
+
+describe('a batch of the Socket.IO adapter', () => {
+  it('keeps binary values at their places, applies toJSON(), and is not affected by later changes', () => {
+    const bytes = Uint8Array.of(1, 2, 3);
+    const value = { view: bytes.subarray(1), list: [null, bytes.buffer], own: { toJSON: () => ({ bytes }) } };
+    const entry = entryOf(emitOf('é', value) as never);
+    bytes.fill(0);
+    const whole = Buffer.of(1, 2, 3);
+    expect(parseBatch(encodeBatch('s', 1, [entry]))?.messages).toEqual([
+      emitOf('é', { view: Buffer.of(2, 3), list: [null, whole], own: { bytes: whole } }),
+    ]);
+    expect(value.list[1]).toBe(bytes.buffer);
+  });
+
+  it('is refused whole when it is truncated, has extra bytes, a malformed message or a foreign path', () => {
+    const valid = batchOf(1, emitOf(Buffer.of(1)));
+    const withPath = (path: string) =>
+      encodeBatch('s', 1, [{ text: `[${JSON.stringify(emitOf(null))},[${path},0]]`, attachments: [], bytes: 0 }]);
+    expect(parseBatch(withPath('["data","packet","0"]'))).toBeDefined();
+    const invalid = [
+      ...Array.from(valid, (_, end) => valid.subarray(0, end)),
+      Buffer.concat([valid, Buffer.of(0)]),
+      batchOf(1, emitOf(), { type: 3, uid: 'u', nsp: '/', data: { packet: { data: [] } } }),
+      batchOf(1, { type: 99, uid: 'u', nsp: '/' }),
+      ...['["__proto__","__proto__"]', '["uid"]', '[]', '7'].map(withPath),
+    ];
+    expect(invalid.map(parseBatch).filter(Boolean)).toEqual([]);
+  });
+});
+
+describe('the Socket.IO adapter', () => {
+  const open: { close(): unknown }[] = [];
+  afterEach(() => {
+    for (const adapter of open.splice(0)) adapter.close();
+  });
+
+  /** An adapter for a stand-in of Socket.IO's namespace. */
+  function serve(cluster: Cluster) {
+    const events: unknown[] = [];
+    const warnings: string[] = [];
+    const logger = { warn: (_: object, message: string) => void warnings.push(message) };
+    const namespace = {
+      name: '/',
+      server: { opts: {} },
+      _onServerSideEmit: (packet: unknown[]) => events.push(...packet),
+    };
+    const adapter = createAdapter(cluster as never, { logger })(namespace);
+    open.push(adapter);
+    void adapter.init();
+    return { adapter, events, warnings };
+  }
+
+  it('finds a server whose member joins later, and sends a burst in few broadcasts', async () => {
+    const [a, b] = [await startNode('a'), await startNode('b')];
+    const [one, two] = [serve(a), serve(b)];
+    await b.join([a.self.address]);
+    await expect.poll(() => Promise.all([one, two].map(({ adapter }) => adapter.serverCount())), POLL).toEqual([2, 2]);
+    let batches = 0;
+    b.subscribe('socket.io', () => batches++);
+    const numbers = Array.from({ length: 2000 }, (_, i) => i);
+    for (const number of numbers) one.adapter.serverSideEmit([number]);
+    await expect.poll(() => two.events, POLL).toEqual(numbers);
+    expect(batches).toBeLessThan(20);
+  });
+
+  it('warns of an invalid batch, of missed batches, and of events that it cannot serialize or send', async () => {
+    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const { adapter, events, warnings } = serve(b);
+    for (const batch of ['junk', 'junk', batchOf(1, emitOf('first')), batchOf(4, emitOf('fourth'))])
+      await a.broadcast(batch, { topic: 'socket.io', order: 'sender' });
+    await expect.poll(() => events, POLL).toEqual(['first', 'fourth']);
+    adapter.serverSideEmit([1n]);
+    adapter.serverSideEmit([new Uint8Array(17 * 1024 * 1024)]);
+    await expect
+      .poll(() => warnings, POLL)
+      .toEqual(
+        [/invalid batch/, /2 batches of "a" did not arrive/, /cannot be serialized/, /was not sent/].map((text) =>
+          expect.stringMatching(text),
+        ),
+      );
+  });
+
+  it('refuses a missing cluster, an unknown option, and a second server on the same member and topic', async () => {
+    const cluster = await startNode('a');
+    expect(() => createAdapter(undefined as never)).toThrow(/cluster: expected a member/);
+    expect(() => createAdapter(cluster as never, { key: 'x' } as never)).toThrow(/key/);
+    const { adapter } = serve(cluster);
+    expect(() => serve(cluster)).toThrow(/another Socket.IO server/);
+    await adapter.close();
+    expect(await serve(cluster).adapter.serverCount()).toBe(1);
+  });
+});
