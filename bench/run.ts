@@ -1,6 +1,7 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
- * influence the next. First come the comparisons with alternatives ("versus/..."), then the kernels one by
+ * influence the next. First comes what a user's program gets ("program"), then the comparisons of the engine with
+ * alternatives ("versus/..."), then the kernels one by
  * one.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
@@ -8,6 +9,7 @@
  * --json FILE    the results with the environment
  * --write        put the tables into docs/internals/benchmarks.md and README.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
+ * --rounds N     rounds of "program" (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
 import { execFileSync } from 'node:child_process';
@@ -17,17 +19,19 @@ import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
 import { environment, insertBetweenMarkers, report, setting } from './report.ts';
+import { measurePrograms } from './program/measure.ts';
 import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
 import { measureVersus, type Programs, type VersusResult } from './versus/measure.ts';
-import { versusReport, wholeNodeReport } from './versus/report.ts';
+import { versusReport } from './versus/report.ts';
 
 const { values } = parseArgs({
   options: {
     json: { type: 'string' },
     write: { type: 'boolean', default: false },
     filter: { type: 'string', default: process.env['BENCH'] ?? '' },
+    rounds: { type: 'string', default: '5' },
     case: { type: 'string' },
     programs: { type: 'string', default: '' },
   },
@@ -38,7 +42,7 @@ const cases = SUITES.flatMap((suite) => suite.cases.map((test) => ({ id: `${suit
 const INPUTS = 'out/bench/inputs';
 const VERSUS_PREFIX = 'versus/';
 
-if (values.case === undefined) runAll();
+if (values.case === undefined) await runAll();
 else await runOne(values.case);
 
 async function runOne(id: string): Promise<void> {
@@ -52,12 +56,14 @@ async function runOne(id: string): Promise<void> {
   process.stdout.write(JSON.stringify(result));
 }
 
-function runAll(): void {
+async function runAll(): Promise<void> {
   if (values.write && values.filter !== '') throw new Error('--write wants all cases: drop the filter');
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
-  if (chosen.length + versus.length === 0) throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
+  const hasProgram = 'program'.includes(values.filter) && !smoke && process.platform === 'linux';
+  if (chosen.length + versus.length === 0 && !hasProgram) throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
   const where = environment(`make bench${values.filter === '' ? '' : ` BENCH=${values.filter}`}`);
+  const program = hasProgram ? await measurePrograms(Number(values.rounds)) : '';
   const compared = versus.length === 0 ? undefined : compare(versus);
   const results = chosen.map(({ id }) => {
     const result = inChild(id) as CaseResult;
@@ -68,7 +74,7 @@ function runAll(): void {
   const head = setting(where, compared?.peers ?? []).join('\n');
   const comparison = versusReport(compared?.results ?? []);
   const tables = report(results);
-  process.stdout.write(`\n${[head, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
+  process.stdout.write(`\n${[head, program, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
   if (values.json !== undefined) {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
@@ -76,8 +82,8 @@ function runAll(): void {
   if (values.write) {
     if (results.some(({ timings }) => !timings.native))
       throw new Error('--write wants both engines: run `make native`');
-    rewrite('docs/internals/benchmarks.md', `${head}\n\n${comparison}\n\n${tables}`);
-    rewrite('README.md', `${wholeNodeReport(compared?.results ?? [])}\n`);
+    rewrite('docs/internals/benchmarks.md', `${head}\n\n${program}\n\n${comparison}\n\n${tables}`);
+    rewrite('README.md', program);
   }
 }
 
