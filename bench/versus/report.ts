@@ -41,20 +41,6 @@ export function versusReport(results: readonly VersusResult[]): string {
   return lines.join('\n');
 }
 
-/** The short table of the README: a whole node beside another library, whoever wins. */
-export function wholeNodeReport(results: readonly VersusResult[]): string {
-  const lines = ['| a whole node | hearsay | another library |', '|---|---:|---:|'];
-  for (const { id, timings } of results) {
-    const test = VERSUS.find((each) => each.id === id);
-    const other = test?.targets[0]?.than;
-    if (!other || !README_CASES.includes(id)) continue;
-    const [ours, theirs] = [timings.native, timings[other]].map((timing) => duration(timing?.medianNs));
-    lines.push(
-      `| ${test.title.replace('whole node: ', '')} | ${ours} | ${HEADS[other]}: ${theirs || 'not measured'} |`,
-    );
-  }
-  return lines.join('\n');
-}
 
 /** Median of the rounds' ratios of `slow` to `fast`; undefined when one of them was not measured. */
 export function ratio(result: VersusResult, fast: ContenderName, slow: ContenderName): number | undefined {

@@ -53,7 +53,7 @@ import { type BroadcastOptions, broadcastArguments, type Delivery } from './link
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link/link.ts';
 import type { ClusterStats } from './link/stats.ts';
 import { systemClock } from './link/system-clock.ts';
-import type { Member } from './members/member.ts';
+import { type Member, toMember } from './members/member.ts';
 import { chooseMembers, handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
@@ -177,7 +177,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       throw aborted(signal);
     }
     if (signal) cluster.#forgetSignal = whenAborted(signal, () => void cluster.stop());
-    // Reading `self` builds the list of all members, so do it only when somebody reads the log.
     if (cluster.#logger !== silentLogger)
       logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
     setImmediate(() => cluster.#release());
@@ -232,7 +231,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** One member by name, whatever its status; undefined when this node does not know it. */
   member(name: string): Member | undefined {
-    return this.#snapshot.named(this.#require().members(), name);
+    const info = typeof name === 'string' ? this.#require().member(name) : undefined;
+    return info && toMember(info, this.name);
   }
 
   /**

@@ -33,6 +33,11 @@ export class Rejoiner {
     this.seeds = seeds && new SeedWatch(port, seeds, () => this.#onSeedFound());
   }
 
+  /** False while no member has failed. Then onEvent() does not need joins. */
+  get hasFailed(): boolean {
+    return this.#failed.mayHaveSome;
+  }
+
   /** Call this with every event of the engine. */
   onEvent(event: GossipEvent): void {
     if (this.#isStopped) return;

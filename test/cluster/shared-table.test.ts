@@ -3,7 +3,10 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
-import { type SharedArenas, SharedTableReader } from '../../src/cluster/members/shared-table.ts';
+import { RowLog, type SharedArenas } from '../../src/cluster/members/row-log.ts';
+import { RowCache } from '../../src/cluster/members/member-row.ts';
+import { expandChanges } from '../../src/cluster/link/change-log.ts';
+import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
@@ -51,22 +54,27 @@ async function sharedHost(backend: 'js' | 'auto') {
   const transport = new Silence();
   const tuning = { gossipIntervalMs: 0, probeIntervalMs: 0 };
   const { settings, hooks } = resolveOptions({ name: 'a', thread: 'inline', backend, rngSeed: 1, transport, tuning });
-  const sink = { events: () => {}, log: () => {}, error: () => {}, arenas: () => {} };
+  const runs = [];
+  const events = (batch, taken) => {
+    runs.push(...batch);
+    taken();
+  };
+  const sink = { events, log: () => {}, error: () => {}, arenas: () => {} };
   const host = new ClusterHost(settings, hooks, true, sink);
   stop = () => host.stop();
   await host.start(false);
   const out = new Uint8Array(1024);
-  const join = (from: number, to: number): void => {
+  const join = (from: number, to: number, incarnation = 1): void => {
     for (let i = from; i < to; i++) {
       const name = `member-${i}`;
       const addr = Uint8Array.of(10, 0, i >> 8, i & 255);
       const meta = text(name.padEnd(META_BYTES));
-      const alive = { incarnation: 1, node: text(name), addr, port: 7946, meta, vsn: VSN };
+      const alive = { incarnation, node: text(name), addr, port: 7946, meta, vsn: VSN };
       transport.handlers?.packet(SELF, out.slice(0, encodeAlive(out, 0, alive)));
       transport.handlers?.turn();
     }
   };
-  return { host, join };
+  return { host, join, runs };
 }
 
 for (const backend of ['js', 'auto'] as const) {
@@ -140,4 +148,33 @@ it('a reader keeps its last list when the engine changes a large table during ea
     ends.mockRestore();
   }
   expect(reader.read()).toHaveLength(402);
+});
+
+it('events and reads of the table share one object per member, and a change replaces only that one', async () => {
+  const { host, join, runs } = await sharedHost('js');
+  const cache = new RowCache();
+  const reader = new SharedTableReader(host.arenas(), cache);
+  join(0, 10);
+  const events = [];
+  for (const run of runs) expandChanges(run, events, cache);
+  expect(events.map(({ type, member }) => `${type} ${member.name}`).slice(0, 2)).toEqual(['join a', 'join member-0']);
+  const before = reader.read();
+  for (const { member } of events) expect(before).toContain(member);
+  join(3, 4, 2);
+  const changed = reader.find('member-3');
+  expect([changed.incarnation, textOf(changed.meta).trim()]).toEqual([2, 'member-3']);
+  expect(reader.read().filter((member) => !before.includes(member))).toEqual([changed]);
+  // An old event that is delivered late does not take the place of the newer row.
+  for (const run of runs.slice(0, 11)) expandChanges(run, [], cache);
+  expect(reader.find('member-3')).toBe(changed);
+  expect(reader.find('nobody')).toBeUndefined();
+});
+
+it('finding a member after a change copies one row, however many there are', async () => {
+  const { host, join } = await sharedHost('js');
+  join(0, 400);
+  const append = vi.spyOn(RowLog.prototype, 'append');
+  expect(new SharedTableReader(host.arenas()).find('member-399')?.address.port).toBe(7946);
+  expect(append).toHaveBeenCalledTimes(1);
+  append.mockRestore();
 });

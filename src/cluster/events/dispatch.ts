@@ -53,6 +53,7 @@ export class Dispatch {
     const { name } = cluster;
     switch (event.type) {
       case 'done':
+      case 'logged':
       case 'layerFault':
       case 'layerStopped':
         return;

@@ -1,5 +1,4 @@
 import { performance } from 'node:perf_hooks';
-import { MemberList } from '../../driver/member-list.ts';
 import { NodeDriver } from '../../driver/node-driver.ts';
 import { Rejoiner } from '../../driver/rejoiner.ts';
 import type { JoinOutcome, Seeds, SeedWatch } from '../../driver/seed-watch.ts';
@@ -26,7 +25,6 @@ import type { HostCommandName, HostCommands, HostHello, HostSink } from '../link
 import { StallWatch } from '../link/stall-watch.ts';
 import { type ClusterStats, statsOfEngine } from '../link/stats.ts';
 import { systemClock } from '../link/system-clock.ts';
-import type { SharedArenas } from '../members/shared-table.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { acquireKernels } from './acquire-kernels.ts';
 import { advertisedAddress, isSelf, withName } from './advertise.ts';
@@ -37,6 +35,9 @@ import { OperatorWarnings } from './operator-warnings.ts';
 import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
 import { joinFailed } from './targets.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
+import { arenasOf, type SharedArenas } from '../members/row-log.ts';
+import { ChangeLog, type HostEvent } from '../link/change-log.ts';
 
 /** Longest delay of setTimeout. With a longer one it fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -49,7 +50,7 @@ export class ClusterHost {
   readonly #settings: HostSettings;
   readonly #hooks: HostHooks;
   readonly #shared: boolean;
-  readonly #sink: HostSink;
+  readonly #sink: HostSink<HostEvent>;
   readonly #keyring: Keyring;
   readonly #startedMs = performance.now();
   #engine!: GossipEngine;
@@ -66,11 +67,13 @@ export class ClusterHost {
   #rejoiner: Rejoiner | undefined;
   #pool: SerfPool | undefined;
   #arenas: SharedArenas | undefined;
-  #members: MemberList | undefined;
+  #members: SharedTableReader | undefined;
   #operatorWarnings!: OperatorWarnings;
   readonly #outbox: EventOutbox;
   /** Events of the engine in this turn. */
-  #events: GossipEvent[] = [];
+  #events: HostEvent[] = [];
+  /** undefined when the program runs on this thread. */
+  readonly #changes: ChangeLog | undefined;
   #stopped = false;
   /** The error that ended this node. */
   #failure: HearsayError | undefined;
@@ -85,13 +88,14 @@ export class ClusterHost {
     settings: HostSettings,
     hooks: HostHooks,
     shared: boolean,
-    sink: HostSink,
+    sink: HostSink<HostEvent>,
     streamBytesMax = STREAM_BYTES_MAX,
   ) {
     this.#streamBytesMax = streamBytesMax;
     this.#settings = settings;
     this.#hooks = hooks;
     this.#shared = shared;
+    this.#changes = shared ? new ChangeLog() : undefined;
     this.#sink = sink;
     this.#outbox = new EventOutbox((events, taken) => sink.events(events, taken));
     this.#keyring = Keyring.create(settings.keys, settings.keys[0] ?? new Uint8Array(0));
@@ -128,9 +132,10 @@ export class ClusterHost {
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;
+      this.#changes?.attach(kernels);
       this.#jobs.start(backend.name, this.#settings.workerFile);
-      this.#engine = new GossipEngine(config, kernels);
-      this.#members = new MemberList(this.#engine, kernels);
+      this.#engine = new GossipEngine({ ...config, memberLog: this.#changes }, kernels);
+      this.#members = SharedTableReader.of(kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
       this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
       const commands = new CommandRunner({
@@ -195,20 +200,16 @@ export class ClusterHost {
 
   /** The arenas that readers on other threads need. */
   arenas(): SharedArenas {
-    const { table, names, profiles } = this.#kernels;
-    return {
-      table: table.arena,
-      names: names.arena,
-      profiles: profiles.arena,
-      rowsOffset: table.rowsOffset,
-      orderOffset: table.orderOffset,
-      home: table.u32[HEADER.home / 4] as number,
-    };
+    return arenasOf(this.#kernels);
   }
 
   /** All rows, with dead and left members. Returns the same array until something changes. */
   members(): readonly MemberInfo[] {
-    return (this.#members as MemberList).read();
+    return (this.#members as SharedTableReader).read();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#members?.find(name);
   }
 
   /** Runs a command of the Cluster object. */
@@ -282,12 +283,40 @@ export class ClusterHost {
   }
 
   #onEvent(event: GossipEvent): void {
-    if (this.#pool?.takes(event)) return;
+    if (event.type === 'logged') this.#onLogged(this.#changes as ChangeLog);
+    else if (!this.#pool?.takes(event)) this.#onObject(event);
+  }
+
+  /** The member is decoded only when somebody on this thread needs it. */
+  #onLogged(changes: ChangeLog): void {
+    const type = changes.next();
+    const isNeeded =
+      type === 'join'
+        ? this.#pool !== undefined || this.#rejoiner?.hasFailed || this.#operatorWarnings.needsJoin(changes.isLoopback)
+        : type === 'dead' || type === 'leave';
+    if (isNeeded) {
+      const event = { type, member: changes.member() };
+      this.#pool?.takes(event);
+      this.#rejoiner?.onEvent(event);
+      this.#operatorWarnings.isNews(event);
+    }
+    if (changes.isRunFull) this.#endRun();
+  }
+
+  #endRun(): void {
+    const run = this.#changes?.takeRun();
+    if (run) this.#events.push(run);
+  }
+
+  #onObject(event: GossipEvent): void {
     this.#rejoiner?.onEvent(event);
     if (event.type === 'done') this.#commands?.onDone(event);
     else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
       if (this.#operatorWarnings.wouldReport(event.member.name)) void this.#checkConflict(event);
-    } else if (this.#operatorWarnings.isNews(event)) this.#events.push(event);
+    } else if (this.#operatorWarnings.isNews(event)) {
+      this.#endRun();
+      this.#events.push(event);
+    }
   }
 
   async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
@@ -335,6 +364,7 @@ export class ClusterHost {
   #onTurnEnd(): void {
     this.#operatorWarnings.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
     this.#publishArenas();
+    this.#endRun();
     if (this.#events.length === 0) return;
     const events = this.#events;
     this.#events = [];

@@ -1,5 +1,6 @@
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
+import type { HostEvent } from '../link/change-log.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from '../link/link.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { ClusterHost } from './host.ts';
@@ -27,6 +28,10 @@ class InlineLink implements HostLink {
     return this.#host.members();
   }
 
+  member(name: string): MemberInfo | undefined {
+    return this.#host.member(name);
+  }
+
   close(): Promise<void> {
     return Promise.resolve();
   }
@@ -43,7 +48,8 @@ export async function startInline(
   sink: HostSink,
   signal: AbortSignal | undefined,
 ): Promise<HostLink> {
-  const host = new ClusterHost(settings, hooks, false, sink);
+  // A host on this thread makes no runs of changes.
+  const host = new ClusterHost(settings, hooks, false, sink as HostSink<HostEvent>);
   const abort = (): void => void host.stop();
   signal?.addEventListener('abort', abort, { once: true });
   try {

@@ -47,7 +47,7 @@ const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMisma
  * a log.
  */
 export class OperatorWarnings {
-  readonly #sink: HostSink;
+  readonly #sink: Pick<HostSink, 'log'>;
   readonly #settings: HostSettings;
   readonly #self: Address;
   /** When a conflict about each name was reported, oldest first. */
@@ -74,7 +74,7 @@ export class OperatorWarnings {
   faults = 0;
 
   /** `self` is the address that this node tells the others. */
-  constructor(sink: HostSink, settings: HostSettings, self: Address) {
+  constructor(sink: Pick<HostSink, 'log'>, settings: HostSettings, self: Address) {
     this.#self = self;
     this.#sink = sink;
     this.#settings = settings;
@@ -101,6 +101,11 @@ export class OperatorWarnings {
       this.#checkNetwork(event.member.address);
     }
     return true;
+  }
+
+  /** False when isNews() would learn nothing from the join of a member. */
+  needsJoin(isLoopback: boolean): boolean {
+    return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#told.has('HEARSAY_OPEN'));
   }
 
   /** Always returns false: the program cannot correct this. */

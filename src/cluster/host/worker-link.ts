@@ -1,22 +1,16 @@
 import { Worker } from 'node:worker_threads';
 import { workerFileProblem } from '../../pool/worker-file.ts';
-import type { MemberInfo } from '../../protocol/base/types.ts';
+import type { MemberInfo, GossipEvent } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
 import { stopped } from '../link/abort.ts';
-import type {
-  FromWorker,
-  HostCommandName,
-  HostCommands,
-  HostHello,
-  HostLink,
-  HostSink,
-  ToWorker,
-  WireError,
-} from '../link/link.ts';
+import type { FromWorker, HostCommandName, HostCommands, HostHello, HostLink, HostSink, ToWorker, WireError } from '../link/link.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../link/stall-watch.ts';
-import { type SharedArenas, SharedTableReader } from '../members/shared-table.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
 import type { HostSettings } from '../options.ts';
+import { RowCache } from '../members/member-row.ts';
+import type { SharedArenas } from '../members/row-log.ts';
+import { expandChanges, type HostEvent } from '../link/change-log.ts';
 
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;
@@ -37,16 +31,18 @@ export class WorkerLink implements HostLink {
   arenas: SharedArenas;
   readonly #worker: Worker;
   readonly #reader: SharedTableReader;
+  readonly #rows: RowCache;
   readonly #sink: HostSink;
   readonly #pending = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
   #nextId = 1;
   #closing = false;
 
-  private constructor(worker: Worker, hello: HostHello, arenas: SharedArenas, sink: HostSink) {
+  private constructor(worker: Worker, hello: HostHello, arenas: SharedArenas, sink: HostSink, rows: RowCache) {
+    this.#rows = rows;
     this.#worker = worker;
     this.hello = hello;
     this.arenas = arenas;
-    this.#reader = new SharedTableReader(arenas);
+    this.#reader = new SharedTableReader(arenas, rows);
     this.#sink = sink;
   }
 
@@ -63,6 +59,7 @@ export class WorkerLink implements HostLink {
     const problem = workerFileProblem(settings.workerFile);
     if (problem) return Promise.reject(new HearsayError('ERR_WORKER_FILE_MISSING', problem));
     const stallWatch = new SharedArrayBuffer(STALL_WATCH_BYTES);
+    const rows = new RowCache();
     const answers = new Int32Array(stallWatch);
     const worker = new Worker(new URL(settings.workerFile), {
       workerData: { hearsay: 'engine', settings, requireJoin, stallWatch } satisfies WorkerInput,
@@ -83,7 +80,7 @@ export class WorkerLink implements HostLink {
       };
       worker.on('message', (message: FromWorker) => {
         if (message.kind === 'ready') {
-          link = new WorkerLink(worker, message.hello, message.arenas, sink);
+          link = new WorkerLink(worker, message.hello, message.arenas, sink, rows);
           if (settings.unref) worker.unref();
           signal?.removeEventListener('abort', abort);
           resolve(link);
@@ -93,7 +90,7 @@ export class WorkerLink implements HostLink {
         } else if (message.kind === 'ask') {
           if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
         } else if (link) link.#receive(message);
-        else deliverEarly(worker, message, sink);
+        else deliverEarly(worker, message, sink, rows);
       });
       worker.on('error', (cause) => {
         fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread failed: ${cause.message}`, { cause }));
@@ -122,6 +119,10 @@ export class WorkerLink implements HostLink {
     return this.#reader.read();
   }
 
+  member(name: string): MemberInfo | undefined {
+    return this.#reader.find(name);
+  }
+
   async close(): Promise<void> {
     this.#closing = true;
     await terminate(this.#worker);
@@ -142,7 +143,7 @@ export class WorkerLink implements HostLink {
         this.#sink.arenas(message.arenas);
         break;
       default:
-        deliverEarly(this.#worker, message, this.#sink);
+        deliverEarly(this.#worker, message, this.#sink, this.#rows);
     }
   }
 
@@ -189,11 +190,20 @@ function workerEnv(): NodeJS.ProcessEnv {
 }
 
 /** Handles messages that may arrive before the link exists (events of the first join). */
-function deliverEarly(worker: Worker, message: FromWorker, sink: HostSink): void {
+function deliverEarly(worker: Worker, message: FromWorker, sink: HostSink, rows: RowCache): void {
   if (message.kind === 'events')
-    sink.events(message.events, () => worker.postMessage({ kind: 'taken' } satisfies ToWorker));
+    sink.events(expand(message.events, rows), () => worker.postMessage({ kind: 'taken' } satisfies ToWorker));
   else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
   else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
+}
+
+function expand(received: readonly HostEvent[], rows: RowCache): GossipEvent[] {
+  const events: GossipEvent[] = [];
+  for (const event of received) {
+    if (event.type === 'changes') expandChanges(event, events, rows);
+    else events.push(event);
+  }
+  return events;
 }
 
 function revive(error: WireError): Error {

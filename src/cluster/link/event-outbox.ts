@@ -1,6 +1,7 @@
 import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
 import { isMemberEvent, payloadBytes } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
+import { type Changes, expandChanges, type HostEvent, RUN_CHANGES } from './change-log.ts';
 import { MergedEvents } from './merge-events.ts';
 
 /** Most events, and most payload bytes, in one batch. A single event may be larger. */
@@ -57,9 +58,9 @@ interface Handed {
  */
 export class EventOutbox implements ProgramQueue {
   readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };
-  readonly #send: (events: readonly GossipEvent[], taken: () => void) => void;
+  readonly #send: (events: readonly HostEvent[], taken: () => void) => void;
   readonly #limits: EventLimits;
-  readonly #waiting: GossipEvent[] = [];
+  readonly #waiting: HostEvent[] = [];
   /** Events that came later, when too many events about members were waiting. */
   readonly #merged = new MergedEvents();
   /** Waiting events that count against `messages`, and those that the program has not taken yet. */
@@ -70,13 +71,16 @@ export class EventOutbox implements ProgramQueue {
   #untaken = 0;
 
   /** `send` sends a batch, and calls `taken` when all of it was delivered. */
-  constructor(send: (events: readonly GossipEvent[], taken: () => void) => void, limits: EventLimits = EVENT_LIMITS) {
+  constructor(send: (events: readonly HostEvent[], taken: () => void) => void, limits: EventLimits = EVENT_LIMITS) {
     this.#send = send;
     this.#limits = limits;
   }
 
-  push(events: readonly GossipEvent[]): void {
-    for (const event of events) this.#add(event);
+  push(events: readonly HostEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'changes') this.#addRun(event);
+      else this.#add(event);
+    }
     this.#hand();
   }
 
@@ -90,6 +94,18 @@ export class EventOutbox implements ProgramQueue {
     if (!this.#reserved.delete(payload)) return;
     this.#droppable--;
     this.stats.waitingBytes -= payload.length;
+  }
+
+  #addRun(run: Changes): void {
+    if (this.#memberEvents + run.count <= this.#limits.memberEvents && this.#merged.isEmpty) {
+      this.#waiting.push(run);
+      this.#memberEvents += run.count;
+      this.stats.waiting += run.count;
+      return;
+    }
+    const events: GossipEvent[] = [];
+    expandChanges(run, events);
+    for (const event of events) this.#wait(event);
   }
 
   #add(event: GossipEvent): void {
@@ -121,19 +137,28 @@ export class EventOutbox implements ProgramQueue {
     while (this.#untaken < UNTAKEN_MAX) {
       const batch = this.#waiting.length > 0 ? this.#nextBatch() : this.#nextMerged();
       if (batch.length === 0) return;
-      const droppable = batch.reduce((sum, event) => sum + (isMemberEvent(event) ? 0 : 1), 0);
-      const bytes = batch.reduce((sum, event) => sum + payloadBytes(event), 0);
+      const handed = { events: 0, droppable: 0, bytes: 0 };
+      for (const event of batch) {
+        handed.events += event.type === 'changes' ? event.count : 1;
+        if (event.type === 'changes' || isMemberEvent(event)) continue;
+        handed.droppable++;
+        handed.bytes += payloadBytes(event);
+      }
       this.#untaken++;
-      this.#send(batch, () => this.#taken({ events: batch.length, droppable, bytes }));
+      this.#send(batch, () => this.#taken(handed));
     }
   }
 
-  #nextBatch(): GossipEvent[] {
+  #nextBatch(): HostEvent[] {
     let end = 0;
-    for (let bytes = 0; end < this.#waiting.length && end < EVENTS_PER_BATCH && bytes < BATCH_BYTES; end++) {
-      const event = this.#waiting[end] as GossipEvent;
-      bytes += payloadBytes(event);
-      if (isMemberEvent(event)) this.#memberEvents--;
+    for (let bytes = 0, changes = 0; end < this.#waiting.length && end < EVENTS_PER_BATCH; end++) {
+      if (bytes >= BATCH_BYTES || changes >= RUN_CHANGES) break;
+      const event = this.#waiting[end] as HostEvent;
+      if (event.type === 'changes') {
+        changes += event.count;
+        this.#memberEvents -= event.count;
+      } else if (isMemberEvent(event)) this.#memberEvents--;
+      else bytes += payloadBytes(event);
     }
     return this.#waiting.splice(0, end);
   }

@@ -2,7 +2,8 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
 import type { LogLevel } from '../events/logger.ts';
-import type { SharedArenas } from '../members/shared-table.ts';
+import type { SharedArenas } from '../members/row-log.ts';
+import type { HostEvent } from './change-log.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
 import type { RollCall } from './roll-call.ts';
@@ -64,9 +65,9 @@ export interface HostHello {
 }
 
 /** What the host reports without being asked. */
-export interface HostSink {
+export interface HostSink<Event = GossipEvent> {
   /** Call `taken` when the program has got all these events. At most two calls wait for that. */
-  events(events: readonly GossipEvent[], taken: () => void): void;
+  events(events: readonly Event[], taken: () => void): void;
   /**
    * A line for the log. A line with a `code` must reach somebody: without a logger it becomes a warning of
    * the process.
@@ -89,6 +90,7 @@ export interface HostLink {
   /** Runs in the next pass of the event loop. Default: `soon` of the clock. */
   nextPass?(run: () => void): void;
   members(): readonly MemberInfo[];
+  member(name: string): MemberInfo | undefined;
   /** Shared memory with the members; undefined when they are not shared. */
   readonly arenas: SharedArenas | undefined;
   /** Ends the thread or the timers of the link. Call it after the answer to 'stop'. */
@@ -122,7 +124,7 @@ export type FromWorker =
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
   /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
-  | { readonly kind: 'events'; readonly events: readonly GossipEvent[] }
+  | { readonly kind: 'events'; readonly events: readonly HostEvent[] }
   | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
   | {
       readonly kind: 'log';

@@ -1,4 +1,4 @@
-import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { HostEvent } from './change-log.ts';
 import { COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
 import { inPieces, type Turns } from '../../util/turns.ts';
 import type { FromWorker } from './link.ts';
@@ -34,7 +34,7 @@ export class Poster {
       return;
     }
     const moved: ArrayBuffer[] = [];
-    const events: GossipEvent[] = [];
+    const events: HostEvent[] = [];
     for (const event of message.events) {
       if (!hasLongMemory(event)) {
         events.push(event);
@@ -53,6 +53,6 @@ function isLong(message: FromWorker): boolean {
   return message.kind === 'events' && message.events.some(hasLongMemory);
 }
 
-function hasLongMemory(event: GossipEvent): event is Extract<GossipEvent, { payload: Uint8Array }> {
+function hasLongMemory(event: HostEvent): event is Extract<HostEvent, { payload: Uint8Array }> {
   return 'payload' in event && event.payload.buffer.byteLength > COPIED_BYTES_MAX;
 }

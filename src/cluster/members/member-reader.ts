@@ -2,7 +2,8 @@ import { HearsayError } from '../../util/errors.ts';
 import { BOOLEAN, readOptions } from '../../util/options.ts';
 import type { Member } from './member.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
-import { type SharedArenas, SharedTableReader } from './shared-table.ts';
+import type { SharedArenas } from './row-log.ts';
+import { SharedTableReader } from './shared-table.ts';
 
 /**
  * What another thread needs to read the members: shared memory and a name. Pass it as `workerData` or with

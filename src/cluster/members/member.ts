@@ -3,6 +3,7 @@ import type { MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress, socketHost } from '../../util/address.ts';
 import { STATUS, type Status } from '../../wire/constants.ts';
 import { decodeTags, type Tags } from '../../wire/tags.ts';
+import { MemberRow } from './member-row.ts';
 
 export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left';
 
@@ -71,23 +72,30 @@ const INSPECT: PropertyDescriptor & ThisType<Member> = {
   },
 };
 
-/** Converts a row of the engine to a public Member. */
+/** Converts a row of the engine to a public Member. A MemberRow is converted only once. */
 export function toMember(info: MemberInfo, selfName: string): Member {
-  const member = {
-    name: info.name,
-    address: formatAddress(info.address),
-    host: socketHost(info.address.ip),
-    port: info.address.port,
+  if (!(info instanceof MemberRow)) return makeMember(info, selfName, undefined, info.address.port);
+  info.member ??= makeMember(info, selfName, info.ipv4, info.port);
+  return info.member as Member;
+}
+
+function makeMember(info: MemberInfo, selfName: string, ipv4: string | undefined, port: number): Member {
+  const { name, startedMs } = info;
+  const member: Omit<Member, 'tags' | 'startedAt'> & { startedAt?: number } = {
+    name,
+    address: ipv4 === undefined ? formatAddress(info.address) : `${ipv4}:${port}`,
+    host: ipv4 ?? socketHost(info.address.ip),
+    port,
     status: STATUS_TEXT[info.status],
     incarnation: info.incarnation,
-    ...(info.startedMs > 0 && { startedAt: info.startedMs }),
     meta: info.meta,
     stalled: info.stalled,
     extended: info.extended,
     versions: info.vsn,
-    isSelf: info.name === selfName,
+    isSelf: name === selfName,
   };
+  if (startedMs > 0) member.startedAt = startedMs;
   Object.defineProperty(member, 'tags', TAGS);
   Object.defineProperty(member, inspect.custom, INSPECT);
-  return Object.freeze(member as typeof member & Pick<Member, 'tags'>);
+  return Object.freeze(member as Member);
 }

@@ -107,6 +107,13 @@ export interface EngineConfig extends TuningValues {
   readonly sharesProcess: boolean;
   /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
   readonly beats: HeartbeatKeeper | undefined;
+  /** Takes the events about members in place of objects. The engine emits 'logged' for each. Default none. */
+  readonly memberLog?: MemberLog | undefined;
+}
+
+export interface MemberLog {
+  /** Copies the row in this slot of the member table, as it is now. */
+  append(type: MemberEventName, slot: number): void;
 }
 
 /**
@@ -194,6 +201,7 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     pingPayload: config.pingPayload,
     sharesProcess: config.sharesProcess,
     beats: config.beats,
+    memberLog: config.memberLog,
     compression: config.compression,
     verifyOutgoing: config.verifyOutgoing,
     retransmitMult: config.retransmitMult,

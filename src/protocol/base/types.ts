@@ -31,6 +31,8 @@ export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
   | MemberEvent
+  /** Stands for the next event in `config.memberLog`. */
+  | { readonly type: 'logged' }
   | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
   | {
       readonly type: 'message';

@@ -4,6 +4,8 @@ import { MEMBER_EVENTS, type MemberEventName } from '../base/types.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 
+const LOGGED = { type: 'logged' } as const;
+
 /**
  * Reports changes of members: to the driver, the layers, the statistics and the memory of recent updates.
  * `isOneOfMany` says that more changes follow than that memory holds.
@@ -72,9 +74,11 @@ export class MemberEvents {
 
   /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
   #emit(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
-    const { emit, noteMemberChange, members } = this.#context;
+    const { config, emit, members, noteMemberChange } = this.#context;
     noteMemberChange(slot, type);
-    if (isWanted) emit({ type, member: members.info(slot) });
+    if (!isWanted) return;
+    config.memberLog?.append(type, slot);
+    emit(config.memberLog ? LOGGED : { type, member: members.info(slot) });
   }
 
   /** Emits an event that others may ask about later. `more` is the change in the number of living members. */

@@ -4,7 +4,7 @@ import { ATTACH } from '../../cluster/link/attachment.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from '../../cluster/link/link.ts';
 import { type ClusterStats, statsOfEngine } from '../../cluster/link/stats.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
-import { MemberList } from '../../driver/member-list.ts';
+import type { SharedTableReader } from '../../cluster/members/shared-table.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
@@ -42,7 +42,7 @@ export class SimLink implements HostLink {
   readonly arenas = undefined;
   readonly #node: SimNode;
   readonly #engine: GossipEngine;
-  readonly #members: MemberList;
+  readonly #members: SharedTableReader;
   readonly #surroundings: Surroundings;
   readonly #sink: HostSink;
   readonly #commands: CommandRunner;
@@ -54,7 +54,7 @@ export class SimLink implements HostLink {
     this.hello = { name: node.name, backend: node.backend, packets: 'custom', joined: 0 };
     this.#node = node;
     this.#engine = node.engine;
-    this.#members = new MemberList(node.engine, node.kernels);
+    this.#members = node.table;
     this.#surroundings = surroundings;
     this.#sink = sink;
     this.#commands = new CommandRunner({
@@ -97,6 +97,10 @@ export class SimLink implements HostLink {
 
   members(): readonly MemberInfo[] {
     return this.#members.read();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#members.find(name);
   }
 
   /** A call to this member itself takes time too. Otherwise a loop of such calls would stop virtual time. */

@@ -1,5 +1,4 @@
 import { MapDriver } from '../../driver/map-driver.ts';
-import { MemberList } from '../../driver/member-list.ts';
 import type { MapMail } from '../../layers/maps.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
@@ -14,14 +13,13 @@ export class SimMaps {
   readonly #clock: Clock;
 
   constructor(node: SimNode, seed: number, { clock, turn }: Surroundings) {
-    const { engine } = node;
-    const members = new MemberList(engine, node.kernels);
+    const { engine, table } = node;
     this.#clock = clock;
     this.driver = new MapDriver({
       node: node.name,
       seed,
       clock,
-      members: () => members.read(),
+      members: () => table.read(),
       announce: () =>
         turn((nowMs) => {
           engine.setReplicates(nowMs, true);

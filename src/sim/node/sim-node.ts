@@ -2,6 +2,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { HostHello } from '../../cluster/link/link.ts';
 import type { ClusterStats } from '../../cluster/link/stats.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
+import { SharedTableReader } from '../../cluster/members/shared-table.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
@@ -70,6 +71,7 @@ export class SimNode {
   readonly #history: number;
   readonly #make: () => Body;
   #bornMs = 0;
+  #members: SharedTableReader | undefined;
   // Parts of the present life. They are plain fields, because every packet of a simulation reads them.
   driver!: NodeDriver;
   engine!: GossipEngine;
@@ -101,7 +103,14 @@ export class SimNode {
     this.pausedUntilMs = 0;
     this.events = [];
     this.maps = undefined;
+    this.#members = undefined;
     this.traffic = noTraffic();
+  }
+
+  /** The member table of the present life, for its program. */
+  get table(): SharedTableReader {
+    this.#members ??= SharedTableReader.of(this.kernels);
+    return this.#members;
   }
 
   /** Ends the present life. */
