@@ -1,8 +1,7 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
- * influence the next. First comes what a user's program gets ("program"), then the comparisons of the engine with
- * alternatives ("versus/..."), then the kernels one by
- * one.
+ * influence the next. First comes what a user's program gets ("program"), then the comparisons of the engine
+ * with alternatives ("versus/..."), then the kernels one by one.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
@@ -18,8 +17,8 @@ import { parseArgs } from 'node:util';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
-import { environment, insertBetweenMarkers, report, setting } from './report.ts';
 import { measurePrograms } from './program/measure.ts';
+import { environment, insertBetweenMarkers, report, setting } from './report.ts';
 import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
@@ -61,7 +60,8 @@ async function runAll(): Promise<void> {
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
   const hasProgram = 'program'.includes(values.filter) && !smoke && process.platform === 'linux';
-  if (chosen.length + versus.length === 0 && !hasProgram) throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
+  if (chosen.length + versus.length === 0 && !hasProgram)
+    throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
   const where = environment(`make bench${values.filter === '' ? '' : ` BENCH=${values.filter}`}`);
   const program = hasProgram ? await measurePrograms(Number(values.rounds)) : '';
   const compared = versus.length === 0 ? undefined : compare(versus);

@@ -16,8 +16,6 @@ const HEADS: Record<ContenderName, string> = {
   floor: 'floor',
 };
 
-const README_CASES = ['node-news', 'node-news-1000', 'maps-1000'];
-
 /** Columns without any number are left out. */
 export function versusReport(results: readonly VersusResult[]): string {
   const columns = CONTENDERS.filter((name) => results.some(({ timings }) => timings[name]));
@@ -40,7 +38,6 @@ export function versusReport(results: readonly VersusResult[]): string {
   }
   return lines.join('\n');
 }
-
 
 /** Median of the rounds' ratios of `slow` to `fast`; undefined when one of them was not measured. */
 export function ratio(result: VersusResult, fast: ContenderName, slow: ContenderName): number | undefined {

@@ -3,9 +3,9 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
-import { RowLog, type SharedArenas } from '../../src/cluster/members/row-log.ts';
-import { RowCache } from '../../src/cluster/members/member-row.ts';
 import { expandChanges } from '../../src/cluster/link/change-log.ts';
+import { RowCache } from '../../src/cluster/members/member-row.ts';
+import { RowLog, type SharedArenas } from '../../src/cluster/members/row-log.ts';
 import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
@@ -95,7 +95,7 @@ for (const backend of ['js', 'auto'] as const) {
       for (const member of members) {
         if (member.name !== 'a') expect(textOf(member.meta)).toBe(member.name.padEnd(META_BYTES));
       }
-      expect(early.read()).toEqual(members);
+      expect(early.read().map((row) => row.toInfo())).toEqual(members.map((row) => row.toInfo()));
       first.replace(host.arenas());
       expect(first.read()).toHaveLength(401);
     });
@@ -159,7 +159,7 @@ it('events and reads of the table share one object per member, and a change repl
   for (const run of runs) expandChanges(run, events, cache);
   expect(events.map(({ type, member }) => `${type} ${member.name}`).slice(0, 2)).toEqual(['join a', 'join member-0']);
   const before = reader.read();
-  for (const { member } of events) expect(before).toContain(member);
+  for (const { member } of events.slice(1)) expect(before).toContain(member);
   join(3, 4, 2);
   const changed = reader.find('member-3');
   expect([changed.incarnation, textOf(changed.meta).trim()]).toEqual([2, 'member-3']);

@@ -20,11 +20,14 @@ import { Keyring } from '../../wire/keyring.ts';
 import { REFUSED, SerfPool } from '../features/serf-pool.ts';
 import { loadLayers } from '../input/layer-modules.ts';
 import { stopped } from '../link/abort.ts';
+import { ChangeLog, type HostEvent } from '../link/change-log.ts';
 import { EventOutbox } from '../link/event-outbox.ts';
 import type { HostCommandName, HostCommands, HostHello, HostSink } from '../link/link.ts';
 import { StallWatch } from '../link/stall-watch.ts';
 import { type ClusterStats, statsOfEngine } from '../link/stats.ts';
 import { systemClock } from '../link/system-clock.ts';
+import { arenasOf, type SharedArenas } from '../members/row-log.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { acquireKernels } from './acquire-kernels.ts';
 import { advertisedAddress, isSelf, withName } from './advertise.ts';
@@ -35,9 +38,6 @@ import { OperatorWarnings } from './operator-warnings.ts';
 import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
 import { joinFailed } from './targets.ts';
-import { SharedTableReader } from '../members/shared-table.ts';
-import { arenasOf, type SharedArenas } from '../members/row-log.ts';
-import { ChangeLog, type HostEvent } from '../link/change-log.ts';
 
 /** Longest delay of setTimeout. With a longer one it fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;

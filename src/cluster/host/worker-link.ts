@@ -1,16 +1,25 @@
 import { Worker } from 'node:worker_threads';
 import { workerFileProblem } from '../../pool/worker-file.ts';
-import type { MemberInfo, GossipEvent } from '../../protocol/base/types.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
 import { stopped } from '../link/abort.ts';
-import type { FromWorker, HostCommandName, HostCommands, HostHello, HostLink, HostSink, ToWorker, WireError } from '../link/link.ts';
+import { expandChanges, type HostEvent } from '../link/change-log.ts';
+import type {
+  FromWorker,
+  HostCommandName,
+  HostCommands,
+  HostHello,
+  HostLink,
+  HostSink,
+  ToWorker,
+  WireError,
+} from '../link/link.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../link/stall-watch.ts';
-import { SharedTableReader } from '../members/shared-table.ts';
-import type { HostSettings } from '../options.ts';
 import { RowCache } from '../members/member-row.ts';
 import type { SharedArenas } from '../members/row-log.ts';
-import { expandChanges, type HostEvent } from '../link/change-log.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
+import type { HostSettings } from '../options.ts';
 
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;

@@ -1,6 +1,6 @@
-import type { HostEvent } from './change-log.ts';
 import { COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
 import { inPieces, type Turns } from '../../util/turns.ts';
+import type { HostEvent } from './change-log.ts';
 import type { FromWorker } from './link.ts';
 
 /**

@@ -142,7 +142,20 @@ export class MemberRow implements MemberInfo {
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
     const { statusSinceMs, startedMs } = this;
-    return { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn, statusSinceMs, startedMs };
+    return {
+      name,
+      address,
+      meta,
+      incarnation,
+      status,
+      stalled,
+      extended,
+      replicates,
+      unpacks,
+      vsn,
+      statusSinceMs,
+      startedMs,
+    };
   }
 
   get #metaAt(): number {

@@ -98,7 +98,8 @@ export class RowLog {
   /** For the engine's own thread: continues with the present arenas. Returns true when they are new. */
   follow(kernels: EngineKernels): boolean {
     const { table, names, profiles } = this.arenas;
-    if (kernels.table.arena === table && kernels.names.arena === names && kernels.profiles.arena === profiles) return false;
+    if (kernels.table.arena === table && kernels.names.arena === names && kernels.profiles.arena === profiles)
+      return false;
     this.replace(arenasOf(kernels));
     return true;
   }

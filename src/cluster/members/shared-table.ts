@@ -76,7 +76,10 @@ export class SharedTableReader {
   find(name: string): MemberInfo | undefined {
     this.#follow();
     const log = this.#log;
-    this.#index ??= { names: new JsInterner(log.arenas.names), slotOf: memberTableSections(log.arenas.table).slotOfOffset / 4 };
+    this.#index ??= {
+      names: new JsInterner(log.arenas.names),
+      slotOf: memberTableSections(log.arenas.table).slotOfOffset / 4,
+    };
     const bytes = bytesOf(name);
     // A name that is not valid UTF-8 has other bytes in the table.
     for (let attempt = name.includes('\ufffd') ? ATTEMPTS_MAX : 0; attempt < ATTEMPTS_MAX; attempt++) {

@@ -1,8 +1,8 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { HostHello } from '../../cluster/link/link.ts';
 import type { ClusterStats } from '../../cluster/link/stats.ts';
-import type { MapDriver } from '../../driver/map-driver.ts';
 import { SharedTableReader } from '../../cluster/members/shared-table.ts';
+import type { MapDriver } from '../../driver/map-driver.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
 import type { Rejoiner } from '../../driver/rejoiner.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';

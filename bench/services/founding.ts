@@ -1,0 +1,46 @@
+// The founding scenario in hearsay/sim: members in three zones, one instance each, all register at once.
+//
+//   make founding ARGS="--members 1000"
+import { parseArgs } from 'node:util';
+import { Simulation } from 'hearsay/sim';
+
+const ZONES = ['rome', 'oslo', 'lima'];
+const STEP_MS = 50;
+const LIMIT_MS = 60_000;
+
+const { values } = parseArgs({ options: { members: { type: 'string', default: '1000' } } });
+const count = Number(values.members);
+const sim = new Simulation({ seed: 1, profile: 'fast', history: 0 });
+for (let i = 0; i < count; i++) sim.addNode(`n${i}`, { zone: ZONES[i % ZONES.length] as string });
+sim.acquaint();
+sim.run(3000);
+const names = [...sim.nodes.keys()];
+const registries = new Map(names.map((name) => [name, sim.cluster(name).registry()]));
+type Registry = NonNullable<ReturnType<typeof registries.get>>;
+
+/** Virtual time until the condition holds at every member, ms. */
+async function everywhere(holds: (registry: Registry) => boolean): Promise<number> {
+  const fromMs = sim.nowMs;
+  // Members are checked in order up to the first that lags, because making a list costs more than a step.
+  for (const registry of registries.values()) {
+    while (!holds(registry)) {
+      if (sim.nowMs - fromMs > LIMIT_MS) throw new Error(`no agreement within ${LIMIT_MS} ms`);
+      await sim.runAsync(STEP_MS);
+    }
+  }
+  return sim.nowMs - fromMs;
+}
+
+await Promise.all([...registries.values()].map((registry) => registry.register({ name: 'web', port: 8080 })));
+const allMs = await everywhere((registry) => registry.instances('web').length === count);
+const seconds = Math.round(process.uptime());
+const gigabytes = (process.resourceUsage().maxRSS / 2 ** 20).toFixed(1);
+console.log(`${count} members list all instances after ${allMs} ms of virtual time (${seconds} s and ${gigabytes} GB)`);
+
+await sim.runAsync(2000);
+const [crashed = '', other = ''] = names.slice(-2);
+registries.delete(crashed);
+sim.crash(crashed);
+console.log(`a crashed instance is gone after ${await everywhere((all) => all.instances('web').length < count)} ms`);
+await registries.get(other)?.register({ name: 'new', port: 8081 });
+console.log(`a new instance is listed after ${await everywhere((all) => all.instances('new').length === 1)} ms`);
