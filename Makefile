@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -80,6 +80,9 @@ test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, 
 
 bench: build ## Compare with memberlist and plain JavaScript, measure the kernels (BENCH=name picks)
 	@node bench/main.mjs $(ARGS)
+
+calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/shards.md)
+	@node --import ./test/helpers/typescript.mjs bench/calls/main.ts $(ARGS)
 
 papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more (PAPER=name picks)
 	@node bench/papers/main.mjs $(ARGS)

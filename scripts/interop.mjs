@@ -6,7 +6,7 @@
 //
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul, bursts, ecosystem, adapters
+//                                           consul, bursts, postgres, ecosystem, adapters
 //     --write         installs, dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -43,6 +43,7 @@ const SUITES = [
   'dashboard',
   'dns',
   'consul',
+  'postgres',
   'ecosystem',
   'adapters',
 ];
@@ -76,6 +77,8 @@ const dns = wants('dns') && !options.baseline ? findDnsPrograms() : '';
 const tools =
   (wants('tools') || wants('installs')) && !options.baseline ? installPackages('tools', ['tools', 'installs']) : '';
 const uws = (wants('uws') || wants('dashboard')) && !options.baseline ? installUws() : '';
+const hasPostgres = wants('postgres') && !options.baseline && findProgram('postgres', 'pg_ctlcluster', 'postgresql');
+const postgres = hasPostgres ? installPackages('postgres', ['postgres']) : '';
 const kubernetes = wants('deploy') && !options.baseline && canContain() ? installValidator() : '';
 const chromium = wants('dashboard') && !options.baseline ? findProgram('dashboard', 'chromium') : '';
 /** The command that runs another in a network namespace with only loopback. Empty when there can be none. */
@@ -383,6 +386,7 @@ function runSuites() {
     dashboard: chromium,
     dns,
     consul: consulGo && consulNpm,
+    postgres,
     ecosystem: haproxy,
     adapters,
   };
@@ -405,6 +409,7 @@ function runSuites() {
       INTEROP_CONSUL_GO: consulGo,
       INTEROP_CONSUL_NPM: consulNpm,
       INTEROP_CONSUL_PROMETHEUS: discovery,
+      INTEROP_POSTGRES: postgres,
       INTEROP_HASHICORP: hashicorp,
       INTEROP_HAPROXY: haproxy,
       INTEROP_ADAPTERS: adapters,
