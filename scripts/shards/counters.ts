@@ -7,7 +7,7 @@ import type { Cluster, HearsayError, Shards } from 'hearsay';
 export const QUORUM = 3;
 /** Each key has one client, which makes one call at a time. So it knows what each answer must be. */
 const KEYS = 64;
-const PAUSE_MS = 25;
+const PAUSE_MS = 50;
 const LARGE_STATE_BYTES = 16 * 1024 * 1024;
 
 /** A line of the ledger: a host has begun or ended to own a shard. */

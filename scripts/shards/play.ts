@@ -67,7 +67,7 @@ export async function playShards(fleet: Fleet, { ledger, hasLargeState, say }: P
 
   writeFileSync(ledger, '');
   await fleet.start(CLIENT);
-  for (const name of HOSTS) await start(name);
+  await Promise.all(HOSTS.map(start));
   await client('settled', HOSTS.length);
   const hash = hasLargeState && (await client('hashLargeState'));
   await client('startLoad');

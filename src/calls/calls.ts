@@ -95,8 +95,8 @@ export class Calls {
       this.#queuedBytes -= cost;
       done(outcome);
     });
-    // A queue that is full of calls must not stop a handoff.
-    const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service !== SERVICE.shardControl;
+    // A queue that is full of calls must not stop a handoff or a probe.
+    const isFull = this.#queuedBytes > REQUEST_QUEUE_BYTES && service < SERVICE.shardControl;
     const why = this.#ending ?? (isFull ? 'too many requests wait' : this.#route(to, request));
     if (why !== undefined) this.#host.clock.soon(() => request.fail(why));
     return request;
@@ -122,9 +122,15 @@ export class Calls {
 
   /** A member is dead or has left. Replies of one that has left may still be on their way. */
   onGone(member: string, hasLeft: boolean): void {
-    const link = this.#current.get(member);
-    if (link?.isOpen && hasLeft) link.retire('it has left');
-    else if (link) this.#close(link, hasLeft ? 'it has left' : 'it was declared dead');
+    for (const link of [...this.#channels.values()].filter((one) => one.member === member)) {
+      if (!hasLeft) this.#close(link, 'it was declared dead');
+      else if (link instanceof Outbound) link.retire('it has left');
+    }
+  }
+
+  /** Later requests to this member get a new link. Those that are sent keep waiting on the old one. */
+  replaceLink(member: string): void {
+    this.#current.get(member)?.retire('the link does not move');
   }
 
   /** Resolves when no message or request waits in a queue, or after `limitMs`. */

@@ -32,13 +32,15 @@ export abstract class Channel {
    * grants no credit.
    */
   protected write(commands: LinkCommand[], wantsReceipt: boolean, isBehind = false): void {
-    while (this.#canWrite || (this.#creditBytes >= CREDIT_BYTES && !isBehind)) {
+    const isCreditDue = this.#creditBytes >= CREDIT_BYTES && !isBehind;
+    if (!this.#canWrite && !isCreditDue && !wantsReceipt) return;
+    do {
       const data = this.writer.take(Math.min(this.windowBytes, RECORD_DATA_BYTES));
       const credit = isBehind ? 0 : this.#creditBytes;
       this.windowBytes -= data.length;
       this.#creditBytes -= credit;
       commands.push({ kind: 'write', id: this.id, data, credit, wantsReceipt: wantsReceipt && !this.#canWrite });
-    }
+    } while (this.#canWrite);
   }
 
   get #canWrite(): boolean {

@@ -115,6 +115,12 @@ export class Outbound extends Channel {
       return true;
     }
     const { service, body } = request;
+    if (service === SERVICE.probes) {
+      messages.push(lane.waiting.shift() as Request);
+      // It takes no id, but it has left the queue.
+      request.onCancel = undefined;
+      return true;
+    }
     const isMessage = service === SERVICE.messages;
     // A receipt confirms whole messages, so a message starts only when all of it fits into the window.
     const room = this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length : 0);

@@ -2,20 +2,27 @@ import { hashOf } from '../util/rendezvous.ts';
 import type { Context } from './context.ts';
 import { type Copies, Copy, RETRY_MS } from './copies.ts';
 import { STAGE, type View } from './hosts.ts';
+import { QUORUM_LEASE_MS } from './lease.ts';
 import { compareEpochs, type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
 
 /**
  * The hosts must be unchanged for this long before a claim, ms. Hosts that start together then meet first.
  */
 export const STABLE_MS = 1000;
+/** With a quorum, the lease of a host that was declared dead must also have run out. */
+export const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
 /** A claim that has met an obstacle is repeated after a random time in this range, ms. */
 const BACKOFF_MIN_MS = 100;
 const BACKOFF_SPREAD_MS = 200;
+/** A timer may fire a little early. */
+const TIMER_SLACK_MS = 2;
 /** The low digits of a generation come from its claimant, so the sides of a partition use different ones. */
 const GENERATION_STEP = 65_536;
 
 /** What claims need from their host. */
 export interface ClaimPort {
+  /** How long the hosts must be unchanged, ms. */
+  readonly stableMs: number;
   hasQuorum(): boolean;
   /** True when this member has had the chance to hear of all hosts. */
   isInformed(): boolean;
@@ -52,7 +59,7 @@ export class Claims {
     if (this.#isRunning) return Number.POSITIVE_INFINITY;
     const { view, changedMs } = this.#context.hosts;
     const retryMs = this.#retry?.view === view ? this.#retry.atMs : 0;
-    return Math.max(changedMs + STABLE_MS, this.#copies.claimAfterMs, retryMs);
+    return Math.max(changedMs + this.#port.stableMs, this.#copies.claimAfterMs, retryMs);
   }
 
   /** The copies in doubt, and the shards that this host should have and lacks. */
@@ -78,8 +85,12 @@ export class Claims {
     this.#retry = { view, atMs: clock.now() + (isDecided ? RETRY_MS : BACKOFF_MIN_MS + prng.below(BACKOFF_SPREAD_MS)) };
   }
 
-  /** Answers the survey of another host. */
-  report({ digest, ids, generation }: Survey): SurveyReply {
+  /**
+   * Answers the survey of another host. It waits until its own list is stable, because it may have renewed
+   * the lease of a host for longer than the claimant has.
+   */
+  async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
+    if (this.#unstableMs > 0) await this.#context.pause(this.#unstableMs + TIMER_SLACK_MS);
     const copies = this.#copies;
     copies.generation = Math.max(copies.generation, generation);
     const findings = ids.flatMap((id): Finding[] => {
@@ -89,7 +100,12 @@ export class Claims {
       return found.version > 0 || found.isClaiming ? [found] : [];
     });
     const hosts = this.#context.hosts.differingFrom(digest);
-    return { isReady: this.#isReady, generation: copies.generation, hosts, findings };
+    return { isReady: this.#isReady, isStable: this.#unstableMs <= 0, generation: copies.generation, hosts, findings };
+  }
+
+  /** How long the hosts must still stay unchanged, ms. */
+  get #unstableMs(): number {
+    return Math.ceil(this.#context.hosts.changedMs + this.#port.stableMs - this.#context.clock.now());
   }
 
   /** Resolves with false when the claim should be repeated soon. */
@@ -134,11 +150,11 @@ export class Claims {
     const ask = async (name: string): Promise<void> => {
       const reply = await context.control(name, survey, isSurveyReply);
       if (!('record' in reply) || !reply.fields) return;
-      const { isReady, hosts: named, findings } = reply.fields;
+      const { isReady, isStable, hosts: named, findings } = reply.fields;
       this.#copies.generation = Math.max(this.#copies.generation, reply.fields.generation);
       hosts.learnAll(named);
       // A host that it knows and we do not may have any shard.
-      if (named.some((host) => !view.host(host.name))) return;
+      if (!isStable || named.some((host) => !view.host(host.name))) return;
       this.#isReady ||= isReady;
       round.set(name, findings);
     };

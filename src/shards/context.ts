@@ -11,7 +11,7 @@ import type { ShardCounters } from './types.ts';
 /** A control message that is not written within this time is given up, ms. */
 const UNSENT_MS = 3000;
 /** Longest wait for the reply to a survey or a status request, ms. */
-const POLL_MS = 2000;
+const POLL_MS = 2500;
 /** Least time between two warnings of one kind, ms. The counters have all cases. */
 const WARNING_PAUSE_MS = 10_000;
 

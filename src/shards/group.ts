@@ -3,7 +3,7 @@ import { Caller } from './caller.ts';
 import { Context } from './context.ts';
 import { encodeReply, parseCall, parseControl } from './messages.ts';
 import type { ShardsPort } from './port.ts';
-import { type HostSettings, ShardHost } from './shard-host.ts';
+import { type HostSettings, ShardHost, type SharedByHosts } from './shard-host.ts';
 import { surveyStatus } from './status.ts';
 import type { ShardStats } from './types.ts';
 
@@ -16,12 +16,12 @@ export class Group {
   readonly context: Context;
   readonly caller: Caller;
   host: ShardHost | undefined;
-  readonly #isInformed: () => boolean;
+  readonly #shared: SharedByHosts;
 
-  constructor(name: string, port: ShardsPort, isInformed: () => boolean) {
+  constructor(name: string, port: ShardsPort, shared: SharedByHosts) {
     this.context = new Context(name, port);
     this.caller = new Caller(this.context);
-    this.#isInformed = isInformed;
+    this.#shared = shared;
   }
 
   get stats(): ShardStats {
@@ -33,7 +33,7 @@ export class Group {
   }
 
   becomeHost(settings: HostSettings): void {
-    this.host = new ShardHost(this.context, settings, this.#isInformed);
+    this.host = new ShardHost(this.context, settings, this.#shared);
   }
 
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {

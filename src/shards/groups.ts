@@ -2,6 +2,7 @@ import { type Handler, SERVICE } from '../calls/request.ts';
 import { callerRecord } from './context.ts';
 import { Group } from './group.ts';
 import { recordOf } from './hosts.ts';
+import { Contacts } from './lease.ts';
 import { encodeReply, jsonOf, nameOf } from './messages.ts';
 import type { ShardsPort } from './port.ts';
 import { surveyStatus } from './status.ts';
@@ -27,11 +28,13 @@ export function absentHandler(service: number, life: number): Handler | undefine
 export class Groups {
   readonly all = new Map<string, Group>();
   readonly #port: ShardsPort;
+  readonly #contacts: Contacts;
   #isSynced = false;
   #sync: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
 
   constructor(port: ShardsPort) {
     this.#port = port;
+    this.#contacts = new Contacts(port);
     port.map.onRecord((member, name, record) => learn(this.all.get(name), member, record));
     this.#isInformed();
   }
@@ -48,6 +51,7 @@ export class Groups {
   }
 
   onMemberChange(member: string): void {
+    this.#contacts.onMemberChange(member);
     for (const { context } of this.all.values()) context.hosts.onMemberChange(member);
   }
 
@@ -75,7 +79,7 @@ export class Groups {
   }
 
   #create(name: string): Group {
-    const group = new Group(name, this.#port, () => this.#isInformed());
+    const group = new Group(name, this.#port, { contacts: this.#contacts, isInformed: () => this.#isInformed() });
     for (const [member, key, record] of this.#port.map.entries()) if (key === name) learn(group, member, record);
     return group;
   }

@@ -105,32 +105,30 @@ export class View {
 
 /** The records that a member has heard for one name. */
 export class HostList {
-  /** When the view last changed. */
-  changedMs: number;
   onChange: (() => void) | undefined;
   readonly #name: string;
   readonly #port: ShardsPort;
   readonly #records = new Map<string, HostRecord>();
   #view = new View([]);
-  #aliveCount = 0;
+  #changedMs: number;
   #isStale = false;
 
   constructor(name: string, port: ShardsPort) {
     this.#name = name;
     this.#port = port;
-    this.changedMs = port.clock.now();
+    this.#changedMs = port.clock.now();
+  }
+
+  /** When the view last changed. */
+  get changedMs(): number {
+    if (this.#isStale) this.#refresh();
+    return this.#changedMs;
   }
 
   /** The same object until the hosts change. */
   get view(): View {
     if (this.#isStale) this.#refresh();
     return this.#view;
-  }
-
-  /** Hosts that take part and are not suspected. */
-  get aliveCount(): number {
-    if (this.#isStale) this.#refresh();
-    return this.#aliveCount;
   }
 
   /** `isFirstHand`: the running process has just sent it, so it wins even if its clock went back. */
@@ -176,21 +174,18 @@ export class HostList {
   #refresh(): void {
     const port = this.#port;
     const living: Host[] = [];
-    const suspects = new Set<string>();
     for (const [name, record] of this.#records) {
-      const member = name === port.node ? { isSuspect: false, life: port.life } : port.member(name);
+      const member = name === port.node ? { life: port.life } : port.member(name);
       // A record outlives its member as long as the map keeps it, because the member may come back.
       if (!member && !port.map.read(name, this.#name)) this.#records.delete(name);
       if (!member || record.stage === STAGE.caller || record.life < (member.life ?? 0)) continue;
       living.push({ name, ...record });
-      if (member.isSuspect) suspects.add(name);
     }
     const view = new View(living);
     if (view.digest !== this.#view.digest) {
       this.#view = view;
-      this.changedMs = port.clock.now();
+      this.#changedMs = port.clock.now();
     }
-    this.#aliveCount = view.hosts.filter(({ name }) => !suspects.has(name)).length;
     this.#isStale = false;
   }
 }

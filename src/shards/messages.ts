@@ -64,6 +64,8 @@ export interface Finding {
 
 export interface SurveyReply {
   readonly isReady: boolean;
+  /** Its list of hosts has not changed for as long as a claim requires. */
+  readonly isStable: boolean;
   readonly generation: number;
   /** Empty when the digest of the survey is its own. */
   readonly hosts: readonly Host[];
@@ -176,8 +178,14 @@ function isControl(fields: Fields): fields is Fields & Control {
 }
 
 export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {
-  const { isReady, generation, hosts, findings } = fields;
-  return isFlag(isReady) && isCounter(generation) && isListOf(hosts, isHost) && isListOf(findings, isFinding);
+  const { isReady, isStable, generation, hosts, findings } = fields;
+  return (
+    isFlag(isReady) &&
+    isFlag(isStable) &&
+    isCounter(generation) &&
+    isListOf(hosts, isHost) &&
+    isListOf(findings, isFinding)
+  );
 }
 
 export function isOfferReply(fields: Fields): fields is Fields & OfferReply {

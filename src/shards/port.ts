@@ -27,7 +27,7 @@ export interface ShardsPort {
   /** When this process started. It tells the processes of one name apart. */
   readonly life: number;
   readonly clock: Clock;
-  readonly calls: Pick<Calls, 'request'>;
+  readonly calls: Pick<Calls, 'request' | 'replaceLink'>;
   readonly map: HostMap;
   member(name: string): LivingMember | undefined;
   warn(code: WarningCode, fields: object, message: string): void;

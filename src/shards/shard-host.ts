@@ -1,8 +1,9 @@
-import { Claims } from './claims.ts';
+import { Claims, LEASED_STABLE_MS, STABLE_MS } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
 import { Handoffs } from './handoff.ts';
 import { type HostRecord, SINGLETON, STAGE, shardOfKey } from './hosts.ts';
+import { type Contacts, Lease } from './lease.ts';
 import { type Control, encodeResult, RESULT, type StatusReply } from './messages.ts';
 import type { Drained, ShardCall } from './types.ts';
 
@@ -18,6 +19,12 @@ export interface HostSettings {
   readonly callbacks: Callbacks;
 }
 
+/** What the hosts of all names on one member share. */
+export interface SharedByHosts {
+  readonly contacts: Contacts;
+  isInformed(): boolean;
+}
+
 /** One member as a host of one name. After each change it compares what it has with what it should have. */
 export class ShardHost {
   readonly copies: Copies;
@@ -25,6 +32,7 @@ export class ShardHost {
   readonly #quorum: number;
   readonly #handoffs: Handoffs;
   readonly #claims: Claims;
+  readonly #lease: Lease;
   readonly #running = { handoffs: 0, openings: 0 };
   #isPlanned = false;
   #cancelTimer: (() => void) | undefined;
@@ -35,14 +43,19 @@ export class ShardHost {
   /** The time for draining is over. */
   #isOverdue = false;
 
-  constructor(context: Context, { count, quorum, callbacks }: HostSettings, isInformed: () => boolean) {
+  constructor(context: Context, { count, quorum, callbacks }: HostSettings, { contacts, isInformed }: SharedByHosts) {
     const { clock, hosts, port } = context;
-    const hasQuorum = (): boolean => this.hasQuorum;
+    const hasQuorum = (): boolean => this.#mayServe;
     this.#context = context;
     this.#quorum = quorum;
     this.copies = new Copies(context, callbacks, () => this.#wake());
     this.#handoffs = new Handoffs(context, this.copies, hasQuorum);
-    this.#claims = new Claims(context, this.copies, { hasQuorum, isInformed });
+    this.#claims = new Claims(context, this.copies, {
+      hasQuorum,
+      isInformed,
+      stableMs: quorum > 1 ? LEASED_STABLE_MS : STABLE_MS,
+    });
+    this.#lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
     hosts.onChange = () => this.#wake();
     // A host whose clock is behind must not pass for older than the hosts that it knows.
     const since = Math.max(clock.wallMs(), (hosts.view.all.at(-1)?.since ?? 0) + 1);
@@ -54,16 +67,20 @@ export class ShardHost {
   }
 
   get hasQuorum(): boolean {
-    return this.#context.hosts.aliveCount >= this.#quorum && !this.isMismatched;
+    return this.#context.hosts.view.hosts.length >= this.#quorum && !this.isMismatched && !this.#lease.isLost;
+  }
+
+  /** False also while a host that was blocked renews its lease. */
+  get #mayServe(): boolean {
+    return this.hasQuorum && this.#lease.isValid;
   }
 
   /** Runs a call, or says where to try. */
   call(call: ShardCall, reply: (result: Uint8Array) => void): void {
     const id = shardOfKey(call.key, this.#context.record.count);
     const copy = this.copies.get(id);
-    const { hasQuorum } = this;
-    if (copy?.phase === 'open' && !copy.isSuspended && hasQuorum) this.copies.answer(copy, call, reply);
-    else if (hasQuorum) reply(encodeResult(RESULT.moved, this.#hint(id)));
+    if (copy?.phase === 'open' && !copy.isSuspended && this.#mayServe) this.copies.answer(copy, call, reply);
+    else if (this.hasQuorum) reply(encodeResult(RESULT.moved, this.#hint(id)));
     else reply(encodeResult(this.isMismatched ? RESULT.moved : RESULT.noQuorum, ''));
   }
 
@@ -128,6 +145,7 @@ export class ShardHost {
     const context = this.#context;
     this.#isPlanned = false;
     if (context.isStopped) return;
+    this.#lease.renew();
     const nowMs = context.clock.now();
     const { hasQuorum } = this;
     this.#report(hasQuorum);
@@ -218,11 +236,10 @@ export class ShardHost {
 
   #report(hasQuorum: boolean): void {
     const context = this.#context;
-    const { aliveCount } = context.hosts;
     const { isMismatched } = this;
     if (isMismatched && !this.#isMismatchReported) context.warn('HEARSAY_SHARD_COUNT', 'count', this.mismatch);
     else if (this.#hadQuorum && !hasQuorum && context.record.stage === STAGE.host) {
-      const message = `the quorum is ${this.#quorum} living hosts, and this host sees ${aliveCount}; it has stopped serving`;
+      const message = `this host no longer reaches a quorum of ${this.#quorum} hosts; it has stopped serving`;
       context.warn('HEARSAY_NO_QUORUM', 'quorum', message);
     }
     this.#isMismatchReported = isMismatched;

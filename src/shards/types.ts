@@ -22,7 +22,7 @@ export interface ShardCall {
 }
 
 export interface SingletonOptions<S = unknown> {
-  /** A host that sees fewer living hosts than this, itself included, stops serving. Default 1. */
+  /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
   readonly quorum?: number;
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
   readonly gain?: (gain: ShardGain) => Awaitable<S>;

@@ -273,6 +273,16 @@ describe('quorum and partitions', () => {
     await finish(world);
   });
 
+  test('a host that was blocked for longer than its lease keeps its shards open', async () => {
+    const world = await World.start(3, { quorum: 3, profile: 'lan' });
+    world.load();
+    await world.sim.runAsync(1000);
+    for (const name of hosts(3)) world.sim.pause(name, 1500);
+    await world.sim.runAsync(3000);
+    await finish(world);
+    expect([world.gains.length, warnings]).toEqual([world.count, []]);
+  });
+
   test('without a quorum both sides serve, and one copy of each shard is discarded with a warning', async () => {
     const world = await World.start(4);
     const heal = world.sim.partition(hosts(2));

@@ -1,0 +1,128 @@
+import { NO_BYTES } from '../calls/frames.ts';
+import { SERVICE } from '../calls/request.ts';
+import type { Context } from './context.ts';
+import type { ShardsPort } from './port.ts';
+
+/** A host may serve for this long after it has sent probes that a quorum has confirmed, ms. */
+export const QUORUM_LEASE_MS = 1200;
+/** A lease of this age is renewed with the hosts that answered last, and one of that age with all, ms. */
+const RENEW_MS = 300;
+const URGENT_MS = 700;
+const TICK_MS = 200;
+/** A host whose own event loop was blocked for this long gets as long again to renew its lease, ms. */
+const BLOCKED_MS = 600;
+
+/**
+ * When other members last confirmed a probe. Their engines answer, so a blocked program does not matter. A
+ * member closes the links of one that it has declared dead, and so confirms nothing for it. All names share
+ * one instance.
+ */
+export class Contacts {
+  readonly #port: ShardsPort;
+  /** When the latest confirmed probe was sent. */
+  readonly #confirmedMs = new Map<string, number>();
+  readonly #probing = new Set<string>();
+
+  constructor(port: ShardsPort) {
+    this.#port = port;
+  }
+
+  confirmedMs(member: string): number {
+    return this.#confirmedMs.get(member) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  probe(member: string): void {
+    const { calls, clock } = this.#port;
+    const sentMs = clock.now();
+    if (this.#probing.has(member) || sentMs - this.confirmedMs(member) < TICK_MS) return;
+    this.#probing.add(member);
+    const request = calls.request(member, SERVICE.probes, NO_BYTES, (outcome) => {
+      cancel();
+      this.#probing.delete(member);
+      if (outcome instanceof Uint8Array) this.#confirmedMs.set(member, sentMs);
+    });
+    const cancel = clock.after(QUORUM_LEASE_MS, () => {
+      // After a partition, a new stream works sooner than one that TCP has backed off.
+      calls.replaceLink(member);
+      request.cancel('timed out');
+    });
+  }
+
+  onMemberChange(member: string): void {
+    if (this.#confirmedMs.has(member) && !this.#port.member(member)) this.#confirmedMs.delete(member);
+  }
+}
+
+/**
+ * Proof that a host is on the side of a quorum. The member list cannot give it: a member that is cut off
+ * takes seconds to suspect all others, while they declare it dead within one.
+ */
+export class Lease {
+  readonly #context: Context;
+  readonly #contacts: Contacts;
+  /** Number of other hosts that must confirm. */
+  readonly #needed: number;
+  readonly #onTick: () => void;
+  #untilMs = Number.NEGATIVE_INFINITY;
+  #graceUntilMs = Number.NEGATIVE_INFINITY;
+  #tickedMs: number;
+  #wasValid = false;
+
+  constructor(context: Context, contacts: Contacts, quorum: number, onTick: () => void) {
+    this.#context = context;
+    this.#contacts = contacts;
+    this.#needed = quorum - 1;
+    this.#onTick = onTick;
+    this.#tickedMs = context.clock.now();
+    if (this.#needed > 0) context.after(TICK_MS, () => this.#tick());
+  }
+
+  /** The host may answer calls and take shards. */
+  get isValid(): boolean {
+    if (this.#needed === 0) return true;
+    const nowMs = this.#context.clock.now();
+    if (nowMs >= this.#untilMs) this.#extend();
+    return nowMs < this.#untilMs;
+  }
+
+  /** The host must close its shards. */
+  get isLost(): boolean {
+    if (this.isValid) return false;
+    const nowMs = this.#context.clock.now();
+    if (this.#wasValid && nowMs - this.#tickedMs >= BLOCKED_MS) this.#graceUntilMs = nowMs + BLOCKED_MS;
+    this.#wasValid = false;
+    return nowMs >= this.#graceUntilMs;
+  }
+
+  /** Sends the probes that are due. */
+  renew(): void {
+    if (this.#needed === 0) return;
+    const { others, confirmedMs } = this.#extend();
+    const ageMs = this.#context.clock.now() - confirmedMs;
+    if (ageMs < RENEW_MS || others.length < this.#needed) return;
+    // One more than needed, so that a single crash costs no time.
+    for (const name of ageMs < URGENT_MS ? others.slice(0, this.#needed + 1) : others) this.#contacts.probe(name);
+  }
+
+  /** Returns the other hosts, those with the latest confirmations first, and the time that a quorum has. */
+  #extend(): { readonly others: readonly string[]; readonly confirmedMs: number } {
+    const { hosts, port } = this.#context;
+    const contacts = this.#contacts;
+    const others = hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
+    others.sort((a, b) => contacts.confirmedMs(b) - contacts.confirmedMs(a) || 0);
+    const last = others[this.#needed - 1];
+    const confirmedMs = last === undefined ? Number.NEGATIVE_INFINITY : contacts.confirmedMs(last);
+    this.#untilMs = Math.max(this.#untilMs, confirmedMs + QUORUM_LEASE_MS);
+    return { others, confirmedMs };
+  }
+
+  #tick(): void {
+    const context = this.#context;
+    this.renew();
+    this.#wasValid = !this.isLost && this.isValid;
+    this.#tickedMs = context.clock.now();
+    this.#onTick();
+    const leftMs = Math.ceil(this.#untilMs - this.#tickedMs);
+    context.after(leftMs > 0 ? Math.min(TICK_MS, leftMs) : TICK_MS, () => this.#tick());
+  }
+}
