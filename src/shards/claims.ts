@@ -181,12 +181,14 @@ export class Claims {
         } else if (copy) {
           const order = compareEpochs(copy.epoch, own.epoch);
           const isServed = copy.phase !== 'doubt' && copy.phase !== 'offered';
-          if (order > 0 || isServed) {
+          // A `gain` that is still running may fail, and then our copy is the only one.
+          const isPending = copy.phase === 'opening' && copy.epoch[0] === own.epoch[0];
+          if (!isPending && (order > 0 || isServed)) {
             this.claiming.delete(id);
             // Within a generation the other copy descends from ours, so nothing is lost.
             if (copy.epoch[0] === own.epoch[0]) copies.remove(own);
             else copies.drop(own, 'another host has taken the shard over in the meantime');
-          } else if (copy.phase === 'offered' || (order === 0 && name < this.#context.port.node)) {
+          } else if (isPending || copy.phase === 'offered' || (order === 0 && name < this.#context.port.node)) {
             this.claiming.delete(id);
             isContended = true;
           }

@@ -109,7 +109,7 @@ export class Handoffs {
 
   /**
    * An offer that may have arrived is repeated until that process replies. Resolves with undefined when the
-   * process is gone, because then nobody knows whether it took the shard.
+   * process is gone or this host has lost its quorum, because then only a claim can tell who has the shard.
    */
   async #offer(copy: Copy, { name, life }: Host, isDoubt: boolean): Promise<Verdict | undefined> {
     const context = this.#context;
@@ -124,7 +124,8 @@ export class Handoffs {
       }
       if (!reply.isSent && !mayHaveArrived) return 'refused';
       await context.pause(OFFER_PAUSE_MS);
-      if (!this.#copies.has(copy) || context.hosts.view.host(name)?.life !== life) return undefined;
+      const isGone = context.hosts.view.host(name)?.life !== life;
+      if (isGone || !this.#copies.has(copy) || (copy.isSuspended && !isDoubt)) return undefined;
     }
   }
 

@@ -1,5 +1,5 @@
-// A host of the fencing example:  fenced-host.mjs NAME SEED DATABASE_URL. The line "hold" on standard input keeps its
-// next query back until the line "release".
+// A host of the fencing example:  fenced-host.mjs NAME SEED DATABASE_URL
+// The line "hold" on standard input keeps its next query back until the line "release".
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
