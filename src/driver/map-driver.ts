@@ -7,10 +7,10 @@ import type { Clock } from '../util/clock.ts';
 /** Shortest timer, ms. */
 const TICK_MS_MIN = 5;
 /**
- * A very large list of members that changes all the time is slow to read. After a read of more than `slowMs`
- * the next one waits `factor` times as long, but at most `msMax`. So the program keeps most of its time.
+ * Taking a list of members costs time in proportion to its length, and in a large cluster it changes all the
+ * time. So after a list of more than `members` the next one waits `msEach` for each, but at most `msMax`.
  */
-const READ_PAUSE = { slowMs: 20, factor: 9, msMax: 3000 } as const;
+const READ_PAUSE = { members: 50, msEach: 1, msMax: 1000 } as const;
 
 /** What the maps of a node need from it. */
 export interface MapHost
@@ -151,17 +151,16 @@ export class MapDriver {
   /** Passes the members to the Replicator if they have changed. */
   #updatePeers(): void {
     if (this.#forgetPause !== undefined) return;
-    const beganMs = this.#now();
     const members = this.#host.members();
-    const nowMs = this.#now();
-    if (nowMs - beganMs > READ_PAUSE.slowMs) this.#pauseReads(nowMs - beganMs);
     if (members === this.#members) return;
     this.#members = members;
+    if (members.length > READ_PAUSE.members) this.#pauseReads(members.length * READ_PAUSE.msEach);
+    const nowMs = this.#now();
     this.#replicator.setPeers(nowMs, this.#peers.of(nowMs, members, this.#host.node));
   }
 
-  #pauseReads(readMs: number): void {
-    this.#forgetPause = this.#host.clock.after(Math.min(READ_PAUSE.msMax, readMs * READ_PAUSE.factor), () => {
+  #pauseReads(ms: number): void {
+    this.#forgetPause = this.#host.clock.after(Math.min(READ_PAUSE.msMax, ms), () => {
       this.#forgetPause = undefined;
       this.#wake();
     });

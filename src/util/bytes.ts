@@ -107,3 +107,8 @@ export function roomFor(length: number): Uint8Array<ArrayBuffer> {
   if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
 }
+
+/** Decodes UTF-8 whose bytes are the characters of a text (latin1()). */
+export function textOfLatin1(bytes: string): string {
+  return /^[\0-\x7f]*$/.test(bytes) ? bytes : textOf(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+}

@@ -20,7 +20,7 @@ function reportOf(seed: number): TrialReport {
 }
 
 describe('a trial', () => {
-  it.each(Array.from({ length: 40 }, (_, i) => i + 1))(
+  it.each([...Array.from({ length: 40 }, (_, i) => i + 1), 1281])(
     'a cluster with random faults keeps all its promises (seed %i)',
     (seed) => {
       const { problem, healMs, boundMs, parameters } = reportOf(seed);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { zonedCluster, zoneOfName } from '../helpers/zones.ts';
 
@@ -37,4 +38,15 @@ test('a write that was lost between the zones arrives with a later comparison', 
   expect(maps[0]?.has('color')).toBe(false);
   lines.cut.clear();
   sim.until(() => maps.every((map) => map.has('color')), 60_000);
+});
+
+test('instances that register at the same moment in three zones are listed everywhere within three seconds', async () => {
+  const sim = new Simulation({ seed: 1, profile: 'fast', history: 0 });
+  for (let i = 0; i < 30; i++) sim.addNode(`n${i}`, { zone: 'abc'[i % 3] });
+  sim.acquaint();
+  sim.run(3000);
+  const registries = [...sim.nodes.keys()].map((name) => sim.cluster(name).registry());
+  await Promise.all(registries.map((registry) => registry.register({ name: 'web', port: 80 })));
+  await sim.runAsync(3000);
+  expect(registries.map((registry) => registry.instances('web').length)).toEqual(registries.map(() => 30));
 });

@@ -2,12 +2,11 @@ import { PROFILE } from '../../kernels/contract.ts';
 import { ROW } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
-import { textOf } from '../../util/bytes.ts';
+import { textOfLatin1 } from '../../util/bytes.ts';
 import { EXT, START_BIT, START_BYTES, type Status } from '../../wire/constants.ts';
 import { RECORD, type RowLog, STATUS_BITS } from './row-log.ts';
 
 const NO_META = new Uint8Array(0);
-const NOT_ASCII = /[^\0-\x7f]/;
 const VERSION_BYTES = 6;
 const halves = new Int32Array(2);
 const double = new Float64Array(halves.buffer);
@@ -43,8 +42,7 @@ export class MemberRow implements MemberInfo {
     const nameAt = (at + RECORD.words) * 4;
     const nameEnd = nameAt + (words[at + RECORD.nameBytes] as number);
     const profileAt = (nameEnd + 3) & ~3;
-    const name = bytes.toString('latin1', nameAt, nameEnd);
-    this.name = NOT_ASCII.test(name) ? textOf(bytes.subarray(nameAt, nameEnd)) : name;
+    this.name = textOfLatin1(bytes.toString('latin1', nameAt, nameEnd));
     this.changeCount = words[at + RECORD.changeCount] as number;
     this.#profile = bytes.toString('latin1', profileAt, profileAt + (words[at + RECORD.profileBytes] as number));
     this.#status = words[at + RECORD.status] as number;

@@ -36,6 +36,11 @@ export interface Scale {
 
 /** Longer than a member is remembered in the table (30 s) and than mass-loss protection lasts (120 s). */
 const LONG_MS = 130_000;
+/**
+ * In an asymmetric partition members are declared dead and refute without end, which takes minutes to
+ * simulate in a large cluster. From this size on, such a partition ends after this time.
+ */
+const FLAPPING = { members: 40, ms: 5000 } as const;
 /** Faults between two checkpoints. */
 const ROUND_FAULTS = 12;
 const LOSSES = [0.01, 0.05, 0.1, 0.3] as const;
@@ -132,8 +137,12 @@ class Drawing {
     else if (roll < 13) this.#network(undefined, 0);
     else if (roll === 16) for (const { name } of this.#some(1, () => true)) this.#stepClock(name);
     else {
-      this.#network(this.#pick(Object.keys(SHAPES) as Shape[]), 0);
-      if (roll === 15) this.#work(LONG_MS);
+      const shape = this.#pick(Object.keys(SHAPES) as Shape[]);
+      this.#network(shape, 0);
+      if (this.#scale.members >= FLAPPING.members && (shape === 'one-way' || shape === 'bridged')) {
+        this.#work(FLAPPING.ms);
+        this.#network(undefined, 0);
+      } else if (roll === 15) this.#work(LONG_MS);
     }
   }
 

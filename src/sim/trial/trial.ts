@@ -163,6 +163,9 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
+    // An incarnation that lies have raised is followed one leap per exchange, and each leap is gossiped.
+    const untilMs = simulation.nowMs + this.boundMs;
+    while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);
     this.#calm.begin(simulation);
     for (let i = 0; i < CALM_PERIODS; i++) simulation.run(periodMs);
@@ -227,4 +230,12 @@ function isTrueEverywhere({ up }: Simulation): boolean {
 
 function aliveNames(engine: Engine): string[] {
   return engine.members().flatMap(({ name, status }) => (status === STATUS.alive ? [name] : []));
+}
+
+/** True when a running member's incarnation is ahead of what another one knows. */
+function isIncarnationAhead({ up }: Simulation): boolean {
+  return up.some(({ name, engine }) => {
+    const own = engine.member(name)?.incarnation ?? 0;
+    return up.some((other) => own > (other.engine.member(name)?.incarnation ?? own));
+  });
 }

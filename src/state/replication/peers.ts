@@ -15,21 +15,36 @@ export interface MemberLike {
 export class PeerTracker {
   #goneSince = new Map<string, number>();
 
+  /** A member is an object that stays the same until it changes, so its metadata is decoded once. */
+  readonly #zones = new WeakMap<MemberLike, string>();
+
   /** `node` is the name of this node. */
   of(nowMs: number, members: readonly MemberLike[], node: string): Peer[] {
     const self = members.find(({ name }) => name === node);
-    const ownZone = self && zoneOf(self.meta)?.name;
+    const ownZone = self ? this.#zoneOf(self) : '';
     const goneSince = new Map<string, number>();
     const peers: Peer[] = [];
-    for (const { name, status, replicates, unpacks, meta } of members) {
+    for (const member of members) {
+      const { name, status, unpacks } = member;
       const isLive = status === STATUS.alive || status === STATUS.suspect;
-      if (isLive && !replicates) continue;
+      if (isLive && !member.replicates) continue;
       const goneSinceMs = isLive ? 0 : (this.#goneSince.get(name) ?? nowMs);
       if (!isLive) goneSince.set(name, goneSinceMs);
-      const zone = ownZone === undefined || !isLive ? undefined : zoneOf(meta)?.name;
-      peers.push({ name, isLive, goneSinceMs, unpacks, ...(zone !== ownZone && zone !== undefined && { zone }) });
+      const zone = ownZone === '' || !isLive ? '' : this.#zoneOf(member);
+      const isNear = zone === ownZone || zone === '';
+      peers.push(isNear ? { name, isLive, goneSinceMs, unpacks } : { name, isLive, goneSinceMs, unpacks, zone });
     }
     this.#goneSince = goneSince;
     return peers;
+  }
+
+  /** '' for a member without a zone. */
+  #zoneOf(member: MemberLike): string {
+    let zone = this.#zones.get(member);
+    if (zone === undefined) {
+      zone = zoneOf(member.meta)?.name ?? '';
+      this.#zones.set(member, zone);
+    }
+    return zone;
   }
 }

@@ -1,20 +1,19 @@
-import { concatBytes } from '../../util/bytes.ts';
+import { concatBytes, bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { copyEntry, nodeOf } from '../store/record.ts';
+import { copyEntry, nodeOf, SPACE } from '../store/record.ts';
 import { CatchUp } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
+import { BODY } from './body.ts';
 
-/** First byte of a message about one map, after its name (docs/internals/wire.md §11). */
-const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, purgedWanted: 6, purged: 7 } as const;
 
 /** Most packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -219,6 +218,7 @@ export class Replica {
   /** The members have changed. */
   setPeers(nowMs: number, all: readonly Peer[]): void {
     const { node } = this.store;
+    const before = this.#others.length;
     const peers = this.#options.isLocal ? all.filter(({ zone }) => zone === undefined) : all;
     this.#strangers = new Set(this.#options.isLocal ? all.flatMap(({ name, zone }) => (zone ? [name] : [])) : []);
     for (const [name, untilMs] of this.#unknownUntil) if (untilMs <= nowMs) this.#unknownUntil.delete(name);
@@ -237,6 +237,8 @@ export class Replica {
     this.#expireOwners(nowMs);
     // This node was alone and now has company, so its copy may be out of date.
     if (hadNobody && this.#others.length > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+    // Rumors of the last moments went only to the few members that were known to have the map.
+    if (this.#others.length > 2 * before) this.#exchangeSoon();
   }
 
   /** Sorts the other members by zone. */
@@ -246,11 +248,18 @@ export class Replica {
     for (const name of this.#zones.size === 0 ? [] : this.#others) {
       const zone = this.#zones.get(name);
       if (zone === undefined) continue;
-      const abroad = this.#abroad.get(zone) ?? { members: [], rumors: new Rumors(this.store) };
+      const abroad = this.#abroad.get(zone) ?? this.#meetZone();
       abroad.members.push(name);
       this.#abroad.set(zone, abroad);
     }
     for (const [zone, { members }] of this.#abroad) if (members.length === 0) this.#abroad.delete(zone);
+  }
+
+  /** A zone without any member that has the map could not get this node's own records when they were written. */
+  #meetZone(): Abroad {
+    const rumors = new Rumors(this.store);
+    for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
+    return { members: [], rumors };
   }
 
   /** A message about this map from another member. */
@@ -577,17 +586,5 @@ export class Replica {
   }
 }
 
-/**
- * The answer to a message about a map that is not open here. Returns undefined when the message is such an
- * answer itself.
- */
-export function unknownMap(message: Uint8Array): Uint8Array | undefined {
-  return message[0] === BODY.unknown ? undefined : UNKNOWN_MAP;
-}
 
-export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
 
-/** True for a message that the first versions would count as unreadable. */
-export function isLaterKind(message: Uint8Array): boolean {
-  return (message[0] ?? 0) > BODY.unknown;
-}

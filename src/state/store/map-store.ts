@@ -1,15 +1,5 @@
-import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
-import type {
-  ApplyResult,
-  Cover,
-  HashIndexView,
-  RangeSum,
-  RecentView,
-  ReconcileStore,
-  StateEntry,
-  WriteName,
-  WriterLogView,
-} from '../reconcile/port.ts';
+import { bytesOf, latin1, textOf, textOfLatin1 } from '../../util/bytes.ts';
+import type { ApplyResult, Cover, HashIndexView, RangeSum, RecentView, ReconcileStore, StateEntry, WriteName, WriterLogView } from '../reconcile/port.ts';
 import { HybridClock, type Stamp } from './clock.ts';
 import { CounterFolds, writerOfPart } from './counter-folds.ts';
 import { DormantTombstones } from './dormant-tombstones.ts';
@@ -17,21 +7,7 @@ import { checkRoom, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './l
 import { OwnWriters } from './own-writers.ts';
 import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
 import { PurgedTombstones } from './purged-tombstones.ts';
-import {
-  copyEntry,
-  decodeValue,
-  encodeValue,
-  expiryOf,
-  mayWrite,
-  nodeOf,
-  parseKey,
-  type RecordKey,
-  type RecordValue,
-  recordKey,
-  SPACE,
-  type Space,
-  VALUE_HEAD_BYTES,
-} from './record.ts';
+import { copyEntry, decodeValue, encodeValue, expiryOf, mayWrite, nodeOf, parseKey, type RecordKey, type RecordValue, recordKey, SPACE, type Space, VALUE_HEAD_BYTES } from './record.ts';
 import { KIND, RecordTable } from './record-table.ts';
 import { Refusals } from './refusals.ts';
 import { Restamper } from './restamper.ts';
@@ -451,7 +427,8 @@ export class MapStore implements ReconcileStore {
 
   /** Names of the nodes that own records. */
   owners(): Set<string> {
-    const names = new Set(this.groupsOf(SPACE.own).map(textOf));
+    const names = new Set<string>();
+    for (const id of this.#sets.groups.keys()) if (id.charCodeAt(0) === SPACE.own) names.add(textOfLatin1(id.slice(3)));
     for (const slot of this.group(SPACE.horizon, NO_PAYLOAD)) names.add(nodeOf(this.read(slot).writer));
     return names;
   }
