@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -32,6 +32,9 @@ services: build ## Processes of three services find each other by name while the
 
 shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: promises beside results
 	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
+
+founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
+	@node --max-old-space-size=16384 --import ./test/helpers/typescript.mjs bench/services/founding.ts $(ARGS)
 
 datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
 	@node examples/datacenters/main.mjs $(ARGS)

@@ -69,9 +69,10 @@ export type {
   SendOptions as LayerSendOptions,
 } from './protocol/layer.ts';
 export type { Check } from './registry/check.ts';
+export type { InstanceFilter } from './registry/host.ts';
 export type { MassLossOptions } from './registry/mass-loss.ts';
 export type { Registration, ServiceOptions } from './registry/registration.ts';
-export type { InstanceFilter, Registry, RegistryOptions } from './registry/registry.ts';
+export type { Registry, RegistryOptions } from './registry/registry.ts';
 export type { Instance, InstanceChange, ServiceStatus } from './registry/types.ts';
 export type { Call, PickOptions, Upstream, UpstreamOptions } from './registry/upstream.ts';
 export type {

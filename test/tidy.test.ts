@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { KERNEL_ID } from '../src/kernels/layout.ts';
 import { ERROR_CODES } from '../src/util/errors.ts';
-import { orderComplaints } from './house/order.ts';
+import { cycleComplaints, orderComplaints } from './house/order.ts';
 import {
   COMMENT_WIDTH,
   commentComplaints,
@@ -49,6 +49,12 @@ describe('the source tree', () => {
   test('every import goes in a direction that the architecture allows', () => {
     expect(src.length).toBeGreaterThan(20);
     expect(src.flatMap((path) => importComplaints(path, read(path)))).toEqual([]);
+  });
+
+  test('no files import each other in a circle, not even for types', () => {
+    expect(cycleComplaints(new Map(src.map((path) => [path, read(path)])))).toEqual([]);
+    const circle = { 'src/a.ts': "import type { B } from './b.ts';", 'src/b.ts': "import { a } from './a.ts';" };
+    expect(cycleComplaints(new Map(Object.entries(circle)))).toEqual(['src/a.ts -> src/b.ts -> src/a.ts']);
   });
 
   test('SWIM imports nothing of the fast profile or the zones', () => {

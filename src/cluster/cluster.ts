@@ -15,7 +15,8 @@ import type { Tags } from '../wire/tags.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
-import { type Logger, logStart, readableLogger, silentLogger, warn } from './events/logger.ts';
+import { logStart } from './events/log-lines.ts';
+import { type Logger, readableLogger, silentLogger, warn } from './events/logger.ts';
 import { ClusterAdmin } from './features/admin.ts';
 import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
@@ -58,7 +59,7 @@ import { chooseMembers, handleOf, type MemberHandle } from './members/member-rea
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
 
-/** How long leave() and setMeta() wait until their news is sent, ms. */
+/** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
 
 /**
@@ -309,7 +310,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#call('broadcast', ...broadcastArguments(data, options));
   }
 
-  /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the news took too long. */
+  /** Replaces this node's metadata (at most 512 bytes). Resolves with false when the update took too long. */
   async setMeta(meta: Uint8Array | string): Promise<boolean> {
     return this.#call('setMeta', metaArgument(meta, this.self), BROADCAST_TIMEOUT_MS);
   }
@@ -444,7 +445,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /**
    * Questions of operators: do all members agree, which members answer, why was a member declared dead, how
-   * far has a piece of news spread.
+   * far has an update spread.
    */
   readonly admin: ClusterAdmin;
 
@@ -461,7 +462,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Leaves on purpose: the others see 'leave' instead of 'dead'. Drains its shards, waits until the news
+   * Leaves on purpose: the others see 'leave' instead of 'dead'. Drains its shards, waits until the update
    * is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {

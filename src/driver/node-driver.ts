@@ -1,8 +1,10 @@
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
+import { AcceptedStream } from './accepted-stream.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
+import { OpenedStream } from './opened-stream.ts';
 import { STREAM_BYTES_MAX } from './stream-budget.ts';
 import type { NodeWorld } from './world.ts';
 
@@ -64,7 +66,7 @@ export class NodeDriver {
 
   /** The other side has opened a stream to this node. */
   accept(connection: StreamConnection): void {
-    if (!this.#isStopped && this.engine.accepts(connection.remote)) this.#streams.accept(connection);
+    if (!this.#isStopped && this.engine.accepts(connection.remote)) new AcceptedStream(connection, this.#streams);
     else connection.destroy();
   }
 
@@ -96,7 +98,7 @@ export class NodeDriver {
       world.send(transmit.to, transmit.bytes);
     world.flush();
     for (let request = engine.pollStream(true); request; request = engine.pollStream(true))
-      this.#streams.exchange(request);
+      new OpenedStream(request, this.#streams);
     for (let event = engine.pollEvent(); event; event = engine.pollEvent()) world.onEvent(event);
     const dueMs = engine.pollTimeout();
     if (dueMs !== undefined && dueMs !== this.#dueMs) {

@@ -1,10 +1,7 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
-import { AcceptedStream } from './accepted-stream.ts';
 import type { PeerLinks } from './links/peer-links.ts';
-import { OpenedStream } from './opened-stream.ts';
 import { OwnState } from './own-state.ts';
 import { Pace } from './pace.ts';
 import { StreamBudget } from './stream-budget.ts';
@@ -16,7 +13,7 @@ type Turn = <T>(step: (nowMs: number) => T) => T;
 /** What streams need from the outside world. */
 type StreamWorld = Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs' | 'connect'>;
 
-/** All streams of one node, and the objects that they share. */
+/** What all streams of one node share. */
 export class NodeStreams {
   readonly engine: GossipEngine;
   readonly world: StreamWorld;
@@ -35,16 +32,6 @@ export class NodeStreams {
     this.budget = new StreamBudget(bytesMax);
     this.pace = new Pace(world);
     this.ownState = new OwnState(engine, world, this.pace);
-  }
-
-  /** Runs an exchange that the engine asks for. */
-  exchange(request: StreamRequest): void {
-    new OpenedStream(request, this);
-  }
-
-  /** Answers on a stream that the other side opened. */
-  accept(connection: StreamConnection): void {
-    new AcceptedStream(connection, this);
   }
 
   stop(): void {

@@ -1,4 +1,4 @@
-import type { RegistryHost } from './registry.ts';
+import type { RegistryHost } from './host.ts';
 
 /** Round trips between machines change slowly, and reading them needs a message to the engine's thread. */
 const REFRESH_MS = 10_000;

@@ -4,6 +4,7 @@ import { lacksDescriptors, NO_DESCRIPTORS } from '../util/descriptors.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Check, Checker, planCheck } from './check.ts';
+import type { RegistryHost } from './host.ts';
 import {
   areTexts,
   checkHostName,
@@ -17,7 +18,6 @@ import {
   WEIGHT_MAX,
   worse,
 } from './record.ts';
-import type { RegistryHost } from './registry.ts';
 import type { Meta, ServiceStatus } from './types.ts';
 
 /**

@@ -1,14 +1,13 @@
-import type { MapChange, Namespace, ReplicatedMap } from '../state/replicated-map.ts';
-import type { Clock } from '../util/clock.ts';
-import { HearsayError, type WarningCode } from '../util/errors.ts';
+import { HearsayError } from '../util/errors.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import { CallSignals } from './call-signals.ts';
 import { differences } from './changes.ts';
 import type { Check } from './check.ts';
-import { Directory, type RegistryMember, type ZoneReader } from './directory.ts';
+import { Directory, type RegistryMember } from './directory.ts';
 import { Distances } from './distances.ts';
 import { type Fetch, ServiceFetch } from './fetch/service-fetch.ts';
+import type { InstanceFilter, RegistryHost } from './host.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
@@ -16,54 +15,12 @@ import { type Announcement, Registration, type ServiceOptions, toAnnounced, toRe
 import type { Instance, InstanceChange, Services, ServicesOf } from './types.ts';
 import { Upstream, type UpstreamOptions } from './upstream.ts';
 
-/** The part of a cluster's map that the registry uses. */
-export interface ServiceMap {
-  readonly own: ReplicatedMap['own'];
-  readonly peers: readonly string[];
-  of(owner: string): Namespace;
-  owners(): string[];
-  on(event: 'change', listener: (change: MapChange) => void): unknown;
-}
-
-/** What a registry needs from its node. */
-export interface RegistryHost {
-  readonly node: string;
-  /** The start of this node's process; 0 when it announces none. */
-  readonly startedMs: number;
-  readonly clock: Clock;
-  readonly map: ServiceMap;
-  /** All members that the node knows. */
-  members(): readonly RegistryMember[];
-  /** Estimated round trips to other members, ms, by name. */
-  distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
-  /** Names of the living members in other zones. Empty in a cluster without zones. */
-  abroad(): ReadonlySet<string>;
-  readonly zoneOf: ZoneReader;
-  /** Rejects when the member does not answer. */
-  ping(member: string): Promise<unknown>;
-  /** Asks a member for the problem of one of its instances. */
-  explain(member: string, key: string): Promise<string>;
-  /** Warns the operators of this node about something that only they can correct. */
-  warn(code: WarningCode, fields: object, message: string): void;
-}
-
 export interface RegistryOptions {
   /**
    * When to suspect this node's own network instead of the other members, see docs/services.md. false =
    * never.
    */
   readonly massLoss?: MassLossOptions | false;
-}
-
-/** Selects instances of a service. */
-export interface InstanceFilter {
-  /** Only instances with this tag. */
-  readonly tag?: string;
-  /**
-   * Nearest first, by estimated round trips. These are known some seconds after the start; until then the
-   * order is the usual one.
-   */
-  readonly near?: boolean;
 }
 
 const FILTER = { tag: AS_IS, near: BOOLEAN };

@@ -5,7 +5,7 @@ import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
 import { CallSignals } from './call-signals.ts';
 import type { Distances } from './distances.ts';
-import type { InstanceFilter, RegistryHost } from './registry.ts';
+import type { InstanceFilter, RegistryHost } from './host.ts';
 import type { Instance, Meta } from './types.ts';
 
 /** How long an instance is avoided after a failed call, ms. */

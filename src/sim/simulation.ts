@@ -271,7 +271,7 @@ export class Simulation {
   /**
    * Makes all running nodes know each other at once, without joining. Use it to start a large experiment that
    * is not about joining (10,000 joins mean 10^8 rows to merge). Every node then knows all others as alive,
-   * and has no news to pass on.
+   * and has no new to pass on.
    */
   acquaint(): void {
     acquaint(this.up.map(({ kernels }) => kernels));

@@ -4,7 +4,9 @@ import { formatIp, isLoopback } from '../util/address.ts';
  * Most streams that others can have open to us. Each can hold the body of a push/pull, so this limits memory.
  */
 export const STREAMS_ACCEPTED_MAX = 128;
-/** Of these, this many are reserved for the hosts of members, so that strangers cannot keep members out. */
+/**
+ * Of these, this many are reserved for the hosts of members, so that unknown senders cannot keep members out.
+ */
 export const STREAMS_FOR_MEMBERS = 32;
 /** Most streams from one host, so that a single host cannot keep all others out. */
 export const STREAMS_PER_HOST_MAX = 32;
@@ -33,7 +35,7 @@ export class StreamSlots {
   readonly #max: number;
   readonly #perHostMax: number | undefined;
   readonly #isMember: ((ip: Uint8Array) => boolean) | undefined;
-  /** Number of slots for strangers. */
+  /** Number of slots for unknown senders. */
   readonly #unknownSendersMax: number;
   /** The oldest first. */
   readonly #slots = new Set<Slot>();
@@ -69,7 +71,7 @@ export class StreamSlots {
     const perHostMax = this.#perHostMax ?? (isLocal ? Number.POSITIVE_INFINITY : STREAMS_PER_HOST_MAX);
     if (ofHost >= perHostMax) return this.#close(this.#silent((slot) => slot.host === host));
     if (this.#slots.size < this.#max && (isMember || this.#strangers < this.#unknownSendersMax)) return true;
-    // A stranger may only replace a stranger.
+    // An unknown sender may only replace an unknown sender.
     const mayClose = (slot: Slot): boolean => isMember || !slot.isMember;
     return this.#close(this.#silent(mayClose) ?? this.#greedy(mayClose, ofHost));
   }

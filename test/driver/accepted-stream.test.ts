@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PoolJobs } from '../../src/cluster/host/pool-jobs.ts';
 import { systemClock } from '../../src/cluster/link/system-clock.ts';
+import { AcceptedStream } from '../../src/driver/accepted-stream.ts';
 import { NodeStreams } from '../../src/driver/node-streams.ts';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
 import type { Address } from '../../src/util/address.ts';
@@ -115,7 +116,7 @@ describe('requests for our whole state', () => {
     const { made, streams } = node(3000);
     const callers = Array.from({ length: 100 }, (_, i) => new Caller(i));
     for (const caller of callers) {
-      streams.accept(caller);
+      new AcceptedStream(caller, streams);
       caller.say(REQUEST);
     }
     await Promise.all(callers.map((caller) => caller.untilEnded()));
@@ -147,8 +148,8 @@ describe('a stream that somebody opened', () => {
     const { made, streams } = node(1);
     useVirtualTime();
     const [silent, dripping] = [new Caller(), new Caller()];
-    streams.accept(silent);
-    streams.accept(dripping);
+    new AcceptedStream(silent, streams);
+    new AcceptedStream(dripping, streams);
     for (let ms = 0; ms < TIMEOUT_MS; ms += 1000) {
       dripping.say(REQUEST.subarray(ms / 1000, ms / 1000 + 1));
       expect([silent.isDestroyed, dripping.isDestroyed]).toEqual([false, false]);
@@ -163,7 +164,7 @@ describe('a stream that somebody opened', () => {
     useVirtualTime();
     const caller = new Caller();
     caller.isReading = false;
-    streams.accept(caller);
+    new AcceptedStream(caller, streams);
     caller.say(REQUEST);
     caller.hangUp();
     await caller.untilEnded();
@@ -178,7 +179,7 @@ describe('a stream that somebody opened', () => {
   it('a stream may bring four messages at most', async () => {
     const { streams } = node(3);
     const caller = new Caller();
-    streams.accept(caller);
+    new AcceptedStream(caller, streams);
     caller.say(encodeSync(OPENING));
     await vi.waitUntil(() => caller.received.length === 1);
     expect(caller.isEnded).toBe(false);
@@ -191,7 +192,7 @@ describe('a stream that somebody opened', () => {
   it('an answer on a stream is at most three times as long as its question, unless it is our state', async () => {
     const { made, streams } = node(1);
     const [short, longer] = [new Caller(), new Caller()];
-    for (const caller of [short, longer]) streams.accept(caller);
+    for (const caller of [short, longer]) new AcceptedStream(caller, streams);
     // An encrypted frame at a node without keys.
     short.say(Uint8Array.of(MESSAGE.encrypt));
     longer.say(new Uint8Array(100).fill(MESSAGE.encrypt));
@@ -204,7 +205,7 @@ describe('a stream that somebody opened', () => {
     const { made, streams } = node(50);
     const [member, stranger] = [new Caller(1), new Caller(77)];
     for (const caller of [member, stranger]) {
-      streams.accept(caller);
+      new AcceptedStream(caller, streams);
       caller.say(encodeSync(OPENING));
     }
     await stranger.untilEnded();
@@ -215,7 +216,7 @@ describe('a stream that somebody opened', () => {
   it('the memory of an answer is free again when the system has taken it', async () => {
     const { streams } = node(1);
     const caller = new Caller();
-    streams.accept(caller);
+    new AcceptedStream(caller, streams);
     caller.say(REQUEST);
     await caller.untilEnded();
     expect([caller.received.length, streams.budget.bytes]).toEqual([1, 0]);

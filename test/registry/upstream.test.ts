@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Distances } from '../../src/registry/distances.ts';
-import type { RegistryHost } from '../../src/registry/registry.ts';
+import type { RegistryHost } from '../../src/registry/host.ts';
 import type { Instance } from '../../src/registry/types.ts';
 import { Upstream, type UpstreamOptions } from '../../src/registry/upstream.ts';
 

@@ -14,7 +14,8 @@ import {
   progressOf,
   publishProbe,
 } from './events.ts';
-import { type Logger, logConflict, logMember, logZone, silentLogger } from './logger.ts';
+import { logConflict, logMember, logZone } from './log-lines.ts';
+import { type Logger, silentLogger } from './logger.ts';
 
 /** Notices that come within this time of the first are about the same absence, ms. */
 const SAME_ABSENCE_MS = 2000;

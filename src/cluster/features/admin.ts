@@ -28,25 +28,25 @@ export type { Agreement } from '../../layers/reports/reports.ts';
 
 const ASK_DEFAULT = 64;
 const TIMEOUT_MS = 2000;
-/** This many members are given up at a time. The next ones follow after that news has been sent. */
+/** This many members are given up at a time. The next ones follow after that update has been sent. */
 const PRUNED_PER_STEP = 32;
 const PRUNE_PAUSE_MS = 100;
-/** Do not wait longer than this, because other news may keep the queue full. */
+/** Do not wait longer than this, because other updates may keep the queue full. */
 const PRUNE_PAUSES_MAX = 50;
 
-/** A piece of news that this node has received. */
+/** An update that this node has received. */
 export interface News {
   /** `broadcast`: sent by a program. `rumor`: a test rumor, which programs do not receive. */
   readonly kind: 'joined' | 'updated' | 'failed' | 'left' | 'broadcast' | 'rumor';
-  /** The member that the news is about, or the member that sent it. */
+  /** The member that the update is about, or the member that sent it. */
   readonly about: string;
-  /** For a broadcast or a rumor: the same at all members. For all other news: ''. */
+  /** For a broadcast or a rumor: the same at all members. For all other updates: ''. */
   readonly id: string;
   /** When this node received it, ms since 1970. */
   readonly heardAt: number;
 }
 
-/** How a piece of news has spread. */
+/** How an update has spread. */
 export interface Spread {
   /** When each member received it, by name, in ms after the first member. The first member comes first. */
   readonly arrivals: ReadonlyMap<string, number>;
@@ -143,7 +143,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * When did the members receive this news? `news` comes from news() or rumor(). Asks all members that run
+   * When did the members receive this update? `news` comes from news() or rumor(). Asks all members that run
    * hearsay, or `ask` random ones. No clocks are compared: each member tells how long ago it was.
    */
   async spread(news: News, options: AskOptions = {}): Promise<Spread> {

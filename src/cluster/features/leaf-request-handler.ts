@@ -3,16 +3,21 @@ import { OUTCOME } from '../../layers/leaves/message.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import type { Cluster } from '../cluster.ts';
 import { encodeMixed, type LeafQuestion, parseMixed } from '../leaf/question.ts';
 import { LeafServices } from './leaf-services.ts';
 import type { ClusterMap } from './map.ts';
+import type { ClusterNode } from './node.ts';
+import type { Answers } from './questions.ts';
 import { SERVICES_MAP } from './registry-host.ts';
 
 /** Longest list of entries for a leaf, in bytes of keys and values. */
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
 
-type RequestTarget = Pick<Cluster, 'name' | 'registry' | 'ask' | 'callLayer'>;
+interface RequestTarget extends ClusterNode {
+  registry(): Registry;
+  ask(members: readonly string[], data: Uint8Array, options: { readonly timeoutMs: number }): Promise<Answers>;
+}
+
 /** A map that leaves may use. */
 type Lend = (name: string) => Promise<ClusterMap | undefined>;
 

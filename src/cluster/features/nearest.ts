@@ -5,10 +5,10 @@ import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS } from '../../util/options.ts';
 import { zoneOf } from '../../wire/zone.ts';
-import type { Cluster } from '../cluster.ts';
 import { optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 import type { Member } from '../members/member.ts';
+import type { ClusterNode } from './node.ts';
 import { zoneNameOf } from './zone-name.ts';
 
 export interface NearestOptions {
@@ -44,7 +44,7 @@ export function nearestArguments(count: number, options: NearestOptions): Choose
 }
 
 /** Round trips to the other zones, ms, by name. Empty for a member without a zone. */
-async function tripsToZones(cluster: Pick<Cluster, 'self' | 'callLayer'>): Promise<Map<string, number>> {
+async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> {
   if (zoneOf(cluster.self.meta) === undefined) return new Map();
   const lines = (await cluster.callLayer('zones', 'lines')) as readonly ZoneLine[];
   return new Map(
@@ -58,7 +58,7 @@ async function tripsToZones(cluster: Pick<Cluster, 'self' | 'callLayer'>): Promi
  */
 export async function distancesTo(
   members: readonly Pick<MemberInfo, 'name' | 'meta'>[],
-  cluster: Pick<Cluster, 'self' | 'callLayer'>,
+  cluster: ClusterNode,
 ): Promise<Distances> {
   const near = (await cluster.callLayer('coordinates', 'distances')) as Distances;
   const trips = await tripsToZones(cluster);
@@ -75,11 +75,7 @@ export async function distancesTo(
 }
 
 /** Estimated round trip between two members, ms. One in our zone is as far from another zone as we are. */
-export async function roundTripOf(
-  cluster: Pick<Cluster, 'self' | 'member' | 'callLayer'>,
-  a: string,
-  b: string,
-): Promise<number | undefined> {
+export async function roundTripOf(cluster: ClusterNode, a: string, b: string): Promise<number | undefined> {
   const near = (await cluster.callLayer('coordinates', 'rtt', { a, b })) as number | undefined;
   const [own, first, second] = [cluster.self.name, a, b].map((name) => {
     const member = cluster.member(name);

@@ -1,15 +1,17 @@
+import type { RegistryHost } from '../../registry/host.ts';
 import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
-import { Registry, type RegistryHost, type RegistryOptions } from '../../registry/registry.ts';
+import { Registry, type RegistryOptions } from '../../registry/registry.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
 import { zoneOf } from '../../wire/zone.ts';
-import type { Cluster } from '../cluster.ts';
 import { type Logger, warn } from '../events/logger.ts';
 import type { ClusterSettings } from '../link/attachment.ts';
 import type { HostLink } from '../link/link.ts';
+import type { ClusterMap } from './map.ts';
 import { distancesTo, pairsOf } from './nearest.ts';
+import type { ClusterNode } from './node.ts';
 import type { Questions } from './questions.ts';
-import { remoteReader } from './zones.ts';
+import { remoteReader, type ZoneInfo } from './zones.ts';
 
 /** Name of the map that contains the registry's data. */
 export const SERVICES_MAP = 'hearsay.services';
@@ -19,7 +21,7 @@ export const SERVICES_MAP = 'hearsay.services';
  */
 const OPTIONS: MapOptions = {
   gossipIntervalMs: 100,
-  // A member that misses the news that an instance is draining continues to call it until the next
+  // A member that misses the update that an instance is draining continues to call it until the next
   // comparison.
   antiEntropyIntervalMs: 5000,
   ownerTtlMs: 120_000,
@@ -28,9 +30,15 @@ const OPTIONS: MapOptions = {
   limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
 };
 
+interface RegistryNode extends ClusterNode {
+  map(name: string, options: MapOptions): ClusterMap;
+  ping(member: string): Promise<number>;
+  zones(): Promise<ZoneInfo[]>;
+}
+
 /** Makes the registry of a cluster. Warns once when failures will be detected late. */
 export function openRegistry(
-  cluster: Cluster,
+  cluster: RegistryNode,
   link: HostLink,
   clock: Clock,
   { profile, tuning }: ClusterSettings,
@@ -69,7 +77,7 @@ export function openRegistry(
 }
 
 /** Tells a new registry of the zones that are lost already. */
-async function noteLostZones(cluster: Cluster, registry: Registry): Promise<void> {
+async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
   // A cluster that has stopped meanwhile does not answer.
   const zones = await cluster.zones().catch(() => []);
   for (const { name, isReachable } of zones) if (!isReachable) registry.onZoneChange(name, true);

@@ -146,7 +146,7 @@ export class SerfPool {
     return isRefused;
   }
 
-  /** Applies an intent. Returns true when it is news that other agents need. */
+  /** Applies an intent. Returns true when it is new, so that other agents need it. */
   #learn(intent: Intent): boolean {
     const { name, time, isLeave } = intent;
     this.#time = Math.max(this.#time, time + 1);

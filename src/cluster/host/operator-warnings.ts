@@ -43,8 +43,8 @@ const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMisma
 
 /**
  * Warns the operator about problems in the setup: once for each problem, and again when it has changed. The
- * number of warnings depends on the kinds of problems, not on the number of packets. So strangers cannot fill
- * a log.
+ * number of warnings depends on the kinds of problems, not on the number of packets. So unknown senders
+ * cannot fill a log.
  */
 export class OperatorWarnings {
   readonly #sink: Pick<HostSink, 'log'>;

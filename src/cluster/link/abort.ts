@@ -3,12 +3,12 @@ import { HearsayError } from '../../util/errors.ts';
 /** How a node leaves its cluster. */
 export interface LeaveOptions {
   /**
-   * Stop waiting for the news to spread after this time, ms; 0 = never. Default 5000. The node stops in any
+   * Stop waiting for the update to spread after this time, ms; 0 = never. Default 5000. The node stops in any
    * case.
    */
   readonly timeoutMs?: number;
   /**
-   * After the news was sent, continue to answer probes for this time, ms. So members that hear the news late
+   * After the update was sent, continue to answer probes for this time, ms. So members that get it late
    * do not suspect us first. Default 0.
    */
   readonly lingerMs?: number;

@@ -14,7 +14,7 @@ import type { SuspicionReport } from './suspicion-report.ts';
 export interface HostCommands {
   /** Exchanges state with every address of every seed. Returns how many exchanges worked. */
   join: { args: [seeds: readonly string[]]; answer: number };
-  /** Announces that we leave. Returns whether the news was sent before the timeout. */
+  /** Announces that we leave. Returns whether the update was sent before the timeout. */
   leave: { args: [timeoutMs: number]; answer: boolean };
   setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
   /** Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. */

@@ -9,7 +9,7 @@ export const STALL_WATCH_BYTES = 8;
 /**
  * Finds out from the engine's thread whether the application's thread is blocked. It asks, and the other
  * thread answers from its event loop. It asks only when the engine is awake for another reason, because
- * timers for this would cost as much as the rest of a member at rest.
+ * timers for this would cost as much as the rest of a member when idle.
  */
 export class StallWatch {
   readonly #shared: Int32Array;

@@ -22,7 +22,7 @@ export interface ClusterStats {
    */
   readonly health: number;
   /**
-   * Messages that wait to be gossiped, for the first time or again: news of members, and broadcasts of
+   * Messages that wait to be gossiped, for the first time or again: membership updates, and broadcasts of
    * programs.
    */
   readonly queued: { readonly news: number; readonly broadcasts: number };

@@ -8,8 +8,8 @@ const DATAGRAM_BYTES_MAX = 65_507;
 
 /**
  * Checks that nothing exceeds its limit. At every node, after each run: queue and table are within their
- * capacities, the counters of the queue are correct, each member has at most one entry, and no news was sent
- * more often than allowed (protocol §10.3). Each packet of news is at most udpBufferBytes long.
+ * capacities, the counters of the queue are correct, each member has at most one entry, and no updates were
+ * sent more often than allowed (protocol §10.3). Each packet of updates is at most udpBufferBytes long.
  */
 export class BoundsChecker implements Checker {
   readonly name = 'bounds';
@@ -22,7 +22,7 @@ export class BoundsChecker implements Checker {
   #members = 0;
 
   packet(node: SimNode, bytes: Uint8Array, nowMs: number): void {
-    // A single message may be longer than a packet of news, but never longer than a datagram.
+    // A single message may be longer than a packet of updates, but never longer than a datagram.
     if (bytes.length === 0 || bytes.length > DATAGRAM_BYTES_MAX) {
       throw new Error(`${this.name}: at ${nowMs} ms ${node.name} sent a packet of ${bytes.length} bytes`);
     }

@@ -6,9 +6,9 @@ import type { Checker, Simulation } from '../simulation.ts';
 
 /**
  * Checks that nothing happens without failures (SWIM §2.2): from `begin()` to `end()` no events about
- * members, and about one ping and one ack per member and period. Members of the fast profile also send a beat
- * in each ring interval, and a ping in one of PROOF_PERIODS. Use it in a network without losses, after all
- * nodes agree and all news has been sent.
+ * members, and about one ping and one ack per member and period. Members of the fast profile also send a
+ * heartbeat in each ring interval, and a ping in one of PROOF_PERIODS. Use it in a network without losses,
+ * after all nodes agree and all updates have been sent.
  */
 export class CalmChecker implements Checker {
   readonly name = 'calm';
@@ -44,8 +44,8 @@ export class CalmChecker implements Checker {
     let most = 0;
     if (members > 1) {
       for (const node of simulation.up) most += packetsIn(node, periods * periodMs);
-      // One member may have missed news about another's process. It learns that with a ping, and tells it. To
-      // one or two others it may be new as well.
+      // One member may have missed updates about another's process. It learns that with a ping, and tells it.
+      // To one or two others it may be new as well.
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }

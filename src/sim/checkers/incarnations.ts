@@ -24,7 +24,7 @@ export class IncarnationChecker implements Checker {
     if (!('member' in event) || event.type === 'probe' || event.type === 'conflict') return;
     const { name, incarnation, status } = event.member;
     const subject = this.#lives(name);
-    // After a restart, news of an earlier life may still arrive. Then there is nothing to compare with.
+    // After a restart, updates of an earlier life may still arrive. Then there is nothing to compare with.
     if (!subject || subject.life !== 1) return;
     const key = `${node.name} ${node.life} ${name}`;
     const last = this.#last.get(key);

@@ -10,7 +10,7 @@ interface Counts {
   readonly ringProbes: number;
   readonly ringFailed: number;
   readonly beats: number;
-  /** Number of packets, without those of gossip ticks and of urgent news. */
+  /** Number of packets, without those of gossip ticks and of urgent updates. */
   readonly packets: number;
 }
 

@@ -73,7 +73,7 @@ export class PacketCourier {
 
   #handle(arrival: Arrival): void {
     const { node } = arrival;
-    // When a process has stood still, all waiting packets arrive at once and are handled together, as in
+    // When a process was paused, all waiting packets arrive at once and are handled together, as in
     // production.
     for (let next: Arrival | undefined = arrival; next !== undefined; next = this.#timeline.also(next, isArrival)) {
       node.traffic.packetsReceived++;

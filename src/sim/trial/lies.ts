@@ -22,8 +22,8 @@ const MADE_UP = 12;
 const MESSAGE_BYTES_MAX = 2048;
 
 /**
- * What a stranger can claim about a member in a cluster without keys. With keys only a member that lies can
- * do so.
+ * What an unknown sender can claim about a member in a cluster without keys. With keys only a member that
+ * lies can do so.
  */
 const LIES = ['death', 'suspicion', 'departure', 'metadata', 'address', 'members'] as const;
 

@@ -30,7 +30,7 @@ import { type Playable, play, type TrialOptions, type TrialReport } from './play
 const LOOK_PERIODS = 1;
 /** A node that misses another one tries to join it again this often, like a driver, in periods. */
 const REJOIN_PERIODS = 10;
-/** Time until all news has been sent and the health scores are low again, in periods. */
+/** Time until all updates have been sent and the health scores are low again, in periods. */
 const SETTLE_PERIODS = 20;
 const CALM_PERIODS = 12;
 /** Length of the last phase, which has only packet loss, in periods. */
@@ -188,7 +188,7 @@ class Trial implements Playable {
 /**
  * Time limit until all nodes of a working network agree, ms. It is the sum of these times: health scores fall
  * again (each answered probe reduces them by one); nodes join the members that they miss; everybody has
- * probed every dead member; the longest suspicion ends; the news spreads; and two push/pulls repair what
+ * probed every dead member; the longest suspicion ends; the update spreads; and two push/pulls repair what
  * gossip has missed.
  */
 function liveBoundMs(config: EngineConfig, n: number): number {

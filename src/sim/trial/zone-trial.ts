@@ -50,7 +50,7 @@ function draw(prng: Prng): ZoneParameters {
 
 /**
  * One run of a cluster with zones, with parameters from a seed. Lines between the zones break, in one
- * direction or both, and members crash, restart, stand still, move to other zones and change their tags. Then
+ * direction or both, and members crash, restart, pause, move to other zones and change their tags. Then
  * everything works again, and all members must agree within a time limit. After that nothing may happen any
  * more. In some trials only the lines fail; then nobody may be suspected at all.
  */

@@ -1,4 +1,4 @@
-import { concatBytes, bytesOf } from '../../util/bytes.ts';
+import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { choosePartner } from '../reconcile/partners.ts';
@@ -6,14 +6,13 @@ import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { copyEntry, nodeOf, SPACE } from '../store/record.ts';
+import { BODY } from './body.ts';
 import { CatchUp } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
-import { BODY } from './body.ts';
-
 
 /** Most packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
@@ -255,7 +254,9 @@ export class Replica {
     for (const [zone, { members }] of this.#abroad) if (members.length === 0) this.#abroad.delete(zone);
   }
 
-  /** A zone without any member that has the map could not get this node's own records when they were written. */
+  /**
+   * A zone without any member that has the map could not get this node's own records when they were written.
+   */
   #meetZone(): Abroad {
     const rumors = new Rumors(this.store);
     for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
@@ -585,6 +586,3 @@ export class Replica {
     this.#send(to, concatBytes([Uint8Array.of(kind), body]), isReliable, ticket, isDense);
   }
 }
-
-
-

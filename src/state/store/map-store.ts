@@ -1,5 +1,15 @@
 import { bytesOf, latin1, textOf, textOfLatin1 } from '../../util/bytes.ts';
-import type { ApplyResult, Cover, HashIndexView, RangeSum, RecentView, ReconcileStore, StateEntry, WriteName, WriterLogView } from '../reconcile/port.ts';
+import type {
+  ApplyResult,
+  Cover,
+  HashIndexView,
+  RangeSum,
+  RecentView,
+  ReconcileStore,
+  StateEntry,
+  WriteName,
+  WriterLogView,
+} from '../reconcile/port.ts';
 import { HybridClock, type Stamp } from './clock.ts';
 import { CounterFolds, writerOfPart } from './counter-folds.ts';
 import { DormantTombstones } from './dormant-tombstones.ts';
@@ -7,7 +17,21 @@ import { checkRoom, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './l
 import { OwnWriters } from './own-writers.ts';
 import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
 import { PurgedTombstones } from './purged-tombstones.ts';
-import { copyEntry, decodeValue, encodeValue, expiryOf, mayWrite, nodeOf, parseKey, type RecordKey, type RecordValue, recordKey, SPACE, type Space, VALUE_HEAD_BYTES } from './record.ts';
+import {
+  copyEntry,
+  decodeValue,
+  encodeValue,
+  expiryOf,
+  mayWrite,
+  nodeOf,
+  parseKey,
+  type RecordKey,
+  type RecordValue,
+  recordKey,
+  SPACE,
+  type Space,
+  VALUE_HEAD_BYTES,
+} from './record.ts';
 import { KIND, RecordTable } from './record-table.ts';
 import { Refusals } from './refusals.ts';
 import { Restamper } from './restamper.ts';

@@ -1,0 +1,50 @@
+import type { zoneEventOf } from '../features/zones.ts';
+import type { ClusterSettings } from '../link/attachment.ts';
+import type { HostHello } from '../link/link.ts';
+import type { Member } from '../members/member.ts';
+import type { ClusterEvent, Conflict } from './events.ts';
+import type { Logger, LogLevel } from './logger.ts';
+
+type MemberEventName = Extract<ClusterEvent, { member: Member }>['type'];
+
+const MEMBER_LINES: Record<MemberEventName, readonly [level: LogLevel, message: string]> = {
+  join: ['info', 'member joined'],
+  leave: ['info', 'member left'],
+  dead: ['info', 'member failed'],
+  stall: ['info', 'member stalled: its process answers, its application does not run'],
+  resume: ['info', 'member runs again'],
+  suspect: ['debug', 'member suspected'],
+  alive: ['debug', 'suspicion refuted'],
+  update: ['debug', 'member updated'],
+};
+
+/** Logs an event about a member. */
+export function logMember(logger: Logger, cluster: string, event: MemberEventName, member: Member): void {
+  const [level, message] = MEMBER_LINES[event];
+  logger[level]({ cluster, event, member: member.name, address: member.address }, message);
+}
+
+/** Another process claims the name of a member. When it is our own name, the host has warned already. */
+export function logConflict(logger: Logger, cluster: string, { member, other }: Conflict): void {
+  if (!member.isSelf) logger.warn({ cluster, member: member.name, other }, 'name conflict');
+}
+
+/** A zone can no longer be reached, or can be reached again. */
+export function logZone(logger: Logger, cluster: string, { type, zone }: ReturnType<typeof zoneEventOf>): void {
+  if (type === 'zoneReachable') logger.info({ cluster, zone }, 'zone can be reached again');
+  else logger.warn({ cluster, zone }, 'zone cannot be reached; its members keep their last status');
+}
+
+/** Logs the address and the settings of a cluster that has started. */
+export function logStart(
+  logger: Logger,
+  { keys, label }: ClusterSettings,
+  { name, backend, packets }: HostHello,
+  address: string,
+): void {
+  const { name: kernels, reason } = backend;
+  logger.info(
+    { cluster: name, address, backend: kernels, reason, packets, encrypted: keys.length > 0, label },
+    'cluster started',
+  );
+}
