@@ -30,7 +30,7 @@ const WARM_UP: Load = { events: 20_000, perSecond: 10_000 };
 const LOADS = {
   light: { events: 150, perSecond: 50 },
   steady: { events: 40_000, perSecond: 10_000 },
-  flood: { events: 100_000, perSecond: 0 },
+  flood: { events: 60_000, perSecond: 0 },
 } as const satisfies Record<string, Load>;
 
 interface Result {
@@ -80,6 +80,7 @@ async function startContender(port: number | undefined): Promise<Contender> {
     const server = project.remote(process.execPath, { SEED: seed });
     const started = await server.call(serve, `io-${i}`, port);
     seed ||= started.address;
+    server.child.stderr?.pipe(process.stderr);
     servers.push(server);
     ports.push(started.port);
   }
@@ -102,7 +103,9 @@ async function serve(state: Untyped, name: string, port: number | null) {
   state.io = new (await state.load('socket.io')).Server(http);
   let address = '';
   if (port) {
-    const publisher = (await state.load('redis')).createClient({ url: `redis://127.0.0.1:${port}` });
+    // By default a command that waits for 5 s ends the process, and the flood can queue for longer.
+    const options = { url: `redis://127.0.0.1:${port}`, commandOptions: { timeout: 0 } };
+    const publisher = (await state.load('redis')).createClient(options);
     const subscriber = publisher.duplicate();
     await Promise.all([publisher.connect(), subscriber.connect()]);
     state.io.adapter((await state.load('@socket.io/redis-adapter')).createAdapter(publisher, subscriber));

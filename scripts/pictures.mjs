@@ -73,7 +73,11 @@ try {
     page
       .locator('.counts button', { hasText: state })
       .getByText(String(count), { exact: true })
-      .waitFor({ timeout: PATIENCE_MS });
+      .waitFor({ timeout: PATIENCE_MS })
+      .catch(async (cause) => {
+        const shown = await page.getByLabel('State of the cluster').textContent();
+        throw new Error(`expected ${count} ${state}, and the dashboard shows:\n${shown}`, { cause });
+      });
   const watch = await browser.newPage();
   await watch.goto(agent.url);
   await counted(watch, values.members, 'alive');

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import { Cluster } from 'hearsay';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Folder } from '../../scripts/programs.mjs';
+import { Folder, freePort } from '../../scripts/programs.mjs';
 import { programsOf } from '../helpers/documents.ts';
 
 // Other processes on this machine may run the same example, so the names contain this process's id.
@@ -59,12 +59,20 @@ describe('the first example, copied and pasted into terminals', () => {
 });
 
 // These programs use the default port too. From another file they would join those above, at the same time.
+it("the README's caller reaches the README's service", async () => {
+  for (const [file, text] of Object.entries(programsOf('README.md'))) folder.write(file, text);
+  await folder.node(['web.mjs', `${await freePort()}`]).until('offers web');
+  const caller = folder.node(['call.mjs']);
+  await caller.until('hello from');
+  expect(caller.output).toMatch(/^hello from \S+\n/);
+});
+
 it('the programs of docs/start.md: calls go on while instances stop, crash and come back', async () => {
   for (const [file, text] of Object.entries(programsOf('docs/start.md'))) folder.write(file, text);
   const nameOf = ({ output }: { readonly output: string }) => /^(.*) offers web$/m.exec(output)?.[1];
-  const first = folder.node(['web.mjs']);
+  const first = folder.node(['web.mjs', `${await freePort()}`]);
   await first.until('offers web');
-  const second = folder.node(['web.mjs']);
+  const second = folder.node(['web.mjs', `${await freePort()}`]);
   await second.until('offers web');
   const names = [first, second].map(nameOf);
   const caller = folder.node(['call.mjs']);
@@ -74,7 +82,7 @@ it('the programs of docs/start.md: calls go on while instances stop, crash and c
   await Promise.all(names.map((name) => answers(name)));
 
   await first.stop();
-  const third = folder.node(['web.mjs']);
+  const third = folder.node(['web.mjs', `${await freePort()}`]);
   await third.until('offers web');
   await answers(nameOf(third));
   second.signal('SIGKILL');

@@ -69,6 +69,10 @@ export class Project {
     const waiting = new Map<number, (answer: { value?: unknown; error?: string }) => void>();
     program.child.on('message', (answer: { id: number }) => waiting.get(answer.id)?.(answer as never));
     // compiled.
+    void program.exit.then((code) => {
+      for (const settle of waiting.values())
+        settle({ error: `the process has exited with ${code}\n${program.output}` });
+    });
     const call = <T>(step: (state: Untyped, ...args: Untyped[]) => T, ...args: unknown[]): Promise<Awaited<T>> =>
       new Promise((resolve, reject) => {
         const id = waiting.size;

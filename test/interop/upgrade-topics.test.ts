@@ -1,0 +1,31 @@
+// Topics in a cluster that still has members of the last release.
+import { pathToFileURL } from 'node:url';
+import { Cluster } from 'hearsay';
+import { expect, it } from 'vitest';
+import { textOf } from '../../src/util/bytes.ts';
+
+const POLL = { timeout: 30_000 };
+
+it('members of the last release see nothing of topics, and go on receiving plain messages', async () => {
+  const released = await import(pathToFileURL(`${process.env['INTEROP_RELEASED']}/dist/esm/index.js`).href);
+  await using first = await Cluster.start({ name: 'first', bind: '127.0.0.1:0' });
+  const options = { bind: '127.0.0.1:0', seeds: [first.self.address] };
+  await using old: Cluster = await released.Cluster.start({ ...options, name: 'old' });
+  await using last = await Cluster.start({ ...options, name: 'last' });
+  await expect.poll(() => [first, old, last].map((one) => one.members().length), POLL).toEqual([3, 3, 3]);
+  const [seenByOld, seenByLast]: [string[], number[]] = [[], []];
+  old.on('message', ({ data }) => seenByOld.push(textOf(data)));
+  old.answer(({ data }) => seenByOld.push(`asked ${textOf(data)}`));
+  last.subscribe('a', ({ data }) => seenByLast.push(data.length));
+  last.answer(() => 1, { topic: 'a' });
+
+  const [topic, timeoutMs] = ['a', 8000];
+  for (const bytes of [10, 5000, 100_000])
+    expect(await first.broadcast(new Uint8Array(bytes), { topic, order: 'sender' })).toMatchObject({ unconfirmed: 1 });
+  expect(await first.ask(['old', 'last'], 'x', { topic, timeoutMs })).toMatchObject({ unable: ['old'], silent: [] });
+  expect(await first.ask('x', { topic, timeoutMs, combine: 'sum' })).toMatchObject({ sum: 1, unable: 2 });
+  for (const reliable of [false, true])
+    await expect(first.send('old', 'x', { topic, reliable })).rejects.toMatchObject({ code: 'ERR_TOPIC_UNSUPPORTED' });
+  await first.broadcast('plain', { order: 'sender' });
+  await expect.poll(() => [seenByOld, seenByLast], POLL).toEqual([['plain'], [10, 5000, 100_000]]);
+});
