@@ -84,6 +84,20 @@ describe('topics', () => {
     expect(heard.filter((line) => line.startsWith('old'))).toEqual([]);
   });
 
+  it('a member that joins a busy sender gets ordered broadcasts after 1 s, and then without gaps', async () => {
+    const { sim, first } = await together(3, 0, { profile: 'fast' });
+    const late = sim.cluster(sim.addNode('late').name);
+    const numbers: number[] = [];
+    late.subscribe('c', ({ data }) => numbers.push(Number(textOf(data))));
+    for (let i = 0; i < 150; i++) {
+      if (i === 5) void late.join(['n1']);
+      void first.broadcast(`${i}`, { topic: 'c', order: 'sender', ack: false });
+      await sim.runAsync(10);
+    }
+    expect(numbers.length).toBeGreaterThan(100);
+    expect(numbers).toEqual(numbers.map((_, i) => 150 - numbers.length + i));
+  });
+
   it('rejects a receiver without topics, an unknown receiver, an invalid topic and oversized data', async () => {
     const { first } = await together(2, 1);
     const codeOf = (call: Promise<unknown>) => call.catch((error) => error.code);

@@ -5,6 +5,7 @@ import { COMBINE } from './combine.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
 import { ALONE } from './interval.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
+import { OrderedReceiver } from './order.ts';
 import { Outgoing, type OwnMessage } from './outgoing.ts';
 import { ASKED, parseQuestion, type TreeQuestion } from './question.ts';
 import { type ProgramQueue, Receiver, type TreeAnswerRequest } from './receiver.ts';
@@ -63,7 +64,7 @@ export const broadcast: LayerKind<ProgramQueue | undefined> = {
   create: (port, queue) => new Broadcast(port, queue),
 };
 
-class Broadcast implements Layer {
+export class Broadcast implements Layer {
   readonly #port: LayerPort;
   readonly #parts: RelayParts;
   /**
@@ -89,9 +90,9 @@ class Broadcast implements Layer {
   #askedFromMs = 0;
   dueMs: number | undefined;
 
-  constructor(port: LayerPort, queue: ProgramQueue | undefined) {
+  constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered = new OrderedReceiver()) {
     this.#port = port;
-    this.#receiver = new Receiver(port, queue);
+    this.#receiver = new Receiver(port, queue, ordered);
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
       random: () => Math.floor(port.random() * 2 ** 32),

@@ -3,6 +3,8 @@ import { AGO_MS_MAX, type Place } from './message.ts';
 
 /** A message waits this long for an earlier one of the same sender. */
 export const ORDER_MS = 5000;
+/** The wait for a message that may have been sent before its sender knew this member, ms. */
+export const JOIN_ORDER_MS = 1000;
 /** Messages that wait at the same time, and how many bytes they may have together. */
 export const ORDERED_MAX = 1024;
 export const ORDERED_BYTES_MAX = 64 * 1024 * 1024;
@@ -41,11 +43,18 @@ export class OrderedReceiver {
   readonly #last = new Map<number, number>();
   /** The oldest first. */
   readonly #waiting = new Set<Waiting>();
+  /** Those of them that wait only JOIN_ORDER_MS, the oldest first. */
+  readonly #impatient = new Set<Waiting>();
+  readonly #isAroundJoin: (sentMs: number) => boolean;
   #bytes = 0;
 
+  /** `isAroundJoin` tells whether a sender may not have known this member at a time. */
+  constructor(isAroundJoin: (sentMs: number) => boolean = () => false) {
+    this.#isAroundJoin = isAroundJoin;
+  }
+
   get dueMs(): number {
-    const [oldest] = this.#waiting;
-    return oldest?.untilMs ?? Number.POSITIVE_INFINITY;
+    return this.#next()?.untilMs ?? Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -55,7 +64,9 @@ export class OrderedReceiver {
     const [life, count] = [lifeOf(id), countOf(id)];
     const last = this.#last.get(life);
     if (last !== undefined && !isBefore(last, count)) return false;
-    const one = { life, count, before, untilMs: nowMs + ORDER_MS, bytes, pass };
+    const isImpatient = last === undefined && this.#isAroundJoin(nowMs - agoMs);
+    const one = { life, count, before, untilMs: nowMs + (isImpatient ? JOIN_ORDER_MS : ORDER_MS), bytes, pass };
+    if (isImpatient) this.#impatient.add(one);
     this.#waiting.add(one);
     this.#bytes += bytes;
     this.#passReady(life);
@@ -70,9 +81,15 @@ export class OrderedReceiver {
     while (this.dueMs <= nowMs) this.#stopWaitingForOldest();
   }
 
+  /** The message whose wait ends first. */
+  #next(): Waiting | undefined {
+    const [[oldest], [impatient]] = [this.#waiting, this.#impatient];
+    return oldest && impatient && impatient.untilMs < oldest.untilMs ? impatient : oldest;
+  }
+
   #stopWaitingForOldest(): void {
-    const [oldest] = this.#waiting;
-    if (oldest !== undefined) this.#stopWaiting(oldest);
+    const next = this.#next();
+    if (next !== undefined) this.#stopWaiting(next);
   }
 
   /** Passes on a message, and before it those of the same sender that are here. */
@@ -102,6 +119,7 @@ export class OrderedReceiver {
 
   #pass(one: Waiting): void {
     this.#waiting.delete(one);
+    this.#impatient.delete(one);
     this.#bytes -= one.bytes;
     this.#last.delete(one.life);
     if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);

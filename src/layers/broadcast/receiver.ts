@@ -6,7 +6,7 @@ import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';
 import type { TreeMessage } from './message.ts';
-import { OrderedReceiver } from './order.ts';
+import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
 import { ASKED, type TreeQuestion } from './question.ts';
 import type { Relay } from './relay.ts';
@@ -41,7 +41,7 @@ export class Receiver {
   readonly #port: LayerPort;
   readonly #queue: ProgramQueue | undefined;
   readonly #assembly: Assembly;
-  readonly #ordered = new OrderedReceiver();
+  readonly #ordered: OrderedReceiver;
   /** Questions that the program has, by their numbers. */
   readonly #questions = new Map<number, Relay>();
   /** Who wants to know when a message is whole, by its id. */
@@ -50,7 +50,8 @@ export class Receiver {
   #progressMs = 0;
 
   /** Without `queue` the program takes each event at once. */
-  constructor(port: LayerPort, queue: ProgramQueue | undefined) {
+  constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered: OrderedReceiver) {
+    this.#ordered = ordered;
     this.#port = port;
     this.#queue = queue;
     this.#assembly = new Assembly(() => port.refuse());

@@ -1,7 +1,8 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
-import { broadcast } from '../broadcast/index.ts';
+import { Broadcast, broadcast } from '../broadcast/index.ts';
+import { OrderedReceiver } from '../broadcast/order.ts';
 import type { ProgramQueue } from '../broadcast/receiver.ts';
 import { isFrame } from './frame.ts';
 
@@ -79,7 +80,11 @@ class Topics implements Layer {
   }
 
   #open(): Layer {
-    this.#tree ??= broadcast.create(treePortOf(this.#port), this.#queue);
+    if (this.#tree) return this.#tree;
+    const { view } = this.#port;
+    // Otherwise a member that joins a busy sender would hold everything for the full wait of ordering.
+    const ordered = new OrderedReceiver((sentMs) => sentMs < view.membersChangedMs + view.newsMs);
+    this.#tree = new Broadcast(treePortOf(this.#port), this.#queue, ordered);
     return this.#tree;
   }
 }
