@@ -6,19 +6,19 @@
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the tables into docs/internals/benchmarks.md and README.md
+ * --write        put the table of "program" into docs/performance.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
  * --rounds N     rounds of "program" (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
-import { measurePrograms } from './program/measure.ts';
-import { environment, insertBetweenMarkers, report, setting } from './report.ts';
+import { measurePrograms, writePrograms } from './program/measure.ts';
+import { environment, report, setting } from './report.ts';
 import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
@@ -56,7 +56,6 @@ async function runOne(id: string): Promise<void> {
 }
 
 async function runAll(): Promise<void> {
-  if (values.write && values.filter !== '') throw new Error('--write wants all cases: drop the filter');
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
   const hasProgram = 'program'.includes(values.filter) && !smoke && process.platform === 'linux';
@@ -79,12 +78,7 @@ async function runAll(): Promise<void> {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
   }
-  if (values.write) {
-    if (results.some(({ timings }) => !timings.native))
-      throw new Error('--write wants both engines: run `make native`');
-    rewrite('docs/internals/benchmarks.md', `${head}\n\n${program}\n\n${comparison}\n\n${tables}`);
-    rewrite('README.md', program);
-  }
+  if (values.write && hasProgram) writePrograms(program, where.command);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */
@@ -110,8 +104,4 @@ function inChild(id: string, ...args: string[]): unknown {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   return JSON.parse(output);
-}
-
-function rewrite(path: string, table: string): void {
-  writeFileSync(path, insertBetweenMarkers(readFileSync(path, 'utf8'), 'bench', table));
 }

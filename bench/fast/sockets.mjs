@@ -1,15 +1,11 @@
-// The load test on real sockets, compared with the simulator and with memberlist: the tables of
-// docs/internals/loadtest.md.
+// The load test on real sockets, beside the simulator and memberlist.
 //
-//   node bench/fast/sockets.mjs [--part sizes,rest,scenarios,scale,broadcast,steady,others,joins,least,
-//                                       picture,goals] [--before DIRECTORY]
+//   node bench/fast/sockets.mjs [--part detection,rest,scenarios,scale,broadcast,steady,joins,picture]
 //                               [--nodes 1000,5000,10000] [--where sockets,simulated]
 //                               [--scenario kill-50%,flip-flop,loss-80%-some,paused] [--write]
 //
-// Needs `make build`. --before names a built clone of an earlier commit; `goals` runs both in turns.
-//
-// Each row is a separate process: `hearsay loadtest`, or bench/drivers/memberlist-pool. --write puts the
-// tables of the selected parts into the document, and the picture into docs/diagrams/. All parts together
+// Needs `make build`. Each row is a separate process: `hearsay loadtest`, or bench/drivers/memberlist-pool.
+// --write puts `detection` into docs/performance.md, and the picture into docs/diagrams/. All parts together
 // take about two hours, most of it for `steady` (ten minutes per row) and `scale`.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -17,8 +13,6 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { reportPicture } from '../../modules/loadtest/html.js';
 import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
-import { memoryFloor } from './memory-floor.mjs';
-import { mergeFloorUs } from './merge-floor.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
 import { TARGET } from './target.mjs';
 
@@ -27,8 +21,7 @@ const SCALE_SCENARIOS = 'kill-50%,flip-flop,loss-80%-some,paused';
 
 const { values } = parseArgs({
   options: {
-    part: { type: 'string', default: 'sizes,rest,scenarios,scale,broadcast,steady,others,joins,least,picture,goals' },
-    before: { type: 'string' },
+    part: { type: 'string', default: 'detection,rest,scenarios,scale,broadcast,steady,joins,picture' },
     nodes: { type: 'string', default: '1000,5000,10000' },
     where: { type: 'string', default: 'sockets,simulated' },
     scenario: { type: 'string', default: SCALE_SCENARIOS },
@@ -44,16 +37,11 @@ const places = values.where.split(',');
  */
 const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
-/** Number of members in the measurement of the smallest possible cost of joining. */
-const LEAST_NODES = 2000;
-/** Of the fast profile: beats of a member, deaths in a full packet, and the earliest time of a verdict. */
-const BEATS_PER_SECOND = 4;
-const DEATHS_PER_PACKET = 36;
-const FIRST_VERDICT_MS = 530;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
-/** So small that two processors are not the limit for either program. */
-const OTHERS_NODES = [100, 200];
+/** Members, and how many are killed. memberlist runs up to PEER_NODES: above that, two cores are its limit. */
+const DETECTION = [[5, 1], [100, 1], [1000, 1], [10_000, 1], [10_000, 100]];
+const PEER_NODES = 100;
 
 const reports = new Map();
 
@@ -91,21 +79,16 @@ const latencies = ({ every }) => (every ? [ms(every.p50), ms(every.p99), ms(ever
 const row = (...cells) => `| ${cells.join(' | ')} |`;
 const table = (head, rows) => [row(...head), row(...head.map((_, i) => (i === 0 ? '---' : '---:'))), ...rows.map((cells) => row(...cells))];
 
-async function bySize() {
+async function detection() {
   const rows = [];
-  for (const nodes of sizes) {
-    for (const kind of ['sockets', 'simulated']) {
-      const report = await loadTest(['--nodes', `${nodes}`, '--scenario', 'kill-1%'], kind);
-      rows.push([
-        `${number(nodes)}, ${kind}`,
-        ...latencies(report),
-        `${number(report.verdicts)} of ${number(report.verdictsExpected)}`,
-        report.accused,
-        ...(kind === 'sockets' ? [mib(report.rssBytes), `${number(report.lateness.mean)} ms`] : ['', '']),
-      ]);
-    }
+  const both = ({ every }) => `${ms(every.p50)} / ${ms(every.p99)}`;
+  for (const [nodes, kill] of DETECTION) {
+    const options = ['--nodes', `${nodes}`, '--kill', `${kill}`];
+    const [real, simulated] = [await loadTest(options), await loadTest(options, 'simulated')];
+    const peer = nodes <= PEER_NODES ? memberlist(nodes, kill) : undefined;
+    rows.push([number(nodes), kill, both(real), both(simulated), peer ? both(peer) : 'not run', real.accused, mib(real.rssBytes)]);
   }
-  return table(['1 % killed at once; ms until the others knew', 'p50', 'p99', 'p99.9', 'longest', 'verdicts', 'live nodes declared dead', 'memory', 'timers late'], rows);
+  return table(['members', 'killed', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows);
 }
 
 async function atRest() {
@@ -254,35 +237,6 @@ function memberlist(nodes, kill) {
   return status === 0 ? JSON.parse(stdout) : undefined;
 }
 
-async function besideOthers() {
-  const { Version: version } = JSON.parse(execFileSync('go', ['list', '-m', '-json', 'github.com/hashicorp/memberlist'], { cwd: `${root}bench/drivers/memberlist-pool`, encoding: 'utf8' }));
-  const rows = [];
-  for (const nodes of OTHERS_NODES) {
-    const kill = Math.max(1, Math.round(nodes / 100));
-    const other = memberlist(nodes, kill);
-    if (other) {
-      rows.push([`${number(nodes)}, memberlist ${version}, LAN`, other.seenByAll ? seconds(other.joinMs) : 'not in 4 min', ...latencies(other), other.accused, number(other.packetsPerNode, 1), number(other.bytesPerNode), `${number(100 * other.cpu)} %`, mib(other.rssBytes)]);
-    } else rows.push([`${number(nodes)}, memberlist ${version}, LAN`, 'did not end', '', '', '', '', '', '', '', '', '']);
-    for (const profile of ['lan', 'fast']) {
-      const report = await loadTest(['--nodes', `${nodes}`, '--start', 'join', '--profile', profile, '--kill', `${kill}`, '--no-rehearsal']);
-      rows.push([
-        `${number(nodes)}, hearsay, ${profile}`,
-        seconds(report.joinMs),
-        ...latencies(report),
-        report.accused,
-        number(report.perNode.packets.mean, 1),
-        number(report.perNode.bytes.mean),
-        `${number(100 * report.cpu)} %`,
-        mib(report.rssBytes),
-      ]);
-    }
-  }
-  return table(['nodes, 1 % killed', 'all saw all', 'p50 ms', 'p99', 'p99.9', 'longest', 'live nodes declared dead', 'packets per node and second', 'bytes', 'of one processor', 'memory'], rows);
-}
-
-/** Time until all saw all. If this took too long, how many members each node saw. */
-const joined = ({ joinMs, seen }) => (joinMs === undefined ? `not in 10 min: ${number(seen.min)} to ${number(seen.max)} seen` : seconds(joinMs));
-
 async function joins() {
   const rows = [];
   for (const nodes of sizes) {
@@ -295,81 +249,6 @@ async function joins() {
   return table(['nodes through one seed', 'where', 'all saw all', 'us of processor per member that one learned of', 'of one processor'], rows);
 }
 
-/** The smallest possible cost of joining. */
-function least() {
-  const us = mergeFloorUs(LEAST_NODES);
-  const all = (us / 1000 / TARGET.processors) * TARGET.nodes ** 2;
-  return [
-    `The least: a member that has just joined merges the states of ${number(LEAST_NODES)} others in ${number(us, 1)} us for each, sockets and whoever sends it not counted (\`bench/fast/merge-floor.mjs\`). For ${number(TARGET.nodes)} members that alone keeps two processors busy for ${seconds(all)}.`,
-  ];
-}
-
-/** The goals for two processors, each beside the time that the kernel and the memory alone need for it. */
-async function goals() {
-  const packetUs = await packetFloorUs();
-  const { newUs, changeUs, waitUs } = memoryFloor();
-  const busyMs = (us) => us / 1000 / TARGET.processors;
-  const beatShare = (nodes) => busyMs(nodes * BEATS_PER_SECOND * packetUs) / 1000;
-  const precise = (value) => `${number(value / 1000, 2)} s`;
-  const killing = (nodes, percent, names, goal) => {
-    const args = ['--nodes', `${nodes}`, '--scenario', `kill-${percent}%`];
-    const killed = (nodes * percent) / 100;
-    const live = nodes - killed;
-    const packets = live * Math.ceil(killed / DEATHS_PER_PACKET) + killed * Math.sqrt(nodes);
-    return {
-      title: `${percent} % of ${number(nodes)} killed: ${names.join(' / ')}`,
-      args,
-      goal,
-      value: ({ every }) => every[names.at(-1)],
-      text: ({ every, verdicts, verdictsExpected }) =>
-        verdicts < verdictsExpected ? `${number(verdictsExpected - verdicts)} verdicts missing after a minute` : names.map((name) => precise(every[name])).join(' / '),
-      floor: FIRST_VERDICT_MS + busyMs(packets * packetUs + live * killed * changeUs) / (1 - beatShare(live)),
-      unit: precise,
-    };
-  };
-  const joining = (nodes, goal) => ({
-    title: `${number(nodes)} join through one seed`,
-    args: ['--nodes', `${nodes}`, '--scenario', 'join-storm', '--duration', '1'],
-    goal,
-    value: ({ joinMs, measuredMs }) => joinMs ?? measuredMs,
-    floor: busyMs(nodes * nodes * newUs),
-    text: joined,
-    unit: seconds,
-  });
-  const percent = (share) => `${number(100 * share)} %`;
-  const resting = {
-    title: `${number(TARGET.nodes)} at rest, of two processors`,
-    args: ['--nodes', `${TARGET.nodes}`, '--scenario', 'steady', '--duration', '20'],
-    goal: '30 %',
-    value: ({ cpu }) => cpu / TARGET.processors,
-    text: ({ cpu }) => percent(cpu / TARGET.processors),
-    floor: beatShare(TARGET.nodes),
-    unit: percent,
-  };
-  const all = [
-    killing(10_000, 1, ['p50', 'p99'], '1 / 1.5 s'),
-    killing(5000, 1, ['p99'], '1 s'),
-    resting,
-    joining(5000, '20 s'),
-    // An earlier commit may need ten minutes for this.
-    { ...joining(10_000, '60 s'), isLong: true },
-    killing(5000, 50, ['p999', 'max'], '10 / 20 s'),
-  ];
-  const rows = [];
-  for (const { title, args, goal, value, text, floor, unit, isLong } of all) {
-    const before = values.before && !isLong ? text(await runIn(values.before, args)) : '';
-    const now = await loadTest(args);
-    rows.push([title, before, text(now), goal, unit(floor), `${number(value(now) / floor, 1)}x`, now.accused]);
-    console.log(row(...rows.at(-1)));
-  }
-  const earlier = values.before && execFileSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: values.before, encoding: 'utf8' }).trim();
-  return [
-    ...table(['two processors, real sockets', earlier ? `before (${earlier})` : 'before', 'now', 'goal', 'floor', 'now / floor', 'live nodes declared dead'], rows),
-    '',
-    `Prices of this machine: a packet through the kernel ${number(packetUs, 1)} us; a row in new memory ${number(1000 * newUs)} ns; a change of a row ${number(1000 * changeUs)} ns; a wait for memory ${number(1000 * waitUs)} ns.`,
-  ];
-}
-
 /** Draws the plots of one report. */
 async function picture() {
   const report = await loadTest(['--nodes', `${PICTURE_NODES}`, '--scenario', 'kill-1%']);
@@ -377,22 +256,10 @@ async function picture() {
   return [];
 }
 
-const PARTS = {
-  goals: [goals, ['docs/internals/loadtest.md']],
-  joins: [joins, ['docs/internals/loadtest.md']],
-  least: [least, ['docs/internals/loadtest.md']],
-  picture: [picture, []],
-  sizes: [bySize, ['docs/internals/loadtest.md']],
-  rest: [atRest, ['docs/internals/loadtest.md']],
-  scenarios: [byScenario, ['docs/internals/loadtest.md']],
-  scale: [byScale, ['docs/internals/loadtest.md']],
-  broadcast: [broadcasts, ['docs/internals/loadtest.md']],
-  steady: [steady, ['docs/internals/loadtest.md']],
-  others: [besideOthers, ['docs/internals/loadtest.md']],
-};
+const PARTS = { detection, joins, picture, rest: atRest, scenarios: byScenario, scale: byScale, broadcast: broadcasts, steady };
 
 /** Parts that use the sizes of --nodes. */
-const SIZED = ['sizes', 'rest', 'scale', 'steady', 'joins', 'broadcast'];
+const SIZED = ['rest', 'scale', 'steady', 'joins', 'broadcast'];
 /** Parts that use --where. */
 const LOCATED = ['scale', 'joins', 'broadcast'];
 
@@ -409,11 +276,11 @@ for (const where of places) {
 }
 const results = [];
 for (const part of parts) {
-  const [measure, files] = PARTS[part];
-  const command = `node bench/fast/sockets.mjs --part ${part}${SIZED.includes(part) ? ` --nodes ${values.nodes}` : ''}${LOCATED.includes(part) ? ` --where ${values.where}` : ''}${part === 'scale' && values.scenario !== SCALE_SCENARIOS ? ` --scenario ${values.scenario}` : ''}${part === 'goals' && values.before ? ' --before DIRECTORY' : ''} --write`;
+  const measure = PARTS[part];
+  const command = `node bench/fast/sockets.mjs --part ${part}${SIZED.includes(part) ? ` --nodes ${values.nodes}` : ''}${LOCATED.includes(part) ? ` --where ${values.where}` : ''}${part === 'scale' && values.scenario !== SCALE_SCENARIOS ? ` --scenario ${values.scenario}` : ''}`;
   const lines = [...(await measure()), '', methodLine(command)];
   console.log(lines.join('\n'));
-  results.push({ part, files, lines });
+  results.push({ part, lines });
 }
 // Write at the end. Otherwise the first table would make the commit "dirty" for the next ones.
-if (values.write) for (const { part, files, lines } of results) for (const file of files) writeBetween(file, `loadtest-${part}`, lines);
+if (values.write) for (const { part, lines } of results) if (part === 'detection') writeBetween('docs/performance.md', part, lines);

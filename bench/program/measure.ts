@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
+import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { Contender } from './contender.ts';
 import { Feeder } from './feeder.ts';
 
@@ -51,6 +52,10 @@ export async function measurePrograms(rounds: number): Promise<string> {
     `Import and \`Cluster.start()\` take ${show(median(alone.start) - median(alone.empty), 'ms')} on top of the ${show(median(alone.empty), 'ms')} of an empty Node process. ` +
       `\`member(name)\` after a change takes ${show(median(alone.few), 'µs')} among 1,000 members and ${show(median(alone.many), 'µs')} among 10,000.`,
   ].join('\n');
+}
+
+export function writePrograms(table: string, command: string): void {
+  writeBetween('docs/performance.md', 'bench', [table, '', `Medians of rounds in turns. ${methodLine(command)}`]);
 }
 
 function round(command: readonly string[]): Promise<Round> {

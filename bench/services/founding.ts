@@ -1,14 +1,15 @@
 // The founding scenario in hearsay/sim: members in three zones, one instance each, all register at once.
 //
-//   make founding ARGS="--members 1000"
+//   make founding ARGS="--members 1000"      --write puts the result into docs/performance.md
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
+import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 
 const ZONES = ['rome', 'oslo', 'lima'];
 const STEP_MS = 50;
 const LIMIT_MS = 60_000;
 
-const { values } = parseArgs({ options: { members: { type: 'string', default: '1000' } } });
+const { values } = parseArgs({ options: { members: { type: 'string', default: '1000' }, write: { type: 'boolean' } } });
 const count = Number(values.members);
 const sim = new Simulation({ seed: 1, profile: 'fast', history: 0 });
 for (let i = 0; i < count; i++) sim.addNode(`n${i}`, { zone: ZONES[i % ZONES.length] as string });
@@ -35,12 +36,23 @@ await Promise.all([...registries.values()].map((registry) => registry.register({
 const allMs = await everywhere((registry) => registry.instances('web').length === count);
 const seconds = Math.round(process.uptime());
 const gigabytes = (process.resourceUsage().maxRSS / 2 ** 20).toFixed(1);
-console.log(`${count} members list all instances after ${allMs} ms of virtual time (${seconds} s and ${gigabytes} GB)`);
 
 await sim.runAsync(2000);
 const [crashed = '', other = ''] = names.slice(-2);
 registries.delete(crashed);
 sim.crash(crashed);
-console.log(`a crashed instance is gone after ${await everywhere((all) => all.instances('web').length < count)} ms`);
+const goneMs = await everywhere((registry) => registry.instances('web').length < count);
 await registries.get(other)?.register({ name: 'new', port: 8081 });
-console.log(`a new instance is listed after ${await everywhere((all) => all.instances('new').length === 1)} ms`);
+const newMs = await everywhere((registry) => registry.instances('new').length === 1);
+
+const lines = [
+  `| ${count} simulated members in three zones, one instance each | virtual time |`,
+  '|---|---:|',
+  `| all register at once, until all list all | ${allMs} ms |`,
+  `| a crashed instance is gone everywhere | ${goneMs} ms |`,
+  `| a new instance is listed everywhere | ${newMs} ms |`,
+  '',
+  `The first row takes ${seconds} s and ${gigabytes} GB to simulate. ${methodLine(`make founding ARGS="--members ${count}"`)}`,
+];
+console.log(lines.join('\n'));
+if (values.write) writeBetween('docs/performance.md', 'founding', lines);

@@ -10,7 +10,7 @@ const TICK_MS_MIN = 5;
  * Taking a list of members costs time in proportion to its length, and in a large cluster it changes all the
  * time. So after a list of more than `members` the next one waits `msEach` for each, but at most `msMax`.
  */
-const READ_PAUSE = { members: 50, msEach: 1, msMax: 1000 } as const;
+const READ_PAUSE = { members: 50, msEach: 1, msMax: 3000 } as const;
 
 /** What the maps of a node need from it. */
 export interface MapHost
