@@ -23,7 +23,11 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     this.#bus = bus;
     this.#name = namespace.name;
     bus.attach(this.#name, this);
+    super.init();
   }
+
+  /** The constructor has announced this server, because Socket.IO 4.8.1 never calls init(). */
+  override init(): void {}
 
   override close(): void {
     super.close();

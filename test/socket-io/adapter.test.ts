@@ -61,9 +61,13 @@ describe('the Socket.IO adapter', () => {
     };
     const adapter = createAdapter(cluster as never, { logger })(namespace);
     open.push(adapter);
-    void adapter.init();
     return { adapter, events, warnings };
   }
+
+  it('finds the servers of known members without a call of init()', async () => {
+    const servers = (await startNodes(['a', 'b'])).map(serve);
+    await expect.poll(() => Promise.all(servers.map(({ adapter }) => adapter.serverCount())), POLL).toEqual([2, 2]);
+  });
 
   it('finds a server whose member joins later, and sends a burst in few broadcasts', async () => {
     const [a, b] = [await startNode('a'), await startNode('b')];
