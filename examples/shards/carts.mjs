@@ -2,7 +2,7 @@
 import { deserialize, serialize } from 'node:v8';
 import { Cluster } from 'hearsay';
 
-const cluster = await Cluster.start();
+const cluster = await Cluster.start({ seeds: ['127.0.0.1'] });
 const carts = cluster.shards('carts', {
   gain: ({ state }) => (state ? deserialize(state) : new Map()),
   answer: (shard, { key, data }) => {
@@ -12,7 +12,6 @@ const carts = cluster.shards('carts', {
   lose: (shard) => serialize(shard),
 });
 await carts.settled();
-
 const show = (reply) => console.log(Buffer.from(reply).toString());
 const timer = setInterval(() => carts.ask('user-17', 'apple').then(show, console.error), 1000);
 process.once('SIGINT', () => {
