@@ -187,12 +187,16 @@ function renameImports() {
 /**
  * Copies the declarations for the entry points, once as ES modules and once as CommonJS, because TypeScript
  * does not let CommonJS programs use the types of an ES module. `#private` becomes a normal private property,
- * because programs that are compiled to ES5 cannot read it.
+ * because programs that are compiled to ES5 cannot read it. Its name is that of the class, so that a subclass
+ * can have one too.
  */
 function writeTypes(entries) {
   const wanted = new Set(entries);
   for (const file of wanted) {
-    const text = readFileSync(join(modules, file), 'utf8').replace(/^(\s*)#private;/gm, "$1private '#private';");
+    const text = readFileSync(join(modules, file), 'utf8').replace(
+      /(\bclass (\w+)[^\n]*\n\s*)#private;/g,
+      "$1private '#private of $2';",
+    );
     const address = /((?:from|import)\s*\(?\s*['"])(\.[^'"]*)\.js(['"])/g;
     for (const [, , target] of text.matchAll(address)) {
       wanted.add(relative(modules, join(modules, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));

@@ -39,7 +39,9 @@ const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
-/** Members, and how many are killed. memberlist runs up to PEER_NODES: above that, two cores are its limit. */
+/**
+ * Members, and how many are killed. memberlist runs up to PEER_NODES: above that, two cores are its limit.
+ */
 const DETECTION = [[5, 1], [100, 1], [1000, 1], [10_000, 1], [10_000, 100]];
 const PEER_NODES = 100;
 

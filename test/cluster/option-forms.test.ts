@@ -139,7 +139,7 @@ test('the warning suggests the option, and covers a value in place of the option
   expect(node.owners('k', { tags: { role: 'db' }, service: undefined })).toHaveLength(1);
   node.map('m').set('k', 'v', 5000);
   expect(await warned()).toEqual([
-    'owners() ignores tags: unknown option, did you mean "tag"? (it has tag, copies)',
+    'owners() ignores tags: unknown option, did you mean "tag"? (it has tag, service, copies)',
     'map.set() ignores its options, which are no object (it has ttlMs)',
   ]);
 });
