@@ -32,6 +32,11 @@ function withNumbers(path, text) {
   });
 }
 
+/** esbuild keeps the doc comments inside classes. The declarations have them, so no bundle needs a copy. */
+function withoutDocs(text) {
+  return text.replace(/^ *\/\*\*(?:(?!\*\/).)*\*\/$/gms, (comment) => comment.replace(/[^\n]/g, ''));
+}
+
 /** In our own sources, only constants and classes have names that begin with a capital. */
 function withConst(bundle) {
   return bundle
@@ -48,7 +53,9 @@ export const keptConstants = {
   setup(plugin) {
     plugin.initialOptions.write = false;
     plugin.onLoad({ filter: /\.ts$/ }, ({ path }) =>
-      path.startsWith(sources) ? { contents: withNumbers(path, readFileSync(path, 'utf8')), loader: 'ts' } : undefined,
+      path.startsWith(sources)
+        ? { contents: withNumbers(path, withoutDocs(readFileSync(path, 'utf8'))), loader: 'ts' }
+        : undefined,
     );
     plugin.onEnd(({ outputFiles = [] }) => {
       for (const { path, text } of outputFiles) {
