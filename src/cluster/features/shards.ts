@@ -21,11 +21,11 @@ export interface ShardCallOptions {
 /** What shards and singletons have in common. */
 abstract class Owned {
   readonly name: string;
-  readonly #group: Group;
+  protected readonly group: Group;
 
   constructor(group: Group) {
     this.name = group.context.name;
-    this.#group = group;
+    this.group = group;
   }
 
   /**
@@ -40,9 +40,9 @@ abstract class Owned {
         reject(new HearsayError('ERR_ABORTED', `${this.name}: settled() was aborted`, { cause: signal?.reason }));
       if (signal?.aborted) return abort();
       const forget = signal && whenAborted(signal, abort);
-      void this.#group.settled(signal).then(resolve, reject).then(forget);
+      void this.group.settled(signal).then(resolve, reject).then(forget);
     });
-    return this.#group.context.clock.during(settled);
+    return this.group.context.clock.during(settled);
   }
 
   /**
@@ -52,13 +52,13 @@ abstract class Owned {
    */
   async drain(options: { readonly timeoutMs?: number } = {}): Promise<Drained> {
     const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, DRAIN_TIMEOUT_MS);
-    const { context, host } = running(this.#group);
+    const { context, host } = running(this.group);
     return host ? context.clock.during(host.drain(timeoutMs)) : { handedOver: 0, dropped: 0 };
   }
 
   /** Asks all hosts which shards they have and which are moving. */
   async status(): Promise<ShardsStatus> {
-    const { context } = running(this.#group);
+    const { context } = running(this.group);
     return context.clock.during(surveyStatus(context));
   }
 }
@@ -72,13 +72,11 @@ abstract class Owned {
  * ```
  */
 export class Shards extends Owned {
-  readonly #group: Group;
   readonly #count: number;
 
   /** Created by Cluster.shards(). */
   constructor(group: Group, count: number) {
     super(group);
-    this.#group = group;
     this.#count = count;
   }
 
@@ -87,28 +85,20 @@ export class Shards extends Owned {
    * ERR_SHARD_UNAVAILABLE (it did not run), ERR_OUTCOME_UNKNOWN (it may have run) or ERR_ANSWER_FAILED.
    */
   ask(key: string, data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
-    return ask(this.#group, key, data, options);
+    return ask(this.group, key, data, options);
   }
 
   /** The id of a key's shard. It uses the `count` of the hosts once one is known. */
   shardOf(key: string): number {
-    return shardOfKey(keyArgument(key), this.#group.context.hosts.view.count ?? this.#count);
+    return shardOfKey(keyArgument(key), this.group.context.hosts.view.count ?? this.#count);
   }
 }
 
-/** One shard that lives on the oldest host (docs/shards.md). */
+/** One shard that lives on the oldest host (docs/shards.md). Created by Cluster.singleton(). */
 export class Singleton extends Owned {
-  readonly #group: Group;
-
-  /** Created by Cluster.singleton(). */
-  constructor(group: Group) {
-    super(group);
-    this.#group = group;
-  }
-
   /** Calls `answer` at the owner. It rejects as Shards.ask() does. */
   ask(data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
-    return ask(this.#group, '', data, options);
+    return ask(this.group, '', data, options);
   }
 }
 
