@@ -65,7 +65,7 @@ try {
         contender.results[name].push(await measure(contender, LOADS[name]));
   const lines = await report(contenders);
   console.log(lines.join('\n'));
-  if (process.argv.includes('--write')) writeBetween('docs/recipes.md', 'socket-io', lines);
+  if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'socket-io', lines);
 } finally {
   await project.remove();
   if (redis.pid !== undefined) await stopChild(redis);

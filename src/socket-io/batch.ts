@@ -20,9 +20,12 @@ export interface Batch {
 
 /** A message that is ready to be sent. */
 export interface Entry {
+  /** For a plain event: its sender and recipients, which a run of events shares. Else NO_HEAD. */
+  readonly head: string;
+  /** The event's arguments or the whole message, then the list of attachments. */
   readonly text: string;
   readonly attachments: readonly Uint8Array[];
-  /** Its approximate size. */
+  /** Its approximate size, without the head. */
   readonly bytes: number;
 }
 
@@ -30,14 +33,35 @@ type Path = readonly string[];
 type Fields = Record<string, unknown>;
 const VERSION = 1;
 const HEADER_BYTES = 4;
+const NO_HEAD = '0';
+/** The type of a Socket.IO packet that carries an event. */
+const EVENT = 2;
 
 /** Copies all values, because the program may change them afterwards. Throws what JSON.stringify() throws. */
 export function entryOf(message: Envelope): Entry {
   const found: [path: Path, bytes: Uint8Array][] = [];
-  const plain = withoutBinary(message, [], found);
-  const text = JSON.stringify([plain, ...found.map(([path, { length }]) => [path, length])]);
+  const [head, body] = split(message);
+  const plain = withoutBinary(body, [], found);
+  const text = JSON.stringify([plain, ...found.map(([path, { length }]) => [path, length])]).slice(1, -1);
   const attachments = found.map(([, bytes]) => bytes);
-  return { text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
+  return { head, text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
+}
+
+/** Most messages are plain events, and their envelope is longer than most arguments. */
+function split(message: Envelope): [head: string, body: unknown] {
+  if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return [NO_HEAD, message];
+  const { opts, packet } = message.data;
+  const { type, data } = packet as Fields;
+  if (type !== EVENT) return [NO_HEAD, message];
+  return [JSON.stringify([message.uid, message.nsp, opts.rooms, opts.except, opts.flags]), data];
+}
+
+/** The reverse of split(). The result has not been checked. */
+function joined(head: unknown, body: unknown): unknown {
+  if (!Array.isArray(head)) return head === 0 ? body : undefined;
+  const [uid, nsp, rooms, except, flags] = head as unknown[];
+  const data = { packet: { type: EVENT, data: body }, opts: { rooms, except, flags } };
+  return { type: MessageType.BROADCAST, uid, nsp, data };
 }
 
 /** Returns `value` itself when there is nothing to replace in it. */
@@ -65,7 +89,8 @@ function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array]
 }
 
 export function encodeBatch(sender: string, sequence: number, entries: readonly Entry[]): Uint8Array {
-  const text = Buffer.from(`[${VERSION},"${sender}",${sequence},${entries.map((entry) => entry.text).join(',')}]`);
+  const texts = entries.map(({ head, text }, i) => `[${head === entries[i - 1]?.head ? null : head},${text}]`);
+  const text = Buffer.from(`[${VERSION},"${sender}",${sequence},${texts.join(',')}]`);
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(text.length);
   return Buffer.concat([header, text, ...entries.flatMap((entry) => entry.attachments)]);
@@ -81,17 +106,20 @@ export function parseBatch(data: Uint8Array): Batch | undefined {
   const [version, sender, sequence, ...entries] = parsed as unknown[];
   if (version !== VERSION || !isId(sender) || !Number.isSafeInteger(sequence)) return undefined;
   const messages: Envelope[] = [];
+  let head: unknown;
   for (const entry of entries) {
     if (!Array.isArray(entry)) return undefined;
-    for (const attachment of entry.slice(1)) {
+    head = entry[0] ?? head;
+    for (const attachment of entry.slice(2)) {
       const [path, length] = Array.isArray(attachment) ? attachment : [];
       if (!Array.isArray(path) || !Number.isInteger(length) || length < 0 || at + length > bytes.length)
         return undefined;
-      if (!attach(entry[0], path, Buffer.from(bytes.subarray(at, at + length)))) return undefined;
+      if (!attach(entry[1], path, Buffer.from(bytes.subarray(at, at + length)))) return undefined;
       at += length;
     }
-    if (!isEnvelope(entry[0])) return undefined;
-    messages.push(entry[0]);
+    const message = joined(head, entry[1]);
+    if (!isEnvelope(message)) return undefined;
+    messages.push(message);
   }
   return at === bytes.length ? { sender, sequence: sequence as number, messages } : undefined;
 }

@@ -3,7 +3,9 @@ import type { Entry } from './batch.ts';
 /** Shortest time between two batches that are not full, ms. It is the most that batching delays an event. */
 export const BATCH_MS = 10;
 /** A batch is sent when it reaches this size, bytes. Above 64 KiB a broadcast takes a slower path. */
-export const BATCH_BYTES = 56 * 1024;
+export const BATCH_BYTES = 62 * 1024;
+/** Brackets, commas and a repeated head of one entry, bytes. */
+const FRAMING_BYTES = 8;
 
 /** Collects messages for one destination. The first one after a pause is sent in the same turn. */
 export class Batcher {
@@ -19,9 +21,10 @@ export class Batcher {
   }
 
   add(entry: Entry): void {
-    if (this.#bytes + entry.bytes > BATCH_BYTES) this.flush();
+    const headBytes = (): number => (entry.head === this.#entries.at(-1)?.head ? 0 : entry.head.length);
+    if (this.#bytes + headBytes() + entry.bytes + FRAMING_BYTES > BATCH_BYTES) this.flush();
+    this.#bytes += headBytes() + entry.bytes + FRAMING_BYTES;
     this.#entries.push(entry);
-    this.#bytes += entry.bytes;
     if (this.#isBusy) return;
     this.#isBusy = true;
     queueMicrotask(() => this.#tick());

@@ -27,10 +27,36 @@ describe('a batch of the Socket.IO adapter', () => {
     expect(value.list[1]).toBe(bytes.buffer);
   });
 
+  it('writes the recipients of a run of events once, and gives each event its own', () => {
+    const eventTo = (room: string, ...data: unknown[]) => ({
+      type: 3,
+      uid: 'u',
+      nsp: '/',
+      data: { packet: { type: 2, data }, opts: { rooms: [room], except: ['x'], flags: { volatile: true } } },
+    });
+    const messages = [
+      eventTo('red', 1),
+      eventTo('red', Buffer.of(2)),
+      eventTo('blue', 3),
+      emitOf(4),
+      emitOf(5),
+      eventTo('blue', 6),
+    ];
+    const batch = batchOf(1, ...messages);
+    expect(parseBatch(batch)?.messages).toEqual(messages);
+    expect(
+      Buffer.from(batch)
+        .toString()
+        .match(/red|blue/g),
+    ).toEqual(['red', 'blue', 'blue']);
+  });
+
   it('is refused whole when it is truncated, has extra bytes, a malformed message or a foreign path', () => {
     const valid = batchOf(1, emitOf(Buffer.of(1)));
     const withPath = (path: string) =>
-      encodeBatch('s', 1, [{ text: `[${JSON.stringify(emitOf(null))},[${path},0]]`, attachments: [], bytes: 0 }]);
+      encodeBatch('s', 1, [
+        { head: '0', text: `${JSON.stringify(emitOf(null))},[${path},0]`, attachments: [], bytes: 0 },
+      ]);
     expect(parseBatch(withPath('["data","packet","0"]'))).toBeDefined();
     const invalid = [
       ...Array.from(valid, (_, end) => valid.subarray(0, end)),
