@@ -80,13 +80,3 @@ function showRatio({ ratio }: CaseResult): string {
   if (ratio.low < 1 && ratio.high > 1) return `no difference (${ratio.low.toFixed(2)} to ${ratio.high.toFixed(2)})`;
   return `${ratio.median.toFixed(1)} (${ratio.low.toFixed(1)} to ${ratio.high.toFixed(1)})`;
 }
-
-/** Puts `table` between the markers of a document. Throws when they are not there. */
-export function insertBetweenMarkers(document: string, name: string, table: string): string {
-  const start = `<!-- ${name}:start -->`;
-  const end = `<!-- ${name}:end -->`;
-  const from = document.indexOf(start);
-  const to = document.indexOf(end);
-  if (from < 0 || to < from) throw new Error(`expected the markers ${start} and ${end} in this order`);
-  return `${document.slice(0, from + start.length)}\n\n${table.trimEnd()}\n\n${document.slice(to)}`;
-}

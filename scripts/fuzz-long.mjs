@@ -1,7 +1,7 @@
 // `make fuzz-long`: a hundred million hostile inputs over all fuzz targets, C++ and TypeScript. This takes
 // half an hour of one processor. Needs a build and a C++ compiler.
 //
-//   node scripts/fuzz-long.mjs [--count 100000000] [--state out/fuzz-long.json] [--write]
+//   node scripts/fuzz-long.mjs [--count 100000000] [--state out/fuzz-long.json]
 //
 // It runs in rounds of five million inputs, each with its own seed, and notes each finished part of a round
 // in the state file. The next run goes on there, also after changes of the sources: the table names all
@@ -12,7 +12,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFile
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { commit, methodLine, writeBetween } from './markers.mjs';
+import { commit, methodLine } from './markers.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const KERNELS = readdirSync(`${root}native/test`).filter((file) => /^fuzz_.*\.cpp$/.test(file)).length;
@@ -43,7 +43,6 @@ const { values } = parseArgs({
   options: {
     count: { type: 'string', default: '100000000' },
     state: { type: 'string', default: `${root}out/fuzz-long.json` },
-    write: { type: 'boolean', default: false },
   },
 });
 const perRound = Object.values(PARTS).reduce((sum, { inputs }) => sum + inputs, 0);
@@ -57,7 +56,6 @@ const state = existsSync(values.state)
 process.exitCode = run() ? 0 : 1;
 const table = describe();
 console.log(`\n${table.join('\n')}`);
-if (values.write) writeBetween('docs/internals/hardening.md', 'fuzz-long', table);
 
 function native(engine, inputs, seed) {
   return ['scripts/fuzz-native.mjs', '--engine', engine, '--count', Math.ceil(inputs / KERNELS), '--seed', seed];
@@ -97,6 +95,6 @@ function describe() {
     '|---|---:|',
     ...[...done, ['all together', all]].map(([what, inputs]) => `| ${what} | ${inputs.toLocaleString('en')} |`),
     '',
-    `With the sources of ${state.commits.join(', ')}. ${methodLine('make fuzz-long ARGS=--write')}`,
+    `With the sources of ${state.commits.join(', ')}. ${methodLine('make fuzz-long')}`,
   ];
 }

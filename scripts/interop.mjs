@@ -7,7 +7,7 @@
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
 //                                           consul, bursts, postgres, ecosystem, adapters
-//     --write         installs, dns, consul: write their part of docs/interop.md
+//     --write         dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
 //     --mixed-ms N    how long the mixed cluster is watched (default 120000)

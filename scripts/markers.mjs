@@ -23,12 +23,6 @@ export function writeBetween(file, name, lines) {
   writeFileSync(path, insertBetweenMarkers(readFileSync(path, 'utf8'), name, lines.join('\n')));
 }
 
-/** The lines that were written between the markers of a file. */
-export function readBetween(file, name) {
-  const [, text = ''] = readFileSync(`${root}${file}`, 'utf8').split(new RegExp(`<!-- ${name}:(?:start|end) -->`));
-  return text.trim().split('\n');
-}
-
 /** The measured commit, with "-dirty" when files were changed. */
 export function commit() {
   return execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim();

@@ -1,6 +1,6 @@
 // What the agent promises to programs that were written for Consul (docs/consul.md):
 //
-//   node bench/agent/consul.mjs [--waiting 10000] [--rounds 10] [--write]
+//   node bench/agent/consul.mjs [--waiting 10000] [--rounds 10]
 //
 // A real agent runs as a process of its own. 1,000 services register at once; 10,000 clients wait for
 // changes; services beside the agent are killed; services change that nobody waits for. Needs `make build`.
@@ -14,13 +14,12 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
     waiting: { type: 'string', default: '10000' },
     rounds: { type: 'string', default: '10' },
-    write: { type: 'boolean', default: false },
     role: { type: 'string' },
   },
 });
@@ -77,7 +76,7 @@ async function main() {
       `| all of them are answered after a change of their service, the last one after | | ${memory.answeredMs.toFixed(0)} ms |`,
     ];
     console.log(lines.join('\n'));
-    if (values.write) writeBetween('docs/consul.md', 'consul', [...lines, '', methodLine('node bench/agent/consul.mjs --write')]);
+    console.log(methodLine('node bench/agent/consul.mjs'));
   } finally {
     for (const { agent } of agents.reverse()) {
       agent.kill();

@@ -1,7 +1,7 @@
 // What the agent's HTTP server costs at 10,000 members: the whole list, a change to 1,000 viewers, and
 // whether failures are found later while 1,000 viewers reload.
 //
-//   node bench/agent/http.mjs [--members 10000] [--viewers 1000] [--rounds 30] [--server node,uws] [--write]
+//   node bench/agent/http.mjs [--members 10000] [--viewers 1000] [--rounds 30] [--server node,uws]
 //
 // One process holds the state of all members and answers their pings (that of bench/cluster/join-large.mjs).
 // The agent joins it with the profile `fast`, and serves as `hearsay agent` does. Viewers are sockets of
@@ -18,7 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BroadcastChannel } from 'node:worker_threads';
 import { WebSocket } from 'ws';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { CHANNEL } from '../cluster/loop-delay.mjs';
 
 const UWS = fileURLToPath(new URL('../../out/interop/uws/package.json', import.meta.url));
@@ -29,7 +29,6 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '30' },
     kills: { type: 'string', default: '10' },
     server: { type: 'string', default: existsSync(UWS) ? 'node,uws' : 'node' },
-    write: { type: 'boolean', default: false },
     role: { type: 'string' },
     seed: { type: 'string' },
     url: { type: 'string' },
@@ -55,7 +54,6 @@ async function main() {
   crowd.kill();
   const lines = table(rows);
   console.log(lines.join('\n'));
-  if (values.write) writeBetween('docs/internals/benchmarks.md', 'agent-http', lines);
 }
 
 async function measure(server, seed) {

@@ -2,7 +2,7 @@
 // cluster's cost for each attack.
 import { setPriority } from 'node:os';
 import { parseArgs } from 'node:util';
-import { methodLine, readBetween, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { missed, table } from './judge.mjs';
 import { endAll, startProcess } from '../process.mjs';
 import { WorkingCluster } from './work.mjs';
@@ -18,14 +18,13 @@ const BACKENDS = ['native', 'js'];
 const HELP = `Attacks a cluster of real processes on this machine while members join and crash and write into a replicated map.
 Shows what each attacker spent and what the cluster paid. The exit code is 1 when something costs more than it may. Loopback only.
 
-  make attack ARGS="[ATTACK...] [--backend native|js] [--short] [--write]"
+  make attack ARGS="[ATTACK...] [--backend native|js] [--short]"
 
   ATTACK      ${ATTACKS.join(', ')}; default all
   --backend   kernels of the cluster; default first native, then js
   --short     for CI, a minute instead of twenty: some attacks, one after the other against one cluster, first without keys,
               then encrypted. Everything may take five times as long, because such machines are busy,
               and longer when the cluster gets little processor time
-  --write     write the table into docs/limits.md. Rows of attacks that were not made now stay
 
 Who attacks: "anybody" a cluster without keys; "stranger" an encrypted one, without its key; "member" an encrypted one, with its key.`;
 /** Profile of the cluster, seconds per attack, how long guests try to join, and time limits (judge.mjs). */
@@ -42,7 +41,7 @@ const ATTACKER_NICE = 10;
 
 function readArguments() {
   try {
-    const options = { backend: { type: 'string' }, short: { type: 'boolean' }, write: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } };
+    const options = { backend: { type: 'string' }, short: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } };
     const { values, positionals } = parseArgs({ allowPositionals: true, options });
     const unknown = positionals.find((name) => !ATTACKS.includes(name));
     if (unknown) throw new Error(`There is no attack "${unknown}"; there are ${ATTACKS.join(', ')}.`);
@@ -107,11 +106,9 @@ for (const [i, one] of runs.entries()) {
   const name = `${one.attacks.join(', ')} by ${one.by}, ${one.backend}`;
   console.log(`${i + 1}/${runs.length} ${name}: ${verdict.length === 0 ? 'held' : `MISSED ${verdict.join('; ')}`}`);
 }
-const earlier = given.write ? readBetween('docs/limits.md', 'attack') : [];
 const method = methodLine(`make attack${process.argv.length > 2 ? ` ARGS="${process.argv.slice(2).join(' ')}"` : ''}`);
-const lines = table(results, method, earlier);
+const lines = table(results, method);
 console.log(`\n${lines.join('\n')}`);
-if (given.write) writeBetween('docs/limits.md', 'attack', lines);
 const bad = results.filter((result) => missed(result).length > 0).length;
 console.log(`\n${results.length - bad} held, ${bad} missed`);
 process.exitCode = bad > 0 ? 1 : 0;

@@ -1,10 +1,10 @@
 // What the limits for each datagram cost an honest one: the engine handles the same datagrams with and
 // without them. Needs `make build`.
 //
-//   node bench/attack/price.mjs [--pairs 9] [--write]
+//   node bench/attack/price.mjs [--pairs 9]
 //
 // Each measurement runs in its own process, and both kinds take turns. The table has medians of processor
-// times, and of the pairs' ratios. --write puts the table into docs/internals/hardening.md.
+// times, and of the pairs' ratios.
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -14,7 +14,7 @@ import { GossipEngine } from '../../modules/protocol/engine.js';
 import { Gate } from '../../modules/protocol/packets/gate.js';
 import { AddressValidation } from '../../modules/protocol/probe/address-validation.js';
 import { encodeUser } from '../../modules/wire/messages.js';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { aliveGhost, compound, encoded, ping, pushPull } from './wire.mjs';
 
 const MEMBERS = 100;
@@ -62,7 +62,7 @@ function measure(datagram) {
   return (user + system) / DATAGRAMS;
 }
 
-const { values } = parseArgs({ options: { pairs: { type: 'string', default: '9' }, write: { type: 'boolean' }, run: { type: 'string' } } });
+const { values } = parseArgs({ options: { pairs: { type: 'string', default: '9' }, run: { type: 'string' } } });
 if (values.run) {
   if (values.run === 'without') removeLimits();
   console.log(JSON.stringify(Object.values(KINDS).map(measure)));
@@ -79,4 +79,3 @@ const rows = Object.keys(KINDS).map((name, i) => {
 const head = ['| datagram of a member | without limits, us | with limits, us | more |', '|---|---:|---:|---:|'];
 const lines = [...head, ...rows, '', methodLine(`node bench/attack/price.mjs --pairs ${values.pairs}`)];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/internals/hardening.md', 'price', lines);

@@ -9,7 +9,7 @@
 // (test/wire compares them). Every member has different metadata, which is the worst case for a dictionary.
 // After every exchange it checks that both sides have the same table.
 //
-// --write puts the table into docs/internals/benchmarks.md and the numbers into docs/data, for
+// --write puts the numbers into docs/data, for
 // `make diagrams`. It does not measure the headers of TCP and IP, nor the time (see bench/versus).
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +17,7 @@ import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
 import { Prng } from '../../modules/util/prng.js';
 import { encodeNodeState, encodePushPullHeader } from '../../modules/wire/messages.js';
-import { commit, writeBetween } from '../../scripts/markers.mjs';
+import { commit } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({ options: { write: { type: 'boolean', default: false }, json: { type: 'string' } } });
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -79,7 +79,6 @@ const rows = [
 const source = `bench/cluster/delta-bytes.mjs, seed ${SEED}, commit ${commit()}`;
 if (values.json) writeFileSync(values.json, `${JSON.stringify({ source, members: MEMBERS, rows }, undefined, 1)}\n`);
 if (values.write) {
-  writeBetween('docs/internals/benchmarks.md', 'delta-bytes', table());
   writeFileSync(`${root}docs/data/delta-bytes.json`, `${JSON.stringify({ source: `Source: ${source}.`, members: MEMBERS, rows }, undefined, 1)}\n`);
 }
 

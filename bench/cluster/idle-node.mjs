@@ -2,7 +2,7 @@
 // member.
 //
 //   node bench/cluster/idle-node.mjs [--nodes 1000] [--seconds 60] [--profile lan] [--backend auto]
-//                                    [--json FILE] [--agent [--write]]
+//                                    [--json FILE] [--agent]
 //
 // The other N - 1 members run inline in a few other processes (the "crowd"), each with its own sockets. The
 // measured node is a separate process with one cluster, as a user would have it. The cost of the crowd is not
@@ -16,7 +16,6 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { Cluster } from 'hearsay';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -26,7 +25,6 @@ const { values } = parseArgs({
     backend: { type: 'string', default: 'auto' },
     json: { type: 'string' },
     agent: { type: 'boolean', default: false },
-    write: { type: 'boolean', default: false },
     role: { type: 'string' },
     seed: { type: 'string' },
     prefix: { type: 'string' },
@@ -211,17 +209,6 @@ async function main() {
     if (!values.agent)
       console.log(`  traffic    ${figures.packetsPerSecond.toFixed(1)} packets/s, ${figures.bytesOutPerSecond.toFixed(0)} B/s out, ${figures.bytesInPerSecond.toFixed(0)} B/s in`);
     console.log(`  suspicions ${figures.suspicions}`);
-    if (values.agent && values.write) {
-      writeBetween('docs/internals/benchmarks.md', 'agent-idle', [
-        `| \`hearsay agent\` at rest, ${nodes.toLocaleString('en')} members, profile ${profile} | | at most |`,
-        '|---|---:|---:|',
-        `| share of one processor | ${figures.cpuPercent.toFixed(2)} % | 1 % |`,
-        `| beside an empty process with a worker that sends and gets two packets a second | ${ratio}x | 2x |`,
-        `| memory | ${(figures.rssBytes / 1e6).toFixed(0)} MB | 90 MB |`,
-        '',
-        methodLine(`node bench/cluster/idle-node.mjs ${process.argv.slice(2).join(' ')}`),
-      ]);
-    }
     if (values.json) writeFileSync(values.json, `${JSON.stringify({ nodes, profile, node: process.version, cpu: cpus()[0].model, ...figures }, null, 2)}\n`);
   } finally {
     stop();

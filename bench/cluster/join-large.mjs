@@ -2,7 +2,7 @@
 // that.
 //
 //   node bench/cluster/join-large.mjs [--nodes 10000] [--backend native,js] [--thread worker,inline]
-//                                     [--rounds 3] [--seconds 10] [--json FILE] [--write]
+//                                     [--rounds 3] [--seconds 10] [--json FILE]
 //
 // The cluster is one process with N node states. Like memberlist, it answers an exchange of state over TCP
 // with all of them. It also answers every ping to their addresses (all of 127.0.0.0/8 is this machine). The
@@ -23,7 +23,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { BroadcastChannel } from 'node:worker_threads';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { CHANNEL, LoopMonitor } from './loop-delay.mjs';
 
 const { values } = parseArgs({
@@ -34,7 +33,6 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '10' },
     json: { type: 'string' },
-    write: { type: 'boolean', default: false },
     role: { type: 'string' },
     // The crowd does not vouch for members that are not its own, so that these can fail.
     honest: { type: 'boolean', default: false },
@@ -186,7 +184,6 @@ async function main() {
   crowdProcess.kill();
   const machine = `${cpus()[0].model} x ${cpus().length}, load ${load.toFixed(1)}, Node ${process.version}, ${commit}`;
   print(machine, plainBytes, wireBytes, rows);
-  if (values.write) writeBetween('docs/internals/benchmarks.md', 'join-large', table(rows));
   if (values.json) writeFileSync(values.json, `${JSON.stringify({ machine, nodes, plainBytes, wireBytes, rows }, null, 2)}\n`);
 }
 
@@ -231,24 +228,6 @@ function summary(backend, thread, rounds) {
   };
 }
 
-function table(rows) {
-  const command = `node bench/cluster/join-large.mjs --backend ${values.backend} --thread ${values.thread} --rounds ${values.rounds} --write`;
-  const lines = [
-    `| joining ${nodes.toLocaleString('en-US')} members, ms | delay of the loop: p50 | p99 | longest | CPU time of a turn: p99 | longest |`,
-    '|---|---:|---:|---:|---:|---:|',
-  ];
-  for (const row of rows) {
-    for (const loop of ['application', 'engine']) {
-      for (const phase of ['join', 'after']) {
-        const view = row[phase][loop];
-        if (!view) continue;
-        const cells = [view.delay.p50, view.delay.p99, view.delay.max, view.work?.p99, view.work?.max].map((ms) => (ms === undefined ? '' : ms.toFixed(1)));
-        lines.push(`| ${row.backend}, ${row.thread}: ${loop} thread, ${phase === 'join' ? 'while it joins' : 'ten seconds after'} | ${cells.join(' | ')} |`);
-      }
-    }
-  }
-  return [...lines, '', `Median of ${values.rounds} rounds. ${methodLine(command)}`];
-}
 
 function median(numbers) {
   return numbers.sort((a, b) => a - b)[numbers.length >> 1];

@@ -1,6 +1,6 @@
 // How long a service is missing after a crash and a restart: the table of docs/production.md.
 //
-//   node bench/cluster/restart.mjs [--members 5] [--runs 3] [--write]
+//   node bench/cluster/restart.mjs [--members 5] [--runs 3]
 //
 // Needs dist/ (`make build`), and Go for the rows with memberlist.
 //
@@ -14,13 +14,12 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { Cluster } from 'hearsay';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
     members: { type: 'string', default: '5' },
     runs: { type: 'string', default: '3' },
-    write: { type: 'boolean', default: false },
   },
 });
 const members = Number(values.members);
@@ -130,7 +129,6 @@ const table = [
   '| --- | ---: | ---: | ---: |',
   ...rows,
   '',
-  `The longest of ${runs} runs, in a cluster of ${members} members on one machine. ${methodLine('node bench/cluster/restart.mjs --write')}`,
+  `The longest of ${runs} runs, in a cluster of ${members} members on one machine. ${methodLine('node bench/cluster/restart.mjs')}`,
 ];
 console.log(table.join('\n'));
-if (values.write) writeBetween('docs/production.md', 'restart', table);

@@ -2,7 +2,6 @@
 // docs/internals/fast-detection.md.
 //
 //   node bench/cluster/stops.mjs [--profile fast] [--members 50] [--minutes 60] [--slow 10] [--stopped 2]
-//                                [--write]
 //
 // Needs dist/ (`make build`), Linux and root.
 //
@@ -16,7 +15,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Cluster } from 'hearsay';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -25,7 +24,6 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '60' },
     slow: { type: 'string', default: '10' },
     stopped: { type: 'string', default: '2' },
-    write: { type: 'boolean', default: false },
     member: { type: 'string' },
     seed: { type: 'string' },
   },
@@ -130,7 +128,7 @@ async function main() {
       return `| \`${profile}\` | ${stopped} | ${slowest} | ${others} | ${isWhole ? 'yes' : 'no'} |`;
     }),
   );
-  const command = `node bench/cluster/stops.mjs --members ${values.members} --minutes ${values.minutes} --write`;
+  const command = `node bench/cluster/stops.mjs --members ${values.members} --minutes ${values.minutes}`;
   const table = [
     '| declared dead, most times for one member | stopped for 1 s each minute | a tenth of a processor | all others | all there at the end |',
     '| --- | ---: | ---: | ---: | --- |',
@@ -139,5 +137,4 @@ async function main() {
     `Each profile: ${values.members} members for ${values.minutes} minutes, ${values.slow} with a tenth of a processor, ${values.stopped} that are stopped. ${methodLine(command)}`,
   ];
   console.log(table.join('\n'));
-  if (values.write) writeBetween('docs/internals/fast-detection.md', 'stops', table);
 }

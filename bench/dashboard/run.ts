@@ -8,7 +8,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { openBrowser } from '../../test/dashboard/browser.ts';
 import { InventedCluster } from '../../test/dashboard/invented/cluster.ts';
 import { type InventedServer, serveInvented } from '../../test/dashboard/invented/server.ts';
@@ -18,7 +18,6 @@ const { values } = parseArgs({
     members: { type: 'string', default: '10000' },
     changes: { type: 'string', default: '30' },
     loads: { type: 'string', default: '7' },
-    write: { type: 'boolean', default: false },
   },
 });
 const members = Number(values.members);
@@ -113,4 +112,3 @@ const lines = [
   methodLine('node bench/dashboard/main.mjs'),
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/internals/benchmarks.md', 'dashboard', lines);

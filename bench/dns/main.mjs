@@ -1,9 +1,9 @@
 // How many questions a second the agent answers over DNS, on one processor. A real `hearsay agent` is asked
 // over UDP by this process, which always has some questions under way.
 //
-//   node bench/dns/main.mjs [--seconds 5] [--write]
+//   node bench/dns/main.mjs [--seconds 5]
 //
-// Needs `make build`. --write puts the figures into docs/dns.md.
+// Needs `make build`.
 import { spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -16,10 +16,10 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { encode } from 'dns-packet';
 import { Cluster } from '../../dist/esm/index.js';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
-  options: { seconds: { type: 'string', default: '5' }, write: { type: 'boolean', default: false } },
+  options: { seconds: { type: 'string', default: '5' } },
 });
 const INSTANCES = 10;
 const GOAL = 20_000;
@@ -92,7 +92,7 @@ for (const [label, ...question] of QUESTIONS) {
 }
 const lines = ['| question | goal | answers in a second of processor time | answers a second here |', '|---|---:|---:|---:|', ...rows];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/dns.md', 'speed', [...lines, '', methodLine('node bench/dns/main.mjs --write')]);
+console.log(methodLine('node bench/dns/main.mjs'));
 await cluster.leave();
 agent.kill('SIGTERM');
 await once(agent, 'exit');

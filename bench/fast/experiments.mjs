@@ -2,25 +2,23 @@
 // latencies (0.2 ms and a tail of 0.3 ms one way) in virtual time.
 //
 //   node bench/fast/experiments.mjs [--part targets,ablation,faults] [--nodes 1000,5000,10000]
-//                                   [--write] [--json FILE]
+//                                   [--json FILE]
 //
 // Needs `make build`.
 //
-// 10,000 nodes need about 6 GB and some minutes. --write puts the tables of the selected parts into
-// docs/internals/fast-detection.md.
+// 10,000 nodes need about 6 GB and some minutes.
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { flipFlop, lossAt, Simulation } from '../../dist/esm/sim.js';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
     part: { type: 'string', default: 'targets,ablation,faults' },
     nodes: { type: 'string', default: '1000,5000,10000' },
     child: { type: 'string' },
-    write: { type: 'boolean', default: false },
     json: { type: 'string' },
   },
 });
@@ -130,7 +128,7 @@ function main() {
     }
     const { lines, rows } = PARTS[part](sizes);
     results[part] = rows;
-    if (values.write) writeBetween('docs/internals/fast-detection.md', `fast-${part}`, [...lines, '', `Simulation, seed 1. ${methodLine(`node bench/fast/experiments.mjs --part ${part} --nodes ${values.nodes} --write`)}`]);
+    console.log(`Simulation, seed 1. ${methodLine(`node bench/fast/experiments.mjs --part ${part} --nodes ${values.nodes}`)}`);
   }
   if (values.json) writeFileSync(values.json, `${JSON.stringify(results, undefined, 1)}\n`);
 }

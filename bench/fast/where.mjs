@@ -1,19 +1,18 @@
 // Which code uses the time while a failure spreads: V8's sampling profiler in the threads of a load test,
 // from the kill until nearly all nodes know.
 //
-//   node bench/fast/where.mjs [--nodes 5000] [--write]     needs `make build`
+//   node bench/fast/where.mjs [--nodes 5000]     needs `make build`
 //
-// --write puts the table into docs/internals/loadtest.md.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { TARGET } from './target.mjs';
 
-const { values } = parseArgs({ options: { nodes: { type: 'string', default: '5000' }, write: { type: 'boolean', default: false } } });
+const { values } = parseArgs({ options: { nodes: { type: 'string', default: '5000' } } });
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Groups of frames. The first group that matches counts. */
@@ -86,7 +85,6 @@ const lines = [
   '',
   `Had TypeScript cost nothing: C++ and system calls alone, at this price, keep ${TARGET.processors} processors busy for ${leastSeconds(5000)} s at 5,000 members and ${leastSeconds(10_000)} s at 10,000, after the first verdict (here ${(report.first.p50 / 1000).toFixed(1)} s in the median), and besides what all members do at rest.`,
   '',
-  methodLine(`node bench/fast/where.mjs --nodes ${values.nodes} --write`),
+  methodLine(`node bench/fast/where.mjs --nodes ${values.nodes}`),
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/internals/loadtest.md', 'loadtest-where', lines);

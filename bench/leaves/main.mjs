@@ -1,11 +1,10 @@
 // `make leaves`: what leaves cost, and whether they get everything (docs/internals/leaves.md).
 //
-//   node bench/leaves/main.mjs [--core 1000] [--leaves 100000] [--only rest,sockets,simulated] [--write]
+//   node bench/leaves/main.mjs [--core 1000] [--leaves 100000] [--only rest,sockets,simulated]
 //
-// --write puts the tables into the documents, which have places for 10,000 and 100,000 simulated leaves.
 // Exit code 1 when a figure is beyond its limit. The large run needs 8 GB and some minutes.
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { measureRest } from './rest.mjs';
 import { simulate } from './simulated.mjs';
 import { runOnSockets } from './sockets.mjs';
@@ -15,7 +14,6 @@ const { values } = parseArgs({
     core: { type: 'string', default: '1000' },
     leaves: { type: 'string', default: '100000' },
     only: { type: 'string', default: 'rest,sockets,simulated' },
-    write: { type: 'boolean', default: false },
   },
 });
 const parts = values.only.split(',');
@@ -25,7 +23,7 @@ let isFine = true;
 
 if (parts.includes('rest')) {
   const { memoryMb, bytes, sealedBytes } = await measureRest();
-  report('docs/leaves.md', 'leaf', 'a leaf at rest', [
+  report('a leaf at rest', [
     ['memory above an empty Node process, `hearsay/leaf`', memoryMb, 10, 'MB'],
     ['traffic in both directions, IP and UDP headers included', bytes, 100, 'bytes/s'],
     ['the same with `keys`', sealedBytes, undefined, 'bytes/s'],
@@ -33,11 +31,11 @@ if (parts.includes('rest')) {
 }
 if (parts.includes('sockets')) {
   const run = await runOnSockets({ members: 100, leaves: 2000, log });
-  report('docs/internals/leaves.md', 'leaves-sockets', titleOf(run), rowsOf(run));
+  report(titleOf(run), rowsOf(run));
 }
 if (parts.includes('simulated')) {
   const run = simulate({ members: Number(values.core), leaves: Number(values.leaves), seed: 1, log });
-  report('docs/internals/leaves.md', `leaves-simulated-${values.leaves}`, titleOf(run), [
+  report(titleOf(run), [
     ...rowsOf(run),
     ['extra copies for each delivery', run.after.extra, 0.3, ''],
     ['the slowest delivery, before half of the core was killed', run.calm.slowestMs / 1000, undefined, 's'],
@@ -65,8 +63,8 @@ function rowsOf({ attachedMs, againMs, calm, after }) {
   ];
 }
 
-/** Prints a table, and writes it into a document with --write. */
-function report(file, marker, title, rows) {
+/** Prints a table. */
+function report(title, rows) {
   const lines = [`| ${title} | measured | at most |`, '|---|---:|---:|'];
   for (const [name, value, limit, unit] of rows) {
     if (value > limit) isFine = false;
@@ -74,8 +72,8 @@ function report(file, marker, title, rows) {
     lines.push(`| ${name} | ${value > limit ? `**${text}**` : text} | ${limit === undefined ? '' : `${limit} ${unit}`.trim()} |`);
   }
   console.log(`${lines.join('\n')}\n`);
-  const command = `make leaves ARGS="--core ${values.core} --leaves ${values.leaves} --only ${values.only} --write"`;
-  if (values.write) writeBetween(file, marker, [...lines, '', methodLine(command)]);
+  const command = `make leaves ARGS="--core ${values.core} --leaves ${values.leaves} --only ${values.only}"`;
+  console.log(methodLine(command));
 }
 
 function short(value) {

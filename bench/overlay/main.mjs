@@ -2,10 +2,9 @@
 // docs/internals/broadcast.md, and H1 and P1 to P3 of docs/internals/partial.md.
 //
 //   node bench/overlay/main.mjs [--nodes 1000,10000] [--seeds 8] [--engines 1000] [--only full|partial]
-//                               [--write] [--json FILE]
+//                               [--json FILE]
 //
 // --only: members that know all others, or those that know only a few. Without it, both.
-// --write puts a table for each size into these documents, which have places for 1,000, 10,000 and 100,000.
 //
 // Needs `make build`. Clusters of up to `--engines` members run whole engines in the simulator, 10,000 of
 // which take 6 GB and a minute to start. Larger ones run only the layer that carries broadcasts (light.mjs).
@@ -18,7 +17,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { bundle } from '../bundle.mjs';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { READING } from './run.mjs';
 
 const partialPath = await bundle('overlay/partial-gates.ts', 'overlay-partial');
@@ -30,7 +29,6 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '8' },
     engines: { type: 'string', default: '1000' },
     only: { type: 'string' },
-    write: { type: 'boolean', default: false },
     json: { type: 'string' },
   },
 });
@@ -63,8 +61,6 @@ const GATES = [
   ['P3', PARTIAL_READING.cutOff, []],
   ['P3', PARTIAL_READING.forgotten, [0, 0, 0]],
 ];
-/** Members that know all others, and members with a partial view: where --write puts their tables. */
-const DOCUMENTS = { full: 'docs/internals/broadcast.md', partial: 'docs/internals/partial.md' };
 /** Most objects live only for some steps. With more room for them, fewer are copied. */
 const YOUNG_MB = 256;
 
@@ -89,9 +85,8 @@ await Promise.all(Array.from({ length: availableParallelism() }, work));
 let isFine = results.every(({ account }) => unexplained(account) === 0 && account.twice === 0 && account.wrongReports === 0);
 const tables = results.map((result) => ({ ...result, lines: tableOf(result) }));
 for (const { lines } of tables) console.log(`${lines.join('\n')}\n`);
-// At the end: the first one would make the commit "dirty" for the others.
 const method = methodLine(`make overlay ARGS="${process.argv.slice(2).join(' ')}"`);
-if (values.write) for (const { kind, size, lines } of tables) writeBetween(DOCUMENTS[kind], `overlay-${size}`, [...lines, '', method]);
+console.log(method);
 if (values.json) {
   const plain = results.map(({ kind, size, readings, account }) => ({ kind, size, account, readings: Object.fromEntries(readings) }));
   writeFileSync(values.json, JSON.stringify(plain, undefined, 2));

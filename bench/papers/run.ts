@@ -6,7 +6,7 @@
  * --only NAME   one experiment (or the environment variable PAPER)
  * --small       few repetitions, as in the test suite; figures are rough
  * --json FILE   rows and series of all that ran
- * --write       put the tables into docs/internals/papers.md, and the data of the diagrams into docs/data
+ * --write       put the data of the diagrams into docs/data
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import pc from 'picocolors';
 import { Piscina } from 'piscina';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import type { AnyExperiment, Report, Scale } from './experiment.ts';
 import { EXPERIMENTS, experimentOf } from './experiments.ts';
 import { table } from './table.ts';
@@ -87,11 +87,6 @@ async function run(experiment: AnyExperiment): Promise<(typeof done)[number]> {
   process.stdout.write(pc.dim(`  ${jobs.length} jobs in ${seconds} s\n\n`));
   if (values.write) {
     const where = methodLine(`make papers PAPER=${name}`);
-    writeBetween('docs/internals/papers.md', `papers:${name}`, [
-      ...table(experiment, report),
-      '',
-      `${where} ${seconds} s.`,
-    ]);
     keep(name, { where, rows: report.rows, data: report.data });
   }
   return { name, title, seconds, report };

@@ -1,18 +1,17 @@
 // The performance of the registry: with 1,000 instances in simulation, whose virtual time does not depend on
 // the load of this machine, and with the real processes of `make services`.
 //
-//   node bench/services/main.mjs [--part simulated,members,deployment,processes] [--write]
+//   node bench/services/main.mjs [--part simulated,members,deployment,processes]
 //
 // Needs `make build`.
 //
-// --write puts the results into docs/services.md.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
-  options: { part: { type: 'string', default: 'simulated,members,deployment,processes' }, write: { type: 'boolean', default: false } },
+  options: { part: { type: 'string', default: 'simulated,members,deployment,processes' } },
 });
 
 const quantile = (list, share) => [...list].sort((a, b) => a - b)[Math.ceil(share * list.length) - 1];
@@ -66,7 +65,6 @@ async function table(part) {
 for (const part of values.part.split(',')) {
   const lines = part === 'processes' ? demo() : await table(part);
   console.log(`${lines.join('\n')}\n`);
-  const command = `node bench/services/main.mjs --part ${part} --write`;
-  if (!values.write) continue;
-  writeBetween('docs/services.md', `services-${part}`, [...lines, '', methodLine(command)]);
+  const command = `node bench/services/main.mjs --part ${part}`;
+  console.log(methodLine(command));
 }

@@ -2,15 +2,14 @@
  * How fast the failure of a member is detected while members invent others that do not exist.
  *
  *   node bench/sim/made-up.mjs [--nodes 12] [--made-up 0,6000,39000] [--profile lan] [--runs 5]
- *                              [--write]
  *
  * Needs `make build`.
  *
  * For ten seconds the members hear of invented ones. Then a real member fails. Everything happens
- * in virtual time. --write puts the table into docs/simulation.md.
+ * in virtual time.
  */
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import type { ProfileName } from '../../src/protocol/base/config.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { madeUpMembers } from '../../src/sim/trial/lies.ts';
@@ -23,7 +22,6 @@ const { values } = parseArgs({
     'made-up': { type: 'string', default: '0,6000,39000' },
     profile: { type: 'string', default: 'lan' },
     runs: { type: 'string', default: '5' },
-    write: { type: 'boolean', default: false },
   },
 });
 const nodes = Number(values.nodes);
@@ -77,12 +75,10 @@ const rows = values['made-up'].split(',').map((madeUp) => {
   );
   return `| ${Number(madeUp).toLocaleString('en-US')} | ${cells.join(' | ')} |`;
 });
-if (values.write) {
-  writeBetween('docs/simulation.md', 'made-up', [
-    '| made-up members | the first member knew after | the last one after | the last one in the worst run |',
-    '|---:|---:|---:|---:|',
-    ...rows,
-    '',
-    `${nodes} members, profile ${values.profile}, medians of ${runs} runs in virtual time. ${methodLine('node bench/sim/made-up.mjs --write')}`,
-  ]);
-}
+console.log([
+  '| made-up members | the first member knew after | the last one after | the last one in the worst run |',
+  '|---:|---:|---:|---:|',
+  ...rows,
+  '',
+  `${nodes} members, profile ${values.profile}, medians of ${runs} runs in virtual time. ${methodLine('node bench/sim/made-up.mjs')}`,
+].join('\n'));

@@ -1,20 +1,18 @@
 // The cost of a test with programs on simulated nodes: a virtual minute of 50 nodes, each with a program that
 // uses a Cluster.
 //
-//   node bench/sim/programs.mjs [--nodes 50] [--seconds 60] [--write]     needs `make build`
+//   node bench/sim/programs.mjs [--nodes 50] [--seconds 60]     needs `make build`
 //
 // It measures processor time, because a simulation never waits. The result is the median of three runs.
-// --write puts the table into docs/simulation.md.
 import { mock } from 'node:test';
 import { parseArgs } from 'node:util';
 import { Simulation } from 'hearsay/sim';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
     nodes: { type: 'string', default: '50' },
     seconds: { type: 'string', default: '60' },
-    write: { type: 'boolean', default: false },
   },
 });
 const nodes = Number(values.nodes);
@@ -72,12 +70,10 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
   console.log(row.join(', '));
   rows.push(`| ${row.join(' | ')} |`);
 }
-if (values.write) {
-  writeBetween('docs/simulation.md', 'sim-programs', [
-    `| each of ${nodes} programs, for ${seconds} s of virtual time | processor time | steps | events heard |`,
-    '|---|---:|---:|---:|',
-    ...rows,
-    '',
-    `One thread, seed 1, fake timers driven by the simulation, median of ${RUNS}. ${methodLine('node bench/sim/programs.mjs --write')}`,
-  ]);
-}
+console.log([
+  `| each of ${nodes} programs, for ${seconds} s of virtual time | processor time | steps | events heard |`,
+  '|---|---:|---:|---:|',
+  ...rows,
+  '',
+  `One thread, seed 1, fake timers driven by the simulation, median of ${RUNS}. ${methodLine('node bench/sim/programs.mjs')}`,
+].join('\n'));

@@ -2,19 +2,17 @@
 // latencies and no failures.
 //
 //   node bench/sim/speed.mjs [--nodes 10000] [--seconds 60] [--backend native,js]
-//                            [--write] [--json FILE]
+//                            [--json FILE]
 //
 // Needs `make build`.
 //
 // Each backend runs in its own process, so that its memory can be measured. A node-period is one protocol
-// period (1 s) of one node. The first second does not count, because code is compiled in it. --write puts the
-// table into docs/simulation.md.
+// period (1 s) of one node. The first second does not count, because code is compiled in it.
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -22,7 +20,6 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '60' },
     backend: { type: 'string', default: 'native,js' },
     child: { type: 'string' },
-    write: { type: 'boolean', default: false },
     json: { type: 'string' },
   },
 });
@@ -70,14 +67,6 @@ function main() {
     return row;
   });
   if (values.json) writeFileSync(values.json, `${JSON.stringify(rows, undefined, 2)}\n`);
-  if (!values.write) return;
-  writeBetween('docs/simulation.md', 'sim-speed', [
-    '| kernels | nodes | virtual time | took | start | node-periods per second | steps | packets | peak memory |',
-    '|---|---:|---:|---:|---:|---:|---:|---:|---:|',
-    ...rows.map((row) => `| ${row.backend === 'js' ? 'twins' : row.backend} | ${show(row).map((cell) => cell.replace(/^.*?: /, '')).join(' | ')} |`),
-    '',
-    `One thread, seed 1. ${methodLine('make sim-speed ARGS=--write')}`,
-  ]);
 }
 
 function show({ madeMs, runMs, nodePeriodsPerSecond, steps, packets, peakBytes }) {

@@ -1,20 +1,19 @@
 // Many simulated clusters, each drawn from a seed, on both backends: the table of docs/simulation.md.
 //
-//   node bench/sim/swarm.mjs [--from 1] [--seeds 50000] [--in-turn] [--state out/swarm.json] [--write]
+//   node bench/sim/swarm.mjs [--from 1] [--seeds 50000] [--in-turn] [--state out/swarm.json]
 //
 // Needs `make build`. Each seed runs on native kernels and on the TypeScript versions. Both must keep all
 // promises and leave the same trace. With --in-turn a seed runs on one of them only: even seeds on native
 // kernels, odd seeds on TypeScript. This tries twice as many seeds in the same time. Every fiftieth seed also
 // runs a trial of replicated maps. One process, one processor, hours: `nice` it. The results are written to
 // the state file as it goes, and the next run continues there. A new build begins a new row, so that a bug
-// can be mended on the way. The exit code is 1 when a seed of this build failed. --write puts the table into
-// the document.
+// can be mended on the way. The exit code is 1 when a seed of this build failed.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
-import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -22,7 +21,6 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '50000' },
     'in-turn': { type: 'boolean', default: false },
     state: { type: 'string', default: 'out/swarm.json' },
-    write: { type: 'boolean', default: false },
   },
 });
 const BACKENDS = ['native', 'js'];
@@ -56,7 +54,6 @@ for (let seed = row.next; seed <= lastSeed; seed++) {
 }
 const table = describe();
 console.log(table.join('\n'));
-if (values.write) writeBetween('docs/simulation.md', 'swarm', table);
 process.exitCode = row.failed.length > 0 ? 1 : 0;
 
 /** A row for this build. It continues where the build before it ended. */
@@ -115,6 +112,6 @@ function describe() {
     line(['---', '---', '---:', '---:', '---:', '---:', '---:', '---:', '---:', '---:', '---']),
     ...rows.filter(({ trials }) => trials > 0).map((one) => line(cells(one))),
     '',
-    methodLine(`node bench/sim/swarm.mjs${values['in-turn'] ? ' --in-turn' : ''} --write`),
+    methodLine(`node bench/sim/swarm.mjs${values['in-turn'] ? ' --in-turn' : ''}`),
   ];
 }

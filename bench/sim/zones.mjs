@@ -1,12 +1,12 @@
 // What the swarm with zones has tried: the line about it in docs/simulation.md.
 //
 //   hearsay sim-swarm --zones --from 1 --seeds 200 --json out/zones-1.json
-//   node bench/sim/zones.mjs out/zones-*.json [--write]
+//   node bench/sim/zones.mjs out/zones-*.json
 //
 // 20,000 seeds take an hour of a processor, so they run in parts. This adds up the results of all parts.
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 
 const { positionals, values } = parseArgs({ allowPositionals: true, options: { write: { type: 'boolean', default: false } } });
 const parts = positionals.map((file) => JSON.parse(readFileSync(file, 'utf8')));
@@ -25,4 +25,3 @@ const lines = [
   methodLine('hearsay sim-swarm --zones --seeds 20000'),
 ];
 console.log(lines.join('\n'));
-if (values.write) writeBetween('docs/simulation.md', 'swarm-zones', lines);

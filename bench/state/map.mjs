@@ -1,12 +1,11 @@
 // The replicated map with a million keys, between two processes on loopback: writing, comparing, the first
 // sync of an empty node, and the cost when nothing happens.
 //
-//   node bench/state/map.mjs [--keys 1000000] [--rest 120] [--write] [--json FILE]     needs `make build`
+//   node bench/state/map.mjs [--keys 1000000] [--rest 120] [--json FILE]     needs `make build`
 //
 // It watches the event loop of the empty node's application, which receives the records. It measures the CPU
 // time of single turns, and the delay (monitorEventLoopDelay with 1 ms, so an idle loop shows about 1.1). The
-// delay also contains the time in which other threads used the processors. --write puts the table into
-// docs/maps.md.
+// delay also contains the time in which other threads used the processors.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -14,14 +13,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../../dist/esm/index.js';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { methodLine } from '../../scripts/markers.mjs';
 import { LoopMonitor } from '../cluster/loop-delay.mjs';
 
 const { values } = parseArgs({
   options: {
     keys: { type: 'string', default: '1000000' },
     rest: { type: 'string', default: '120' },
-    write: { type: 'boolean', default: false },
     json: { type: 'string' },
     role: { type: 'string' },
     seed: { type: 'string' },
@@ -137,7 +135,7 @@ async function main() {
   if (!isSame) throw new Error('the two maps are not the same in the end');
   const lines = [`| ${keys.toLocaleString('en-US')} keys, two processes on loopback | measured |`, '|---|---|', ...rows.map(([what, value]) => `| ${what} | ${value} |`)];
   console.log(lines.join('\n'));
-  const command = `node bench/state/map.mjs${keys === 1_000_000 ? '' : ` --keys ${keys}`} --write`;
+  const command = `node bench/state/map.mjs${keys === 1_000_000 ? '' : ` --keys ${keys}`}`;
   if (values.json) writeFileSync(values.json, `${JSON.stringify({ told, sync, repairs, restBytes, where: methodLine(command) }, undefined, 1)}\n`);
-  if (values.write) writeBetween('docs/maps.md', 'map-million', [...lines, '', methodLine(command)]);
+  console.log(methodLine(command));
 }

@@ -15,14 +15,14 @@
  * Results are written to FILE (default out/bench/strategies.json), one row per cell. A run replaces its own
  * cells and keeps the others, so a long measurement can be done in parts. --writers measures ten differences
  * with more and more writers. --million measures one store of a million records: writes, memory, the first
- * sync. --write puts the tables into docs/internals/reconciliation.md and draws
+ * sync. --write prints the tables and draws
  * docs/diagrams/reconciliation.svg from FILE. The network and the map above the store are not measured.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { STRATEGIES } from '../../src/state/reconcile/strategies.ts';
-import { environment, insertBetweenMarkers } from '../report.ts';
+import { environment } from '../report.ts';
 import { million } from './million.ts';
 import { type Cost, converse, type Shape, States } from './states.ts';
 import { drawStrategies } from './strategies-plot.ts';
@@ -168,9 +168,6 @@ function save(): void {
 }
 
 function write(): void {
-  const path = 'docs/internals/reconciliation.md';
-  let document = readFileSync(path, 'utf8');
-  for (const [name, table] of Object.entries(tables(results))) document = insertBetweenMarkers(document, name, table);
-  writeFileSync(path, document);
+  console.log(Object.values(tables(results)).join('\n\n'));
   writeFileSync('docs/diagrams/reconciliation.svg', drawStrategies(results));
 }

@@ -1,21 +1,20 @@
 // `make zones`: what a cluster of three zones costs on the lines between them, and what it survives, in
 // virtual time.
 //
-//   node bench/zones/main.mjs [--members 1000] [--part zones|flat|memberlist|faults] [--write]
+//   node bench/zones/main.mjs [--members 1000] [--part zones|flat|memberlist|faults]
 //
 // Needs `make build`. Three clusters are compared: with zones, without them, and of members that send only
 // what memberlist sends. Exit code 1 when a figure misses its limit. --part measures only this part, and
-// takes the others from earlier runs of this commit. --write puts the table into docs/datacenters.md.
+// takes the others from earlier runs of this commit.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Simulation } from '../../dist/esm/sim.js';
-import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
   options: {
     members: { type: 'string', default: '1000' },
     part: { type: 'string' },
-    write: { type: 'boolean', default: false },
   },
 });
 const members = whole('members');
@@ -90,7 +89,7 @@ function report({ zones, flat, memberlist, faults }) {
     if (value > limit) process.exitCode = 1;
   }
   console.log(table.join('\n'));
-  if (values.write) writeBetween('docs/datacenters.md', 'zones', [...table, '', methodLine(`make zones ARGS="--members ${members} --write"`)]);
+  console.log(methodLine(`make zones ARGS="--members ${members}"`));
 }
 
 function whole(name) {

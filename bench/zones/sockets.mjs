@@ -2,19 +2,19 @@
 // the other zones know of a crash. All nodes run in this process, and packets between zones are delayed.
 // Beside it stands what the simulator says for as many members.
 //
-//   node bench/zones/sockets.mjs [--members 100] [--write]
+//   node bench/zones/sockets.mjs [--members 100]
 //
-// Needs `make build`. --write puts the table into docs/datacenters.md.
+// Needs `make build`.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from '../../dist/esm/index.js';
-import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/markers.mjs';
 
 const { values } = parseArgs({
-  options: { members: { type: 'string', default: '100' }, write: { type: 'boolean', default: false } },
+  options: { members: { type: 'string', default: '100' } },
 });
 const members = Number(values.members);
 const ZONES = ['paris', 'rome', 'oslo'];
@@ -142,7 +142,7 @@ const rows = [
 ];
 const table = [`| ${ZONES.length} x ${members} members | on sockets | in the simulator |`, '|---|---:|---:|', ...rows.map((row) => `| ${row.join(' | ')} |`)];
 console.log(table.join('\n'));
-if (values.write) writeBetween('docs/datacenters.md', 'zones-sockets', [...table, '', methodLine('node bench/zones/sockets.mjs --write')]);
+console.log(methodLine('node bench/zones/sockets.mjs'));
 
 /** What `make zones` measures for as many members. It keeps its results for each commit. */
 function simulate() {

@@ -1,7 +1,8 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
 import { benchBackends, type CaseResult, measure, SMOKE } from '../../bench/harness.ts';
-import { insertBetweenMarkers, report, setting } from '../../bench/report.ts';
+import { report, setting } from '../../bench/report.ts';
+import { insertBetweenMarkers } from '../../scripts/markers.mjs';
 import { SUITES } from '../../bench/suites.ts';
 import { VERSUS } from '../../bench/versus/cases.ts';
 import { measureVersus, type VersusResult } from '../../bench/versus/measure.ts';

@@ -7,7 +7,6 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { type Registry, startRegistry } from './registry.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -65,11 +64,10 @@ beforeAll(async () => {
 
 afterAll(() => {
   registry?.close();
-  if (process.env['INTEROP_WRITE'] && rows.length > 0) {
+  if (rows.length > 0) {
     const packed = `The packed file has ${(statSync(tarball).size / 1e6).toFixed(2)} MB and no dependencies.`;
     const head = ['| installed by | Node | seconds | installed, MB |', '| --- | --- | ---: | ---: |'];
-    const command = 'node scripts/interop.mjs installs --write';
-    writeBetween('docs/interop.md', 'installs', [packed, '', ...head, ...rows, '', methodLine(command)]);
+    console.log([packed, '', ...head, ...rows].join('\n'));
   }
   rmSync(scratch, { recursive: true, force: true });
 });

@@ -71,7 +71,7 @@ describe('papers', () => {
     const document = readFileSync('docs/internals/papers.md', 'utf8');
     for (const { name, title } of EXPERIMENTS) {
       expect(experimentOf(name).title).toBe(title);
-      expect(document).toContain(`## ${title}\n\n<!-- papers:${name}:start -->`);
+      expect(document).toContain(`| \`${name}\` | ${title} |`);
     }
     expect(() => experimentOf('nothing')).toThrow('there are: demers');
   });
