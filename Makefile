@@ -45,7 +45,7 @@ loadtest: build ## 10,000 real nodes on this machine: kill some, see when all ot
 sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its promises
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)
 
-sim-swarm: build ## Run many of them on all processors (SEEDS=200)
+sim-swarm: build ## Run many of them on all CPU cores (SEEDS=200)
 	@node dist/cli/main.js sim-swarm --seeds $(SEEDS) $(ARGS)
 
 sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation

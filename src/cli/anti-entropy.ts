@@ -162,7 +162,7 @@ class Show {
 
   async #load(): Promise<void> {
     const { keys } = this.#options;
-    this.#terminal.heading('Writes', 'each node writes and deletes keys of one map; rumors carry the news');
+    this.#terminal.heading('Writes', 'each node writes and deletes keys of one map; rumors carry the writes');
     const fromMs = performance.now();
     for (let i = 0; i < keys; i++) this.#write(i % this.#maps.length, `key-${i}`);
     await this.#whileWriting(2000);

@@ -126,7 +126,7 @@ export async function waitUntilQuiet({ fleet, terminal, signal, config }: Show):
     if (sent === before) return;
     before = sent;
     await pause(fleet, 2 * config.gossipIntervalMs, signal, () =>
-      terminal.live('             waiting until the last news has died down'),
+      terminal.live('             waiting until the last updates were sent'),
     );
   }
 }

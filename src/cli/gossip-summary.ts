@@ -57,7 +57,7 @@ export async function printSummary(show: Show, measured: Measured, context: Summ
   terminal.line(dim(`  ✓ happened within ${AGREES_RATIO}x of the prediction, ~ happened, but not as predicted`));
   terminal.line(dim(`  ${seconds(context.wallMs)} in all, ${seconds(cpuMs)} of CPU, ${mebi(rss)} of memory`));
   if (context.longestPauseMs > show.config.gossipIntervalMs) {
-    const text = `all nodes stood still for up to ${seconds(context.longestPauseMs)}: the machine is busy, times are longer`;
+    const text = `all nodes were paused for up to ${seconds(context.longestPauseMs)}: the machine is busy, times are longer`;
     terminal.line(terminal.color.yellow(`  ${text}`));
   }
   terminal.line();
@@ -145,14 +145,14 @@ function summaryRows({ fleet, theory }: Show, measured: Measured): Row[] {
     },
     {
       key: 'suspicionMs',
-      text: 'crash: from suspicion to the first verdict',
+      text: 'crash: from suspicion to the first dead declaration',
       measured: between(firstSuspicionMs, firstDeadMs),
       predicted: theory.suspicionMs(),
       unit: 'ms',
     },
     {
       key: 'verdictSpreadMs',
-      text: 'crash: from verdict until all know',
+      text: 'crash: from there until all know',
       measured: between(firstDeadMs, allKnowMs),
       predicted: theory.membershipMs(),
       unit: 'ms',

@@ -85,7 +85,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
       ]),
     )
     .addOption(new Option('--udp <kind>', 'sockets').choices(['auto', 'batched', 'dgram']).default('auto'))
-    .option('--shards <number>', 'threads (default: one per processor)', integer(1, 64))
+    .option('--shards <number>', 'threads (default: one per CPU core)', integer(1, 64))
     .addOption(
       new Option(
         '--simulate',
@@ -151,7 +151,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   terminal.clearLive();
   print(terminal, report);
   for (const problem of report.overload) terminal.line(`  ${yellow('the machine, not the protocol:')} ${problem}`);
-  const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} processors, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
+  const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
   if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where));
   const text = `${JSON.stringify({ command: 'loadtest', where, ...report }, undefined, 1)}\n`;
   if (options.json === '-') process.stdout.write(text);
@@ -194,7 +194,7 @@ function liveLine(terminal: Terminal, nodes: number, moment: Progress): string {
   const rate = `${Math.round(packetsPerSecond / 1000)}k packets/s`;
   const what =
     verdictsExpected > 0
-      ? `${verdicts.toLocaleString('en-US')} verdicts`
+      ? `${verdicts.toLocaleString('en-US')} dead declarations`
       : `${Math.round(view.mean).toLocaleString('en-US')} of ${live.toLocaleString('en-US')} seen`;
   return `  ${terminal.bar(done, 24)} ${phase}  ${seconds(ms)}  ${what}  ${rate}`;
 }
@@ -231,10 +231,10 @@ function print(terminal: Terminal, report: LoadTestReport): void {
     value < 100 ? value.toFixed(1) : Math.round(value).toLocaleString('en-US');
   terminal.line();
   if (first && every) {
-    printTimes(terminal, 'from the kill, ms', { 'first verdict': first, 'every live node': every });
+    printTimes(terminal, 'from the kill, ms', { 'first declaration': first, 'every live node': every });
     terminal.line(
       dim(
-        `  ${report.verdicts.toLocaleString('en-US')} of ${report.verdictsExpected.toLocaleString('en-US')} verdicts about ${report.killed} killed${report.verdicts < report.verdictsExpected ? '; times are of those that came' : ''}`,
+        `  ${report.verdicts.toLocaleString('en-US')} of ${report.verdictsExpected.toLocaleString('en-US')} dead declarations of ${report.killed} killed${report.verdicts < report.verdictsExpected ? '; times are of those that came' : ''}`,
       ),
     );
     terminal.line();
@@ -256,6 +256,6 @@ function print(terminal: Terminal, report: LoadTestReport): void {
   );
   if (report.packets === 'simulated') return;
   terminal.line(
-    `  machine                    ${(100 * report.cpu).toFixed(0)} % of a processor, ${(report.rssBytes / 2 ** 30).toFixed(2)} GiB; loops p99 ${report.loopDelay.p99.toFixed(0)} ms, timers ${report.lateness.mean.toFixed(1)} ms late, ${report.kernelDrops} packets dropped`,
+    `  machine                    ${(100 * report.cpu).toFixed(0)} % of a core, ${(report.rssBytes / 2 ** 30).toFixed(2)} GiB; loops p99 ${report.loopDelay.p99.toFixed(0)} ms, timers ${report.lateness.mean.toFixed(1)} ms late, ${report.kernelDrops} packets dropped`,
   );
 }

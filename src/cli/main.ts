@@ -79,7 +79,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./admin.ts')).reachabilityCommand(),
     },
     prune: {
-      summary: 'give up members that have failed',
+      summary: 'prune members that have failed',
       load: async () => (await import('./admin.ts')).pruneCommand(),
     },
     rtt: {
@@ -141,7 +141,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./sim.ts')).simCommand(),
     },
     'sim-swarm': {
-      summary: 'run many of them on all processors',
+      summary: 'run many of them on all CPU cores',
       load: async () => (await import('./sim.ts')).swarmCommand(),
     },
   },

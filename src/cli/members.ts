@@ -43,7 +43,7 @@ interface ShownMember {
 export function membersCommand(): Command {
   return clientCommand(
     'members',
-    'Lists the members of the cluster, as the agent sees them: name, address, status, tags.\nStatus is alive, suspected, blocked (its application stands still), failed or left.',
+    'Lists the members of the cluster, as the agent sees them: name, address, status, tags.\nStatus is alive, suspected, blocked (its event loop is blocked), failed or left.',
     `hearsay members --status 'failed|left'
 hearsay members --tag role=web --format json
 hearsay members --watch

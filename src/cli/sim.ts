@@ -109,7 +109,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
 
 export function swarmCommand(): Command {
   return new Command('sim-swarm')
-    .description('run many simulated clusters, one per seed, on all processors')
+    .description('run many simulated clusters, one per seed, on all CPU cores')
     .addHelpText(
       'after',
       `
@@ -122,7 +122,7 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     .addOption(zonesOption())
     .addOption(chaosOption())
     .addOption(backendOption())
-    .option('--threads <number>', 'threads (default: one per processor)', integer(1, 256))
+    .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 256))
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
     .action(async (options: SwarmCommandOptions) => {

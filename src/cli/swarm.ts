@@ -31,7 +31,7 @@ export interface SwarmOptions {
 /** Number of waiting trials per thread. */
 const WAITING_PER_THREAD = 4;
 
-/** Runs the trials of many seeds on all processors. Rejects when it is aborted or when a thread fails. */
+/** Runs the trials of many seeds on all CPU cores. Rejects when it is aborted or when a thread fails. */
 export async function runSwarm(options: SwarmOptions): Promise<void> {
   const { firstSeed, seeds, subject = 'membership', backend, signal, done } = options;
   const threads = Math.min(options.threads ?? availableParallelism(), seeds);

@@ -115,7 +115,7 @@ export class Theory {
   }
 
   /**
-   * Time from the first suspicion to the first verdict "dead", ms. The fast profile has one timeout for all
+   * Time from the first suspicion to the first dead declaration "dead", ms. The fast profile has one timeout for all
    * clusters. Without it: the shortest timeout, when other members confirm in time (Lifeguard,
    * LHA-Suspicion).
    */

@@ -55,7 +55,7 @@ function ending({ joinMs, start, seen, live, accused, suspicions, refutations }:
 
 /** What the run needed from the machine. */
 function machine({ cpu, cpuKernel, rssBytes, loopDelay, lateness, kernelDrops }: LoadTestReport): string {
-  return `<table><tr><td>CPU, of one processor (the kernel's part)</td><td>${(100 * cpu).toFixed(0)} % (${(100 * cpuKernel).toFixed(0)} %)</td></tr>
+  return `<table><tr><td>CPU, of one core (the kernel's part)</td><td>${(100 * cpu).toFixed(0)} % (${(100 * cpuKernel).toFixed(0)} %)</td></tr>
 <tr><td>memory</td><td>${(rssBytes / 2 ** 30).toFixed(2)} GiB</td></tr>
 <tr><td>delay of the event loops: p50, p99, longest</td><td>${[loopDelay.p50, loopDelay.p99, loopDelay.max].map((ms) => ms.toFixed(1)).join(' / ')} ms</td></tr>
 <tr><td>timers late: mean, most</td><td>${lateness.mean.toFixed(1)} / ${lateness.max.toFixed(0)} ms</td></tr>
@@ -66,9 +66,9 @@ function latencies(report: LoadTestReport, first: Quantiles | undefined, every: 
   if (!every || !first) return '';
   const row = (what: string, { p50, p90, p99, p999, max }: Quantiles): string =>
     `<tr><td>${what}</td>${[p50, p90, p99, p999, max].map((ms) => `<td>${count(ms)}</td>`).join('')}</tr>`;
-  return `<h2>From the kill to the verdict, ms</h2>
+  return `<h2>From the kill to the dead declaration, ms</h2>
 <table><tr><th>${count(report.killed)} killed</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
-${row('first verdict about each', first)}
+${row('first dead declaration of each', first)}
 ${row(`every live node about each (${count(report.verdicts)} of ${count(report.verdictsExpected)})`, every)}</table>
 ${verdictPlot(report)}`;
 }
@@ -93,7 +93,7 @@ function verdictPlot(report: LoadTestReport): string {
     report.curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, report.verdictsExpected)] as const),
     [],
     'ms since the kill',
-    '% of all verdicts',
+    '% of all dead declarations',
     100,
   );
 }

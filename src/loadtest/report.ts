@@ -24,7 +24,7 @@ export interface LoadTestReport {
   readonly joinMs: number | undefined;
   readonly killed: number;
   /**
-   * Times from the kill, ms: the first verdict about each killed node, and the verdict of every live observer
+   * Times from the kill, ms: the first dead declaration of each killed node, and the verdict of every live observer
    * about each.
    */
   readonly first: Quantiles | undefined;
@@ -199,7 +199,7 @@ export function problemOf(report: LoadTestReport): string | undefined {
   const { accused, broadcasts, joinMs, start, verdicts, verdictsExpected } = report;
   if (accused > 0) return `${accused === 1 ? '1 live node was' : `${accused} live nodes were`} declared dead`;
   if (verdicts < verdictsExpected)
-    return `${(verdictsExpected - verdicts).toLocaleString('en-US')} verdicts are missing`;
+    return `${(verdictsExpected - verdicts).toLocaleString('en-US')} dead declarations are missing`;
   if (broadcasts && broadcasts.delivered !== broadcasts.expected)
     return `${broadcasts.delivered.toLocaleString('en-US')} deliveries of broadcasts, not ${broadcasts.expected.toLocaleString('en-US')}`;
   return joinMs === undefined && start === 'join' ? 'not all nodes saw all others in time' : undefined;

@@ -70,7 +70,7 @@ export function clusterMetrics({
     counter('hearsay_conflicts_total', 'Times that two nodes claimed one name.', engine.conflicts),
     counter(
       'hearsay_verdicts_deferred_total',
-      'Verdicts that this node put off because it had stood still itself.',
+      'Dead declarations that this node postponed because it was paused itself.',
       engine.verdictsDeferred,
     ),
     counter('hearsay_exchanges_total', 'Comparisons of member lists with other members (push/pull).', [

@@ -46,7 +46,7 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
       method: 'GET',
       path: '/v1/hearsay/spread',
       access: 'read',
-      summary: 'Shows how the latest news reached the members. null: there was none lately.',
+      summary: 'Shows how the latest update reached the members. null: there was none lately.',
       query: { news: `${NEWS.join(', ')}. Default failed.` },
       handle: ({ query }) =>
         refusing(async () => {

@@ -111,7 +111,7 @@ function Often({ picture: { members, events } }: { readonly picture: Picture }) 
               </Line>
             ))}
           </ul>
-          <p class="small soft">A member that comes and goes is often short of processor time.</p>
+          <p class="small soft">A member that comes and goes is often short of CPU time.</p>
         </>
       )}
     </section>
