@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -84,7 +84,7 @@ test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, 
 bench: build ## Compare with memberlist and plain JavaScript, measure the kernels (BENCH=name picks)
 	@node bench/main.mjs $(ARGS)
 
-calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/shards.md)
+calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
 	@node --import ./test/helpers/typescript.mjs bench/calls/main.ts $(ARGS)
 
 papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more (PAPER=name picks)
@@ -104,6 +104,9 @@ overlay: build ## Broadcasts to 1,000 and 10,000 simulated members: copies, time
 
 zones: build ## What a cluster of three zones costs on the lines between them, and what it survives, simulated (5 minutes)
 	@node bench/zones/main.mjs $(ARGS)
+
+reference: build ## Write docs/reference from the published types (ARGS=--check only compares)
+	@node --import ./test/helpers/typescript.mjs scripts/reference/main.ts $(ARGS)
 
 diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
 	@node scripts/diagrams.mjs $(ARGS)

@@ -113,22 +113,8 @@ function cells(result) {
 }
 
 const line = (texts) => `| ${texts.join(' | ')} |`;
-/** Attack, attacker and backend: what a row is about. */
-const about = (row) => row.split(' | ', 3).join();
-/** Results of earlier tables may have fewer columns. */
-const filled = (row) => `${row}${' |'.repeat(Math.max(0, HEAD.length + 2 - row.split('|').length))}`;
-
-/**
- * All results as a Markdown table. Results that miss their target are bold. The rows of an `earlier` table
- * stay when there is no new result for them, and the last line says where they come from.
- */
-export function table(results, method, earlier = []) {
-  const made = new Map(results.map((result) => line(cells(result))).map((row) => [about(row), row]));
-  const old = earlier.filter((row) => row.startsWith('| ') && !/^\| (?:attack|---|at most) /.test(row)).map(filled);
-  const rows = old.map((row) => made.get(about(row)) ?? row);
-  const added = [...made.values()].filter((row) => !rows.includes(row));
-  const isMixed = old.some((row) => !made.has(about(row)));
-  const before = earlier.find((text) => text.includes('Command: `'));
+/** All results as a Markdown table. Results that miss their target are bold. */
+export function table(results, method) {
   const head = [line(HEAD), line(HEAD.map((_, i) => (i < 3 ? '---' : '---:'))), line(LIMITS)];
-  return [...head, ...(isMixed ? [...rows, ...added] : made.values()), '', NOTE, '', method, ...(isMixed ? ['', `The other rows: ${before}`] : [])];
+  return [...head, ...results.map((result) => line(cells(result))), '', NOTE, '', method];
 }

@@ -127,17 +127,6 @@ function view(engine) {
     .join('\n');
 }
 
-function table() {
-  return [
-    '| differing members of 10,000 | delta push-pull, bytes | messages | full exchange, bytes | compressed (LZW), bytes | compressed / delta |',
-    '|---|---:|---:|---:|---:|---:|',
-    ...rows.map(line),
-    '',
-    `Bytes of both directions together. Source: ${source}.`,
-    'Command: `node bench/cluster/delta-bytes.mjs --write`. A full exchange always has two messages.',
-  ];
-}
-
 function line({ label, delta, full, compressed }) {
   const cells = [label, show(sum(delta)), delta.length, show(sum(full)), show(sum(compressed)), `${show(sum(compressed) / sum(delta))}x`];
   return `| ${cells.join(' | ')} |`;

@@ -17,7 +17,6 @@ import { Piscina } from 'piscina';
 import { methodLine } from '../../scripts/markers.mjs';
 import type { AnyExperiment, Report, Scale } from './experiment.ts';
 import { EXPERIMENTS, experimentOf } from './experiments.ts';
-import { table } from './table.ts';
 
 const { values } = parse();
 const scale: Scale = values.small ? 'small' : 'full';
@@ -76,11 +75,12 @@ async function run(experiment: AnyExperiment): Promise<(typeof done)[number]> {
   const results = await Promise.all(jobs.map((job) => pool.run({ name, job })));
   const report = experiment.report(results as never, scale);
   const seconds = Math.round((performance.now() - fromMs) / 100) / 10;
-  for (const { what, published, measured, tolerance, isPass } of report.rows) {
+  process.stdout.write(pc.dim(`  Source: ${experiment.source}. ${experiment.method}\n`));
+  for (const { what, published, measured, tolerance, note, isPass } of report.rows) {
     if (!isPass) misses++;
     const verdict = isPass ? pc.green('pass') : pc.red('miss');
     process.stdout.write(
-      `  ${verdict}  ${what.padEnd(66)} ${measured.padStart(10)}  published ${published} (${tolerance})\n`,
+      `  ${verdict}  ${what.padEnd(66)} ${measured.padStart(10)}  published ${published} (${tolerance})${isPass || !note ? '' : `: ${note}`}\n`,
     );
   }
   for (const line of report.lines ?? []) process.stdout.write(`  ${line}\n`);

@@ -18,7 +18,6 @@ import { spread } from '../../bench/papers/rounds.ts';
 import { survival } from '../../bench/papers/survival.ts';
 import { suspicion } from '../../bench/papers/suspicion.ts';
 import { swim } from '../../bench/papers/swim.ts';
-import { table } from '../../bench/papers/table.ts';
 
 function misses<Job, Result>(experiment: Experiment<Job, Result>): string[] {
   return runHere(experiment, 'small')
@@ -76,7 +75,7 @@ describe('papers', () => {
     expect(() => experimentOf('nothing')).toThrow('there are: demers');
   });
 
-  it('the table of an experiment says which figures are within their tolerance', () => {
+  it('the rows of an experiment say which figures are within their tolerance', () => {
     const rows = [
       near('a', 95, 100, 0.05),
       near('b', 94, 100, 0.05, { note: 'because' }),
@@ -84,9 +83,6 @@ describe('papers', () => {
       atMost('d', 3, 2, 3),
     ];
     expect(rows.map(({ isPass }) => isPass)).toEqual([true, false, false, true]);
-    expect(table({ source: 'x', method: 'y' }, { rows, data: 0 })).toContain(
-      '| b | 100 | 94 | ±5 % | **miss**: because |',
-    );
     expect(quantile([5, 1, 3], 0.5)).toBe(3);
   });
 });
