@@ -75,10 +75,12 @@ const rows = values['made-up'].split(',').map((madeUp) => {
   );
   return `| ${Number(madeUp).toLocaleString('en-US')} | ${cells.join(' | ')} |`;
 });
-console.log([
-  '| made-up members | the first member knew after | the last one after | the last one in the worst run |',
-  '|---:|---:|---:|---:|',
-  ...rows,
-  '',
-  `${nodes} members, profile ${values.profile}, medians of ${runs} runs in virtual time. ${methodLine('node bench/sim/made-up.mjs')}`,
-].join('\n'));
+console.log(
+  [
+    '| made-up members | the first member knew after | the last one after | the last one in the worst run |',
+    '|---:|---:|---:|---:|',
+    ...rows,
+    '',
+    `${nodes} members, profile ${values.profile}, medians of ${runs} runs in virtual time. ${methodLine('node bench/sim/made-up.mjs')}`,
+  ].join('\n'),
+);

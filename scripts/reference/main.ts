@@ -1,4 +1,5 @@
-// `make reference`: writes docs/reference from the published types. With --check it fails when that is outdated.
+// `make reference`: writes docs/reference from the published types. With --check it fails when that is
+// outdated.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -24,9 +25,24 @@ const entryPoints = Object.entries(ENTRIES).map(([name, types]) => {
   writeFileSync(file, `export * from '../../dist/esm/types/${types}.js';\n`);
   return file;
 });
-const compilerOptions = { module: 'esnext', moduleResolution: 'bundler', target: 'esnext', skipLibCheck: true, strict: true, types: ['node'] };
+const compilerOptions = {
+  module: 'esnext',
+  moduleResolution: 'bundler',
+  target: 'esnext',
+  skipLibCheck: true,
+  strict: true,
+  types: ['node'],
+};
 writeFileSync(join(TOOLS, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: entryPoints }));
-const tables = ['parameters', 'interfaceProperties', 'classProperties', 'typeAliasProperties', 'typeDeclaration', 'propertyMembers', 'index'];
+const tables = [
+  'parameters',
+  'interfaceProperties',
+  'classProperties',
+  'typeAliasProperties',
+  'typeDeclaration',
+  'propertyMembers',
+  'index',
+];
 const options = {
   name: 'API reference',
   entryPoints,

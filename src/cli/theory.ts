@@ -115,8 +115,8 @@ export class Theory {
   }
 
   /**
-   * Time from the first suspicion to the first dead declaration "dead", ms. The fast profile has one timeout for all
-   * clusters. Without it: the shortest timeout, when other members confirm in time (Lifeguard,
+   * Time from the first suspicion to the first dead declaration "dead", ms. The fast profile has one timeout
+   * for all clusters. Without it: the shortest timeout, when other members confirm in time (Lifeguard,
    * LHA-Suspicion).
    */
   suspicionMs(): number {

@@ -24,8 +24,8 @@ export interface LoadTestReport {
   readonly joinMs: number | undefined;
   readonly killed: number;
   /**
-   * Times from the kill, ms: the first dead declaration of each killed node, and the verdict of every live observer
-   * about each.
+   * Times from the kill, ms: the first dead declaration of each killed node, and the verdict of every live
+   * observer about each.
    */
   readonly first: Quantiles | undefined;
   readonly every: Quantiles | undefined;

@@ -2,11 +2,11 @@
 import { describe, expect, test } from 'vitest';
 import { benchBackends, type CaseResult, measure, SMOKE } from '../../bench/harness.ts';
 import { report, setting } from '../../bench/report.ts';
-import { insertBetweenMarkers } from '../../scripts/markers.mjs';
 import { SUITES } from '../../bench/suites.ts';
 import { VERSUS } from '../../bench/versus/cases.ts';
 import { measureVersus, type VersusResult } from '../../bench/versus/measure.ts';
 import { versusReport } from '../../bench/versus/report.ts';
+import { insertBetweenMarkers } from '../../scripts/markers.mjs';
 
 const cases = SUITES.flatMap((suite) => suite.cases.map((each) => ({ id: `${suite.name}/${each.name}`, suite, each })));
 
