@@ -7,6 +7,7 @@
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
 //                                           consul, bursts, postgres, ecosystem, adapters
+//     --except        all suites but those named
 //     --write         dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -91,11 +92,12 @@ const results = runSuites();
 process.exitCode = summarize(results);
 
 function parseArguments(args) {
-  const parsed = { suites: [], build: true, baseline: false, write: false, mixedMs: '120000' };
+  const parsed = { suites: [], build: true, baseline: false, except: false, write: false, mixedMs: '120000' };
   for (let i = 0; i < args.length; i++) {
     const arg = args[i];
     if (arg === '--no-build') parsed.build = false;
     else if (arg === '--baseline') parsed.baseline = true;
+    else if (arg === '--except') parsed.except = true;
     else if (arg === '--write') parsed.write = true;
     else if (arg === '--mixed-ms') parsed.mixedMs = args[++i] ?? parsed.mixedMs;
     else if (SUITES.includes(arg)) parsed.suites.push(arg);
@@ -104,7 +106,7 @@ function parseArguments(args) {
       process.exit(2);
     }
   }
-  if (parsed.suites.length === 0) parsed.suites = SUITES;
+  if (parsed.except || parsed.suites.length === 0) parsed.suites = SUITES.filter((one) => !parsed.suites.includes(one));
   return parsed;
 }
 
