@@ -89,6 +89,21 @@ export interface StatusReply {
 /** Fields of JSON from the network. */
 export type Fields = Readonly<Record<string, unknown>>;
 
+const SLAB_BYTES = 8192;
+let slab = new ArrayBuffer(0);
+let slabEnd = 0;
+
+/** Memory for a message that no program sees. Short ones share a buffer, which saves garbage collection. */
+function allocate(length: number): Uint8Array {
+  if (length > SLAB_BYTES / 8) return new Uint8Array(length);
+  if (slabEnd + length > slab.byteLength) {
+    slab = new ArrayBuffer(SLAB_BYTES);
+    slabEnd = 0;
+  }
+  slabEnd += length;
+  return new Uint8Array(slab, slabEnd - length, length);
+}
+
 /** Names are ASCII. */
 export function encodeName(name: string): Uint8Array {
   return concatBytes([Uint8Array.of(name.length), bytesOf(name)]);
@@ -100,7 +115,7 @@ export function nameOf(request: Uint8Array): string {
 
 /** The key travels as UTF-16, so that every string arrives unchanged and hashes to the same shard. */
 export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uint8Array {
-  const out = new Uint8Array(name.length + 2 + 2 * key.length + data.length);
+  const out = allocate(name.length + 2 + 2 * key.length + data.length);
   out.set(name);
   let at = name.length;
   for (let i = -1; i < key.length; i++) {
@@ -126,7 +141,7 @@ export function parseCall(request: Uint8Array): { readonly key: string; readonly
 
 export function encodeResult(result: number, data: Uint8Array | string): Uint8Array {
   const bytes = typeof data === 'string' ? bytesOf(data) : data;
-  const out = new Uint8Array(1 + bytes.length);
+  const out = allocate(1 + bytes.length);
   out[0] = result;
   out.set(bytes, 1);
   return out;
