@@ -4,7 +4,7 @@
 //
 // Real members run in some processes on this machine. One process, a "rack" of six databases, is killed.
 // Chromium (CHROMIUM names it, else /usr/bin/chromium) then takes the pictures in both schemes:
-// docs/pictures/*.png.
+// docs/pictures/*.png. Run it on an idle machine: members that are starved of CPU declare each other dead.
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
