@@ -49,14 +49,14 @@ export const BUGS = [
   },
   {
     name: 'any-incarnation',
-    what: 'news counts however far above the known incarnation it is',
+    what: 'an update counts however far above the known incarnation it is',
     file: 'src/kernels/js/precedence.ts',
     from: 'return newIncarnation - knownIncarnation > LEAP_MAX ? knownIncarnation + LEAP_MAX : newIncarnation;',
     to: 'return newIncarnation;',
   },
   {
     name: 'transmit-limit',
-    what: 'news is sent once more often than its limit',
+    what: 'an update is sent once more often than its limit',
     file: 'src/kernels/js/broadcast-lane.ts',
     from: 'if (transmits >= transmitLimit) continue;',
     to: 'if (transmits > transmitLimit) continue;',
@@ -77,7 +77,7 @@ export const BUGS = [
   },
   {
     name: 'double-news',
-    what: 'news about a member does not replace what is queued about it',
+    what: 'an update about a member does not replace what is queued about it',
     file: 'src/kernels/js/broadcast-queue.ts',
     from: 'if (key !== 0) this.#index.put(key, entry);',
     to: '',

@@ -62,7 +62,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       method: 'POST',
       path: '/v1/hearsay/prune',
       access: 'write',
-      summary: 'Gives up all failed members: everybody sees them as left. Tells its progress, a JSON on each line.',
+      summary: 'Prunes all failed members: everybody sees them as left. Tells its progress, a JSON on each line.',
       query: { olderThanMs: 'Only members that have failed so long ago.' },
       handle: ({ query, caller: { signal } }) => {
         const toMs = (text: string) => parseInteger(text, 0, Number.MAX_SAFE_INTEGER);
@@ -73,7 +73,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/force-leave/:node',
       access: 'write',
-      summary: 'Gives up one failed member: everybody sees it as left.',
+      summary: 'Prunes one failed member: everybody sees it as left.',
       handle: ({ params }) =>
         refusing(async () => {
           const name = memberNamed(params['node'] as string);

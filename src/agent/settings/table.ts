@@ -267,7 +267,7 @@ export const SETTINGS = {
   checks: {
     kind: CHECKS,
     group: 'services',
-    help: 'checks of the whole machine: while one fails, none of its services is offered',
+    help: 'checks of the whole machine: while one fails, none of its services is in rotation',
     isFileOnly: true,
     isSecret: true,
     isLive: true,
