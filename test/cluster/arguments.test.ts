@@ -29,7 +29,7 @@ describe('arguments that are refused', () => {
       'send with no options',
       (c, options) => c.send('a', 'x', options),
       true,
-      'options: expected an object with reliable, got true',
+      'options: expected an object with reliable, topic, got true',
     ],
     [
       'send with a text for reliable',

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
 import { streamTimeoutMs } from '../../src/cluster/host/engine-config.ts';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
-import { Complaints } from '../../src/cluster/host/operator-warnings.ts';
+import { OperatorWarnings } from '../../src/cluster/host/operator-warnings.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import type { HostSink } from '../../src/cluster/link/link.ts';
 import type { ClusterOptions } from '../../src/cluster/options.ts';
@@ -327,7 +327,7 @@ describe('the host of an engine', () => {
   });
 
   it('a limited number of name conflicts is reported, however many there are', () => {
-    const complaints = new Complaints({ log() {} } as unknown as HostSink, resolveOptions({}).settings, SELF);
+    const complaints = new OperatorWarnings({ log() {} } as unknown as HostSink, resolveOptions({}).settings, SELF);
     const conflict = (i: number) => ({ type: 'conflict', member: { name: `m${i}` }, other: SELF }) as GossipEvent;
     expect(Array.from({ length: 1000 }, (_, i) => conflict(i)).filter((one) => complaints.isNews(one))).toHaveLength(
       256,

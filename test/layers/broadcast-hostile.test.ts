@@ -16,7 +16,7 @@ import {
 } from '../../src/layers/broadcast/message.ts';
 import { ORDERED_MAX, OrderedReceiver } from '../../src/layers/broadcast/order.ts';
 import { PART_BYTES } from '../../src/layers/broadcast/part.ts';
-import { ringPosition } from '../../src/protocol/table/ring.ts';
+import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';

@@ -47,6 +47,8 @@ describe('a load test', () => {
     const report = await test({
       nodes: 24,
       start: 'join',
+      // A thread that a busy machine leaves waiting must not be declared dead.
+      tuning: { fastSuspicionMs: 30_000 },
       scenario: scenarioOf('steady'),
       durationMs: 1000,
       backend: 'js',

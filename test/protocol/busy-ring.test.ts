@@ -1,7 +1,7 @@
 // @module-tag slow
 // The fast profile (protocol §24) when members are slow, or many things happen at once.
 import { describe, expect, it } from 'vitest';
-import { ringPosition } from '../../src/protocol/table/ring.ts';
+import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -2,6 +2,7 @@
 // Delta push-pull in virtual time: what it costs, and that it loses nothing, whatever happens during an
 // exchange.
 import { describe, expect, test, vi } from 'vitest';
+import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { JsDigest } from '../../src/kernels/js/digest.ts';
@@ -310,8 +311,9 @@ describe.each(BACKENDS)('delta push-pull, %s', (backend) => {
 
 describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
   /** All rows of a table with this many members, as the third message of an exchange. */
-  function allRows(members: number): SyncMessage {
-    const { group, a, b } = two(backend, [], ghosts(members));
+  function allRows(members: number, incarnation = 1): SyncMessage {
+    const known = ghosts(members).map((ghost) => ({ ...ghost, incarnation }));
+    const { group, a, b } = two(backend, [], known);
     let found: SyncMessage | undefined;
     group.onStream = (bytes) => {
       const message = decodeSync(bytes);
@@ -322,18 +324,33 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
     return { ...found, step: 3, parts: SYNC_PART.rows, wants: new Uint32Array(0) };
   }
 
-  test('received rows are merged over several turns until all are in the table', () => {
-    const message = encodeSync(allRows(3000));
+  /** Merges a message. Returns how much `count` grew in each turn. */
+  function turnsOf(group: Group, engine: GossipEngine, message: SyncMessage, count: () => number): number[] {
+    let answer = engine.handleStream(group.nowMs, FROM, encodeSync(message), true);
+    const steps: number[] = [];
+    for (let before = count(); answer.rest; before = count()) {
+      answer = answer.rest(++group.nowMs);
+      steps.push(count() - before);
+    }
+    return steps;
+  }
+
+  test('rows that change known members are merged a few hundred a turn', () => {
     const group = new Group({ backend });
     const { engine } = group.add('c', QUIET);
-    let answer = engine.handleStream(group.nowMs, FROM, message, true);
-    const steps: number[] = [];
-    for (let before = engine.memberCount; answer.rest; before = engine.memberCount) {
-      answer = answer.rest(++group.nowMs);
-      steps.push(engine.memberCount - before);
-    }
-    expect(engine.memberCount).toBe(3003);
+    turnsOf(group, engine, allRows(3000), () => 0);
+    const changed = () => engine.members().filter(({ incarnation }) => incarnation === 2).length;
+    const steps = turnsOf(group, engine, allRows(3000, 2), changed);
+    expect(changed()).toBe(3000);
     expect(Math.max(...steps)).toBeLessThan(400);
+  });
+
+  test('new members, which cost only their event, are merged 4,096 a turn', () => {
+    const group = new Group({ backend });
+    const { engine } = group.add('c', QUIET);
+    const steps = turnsOf(group, engine, allRows(6000), () => engine.memberCount);
+    expect(engine.memberCount).toBe(6003);
+    expect(Math.max(...steps)).toBeLessThanOrEqual(4096);
   });
 
   test('when nobody listens to joins, a turn learns of a thousand members', () => {

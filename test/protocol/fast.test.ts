@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
-import { ringDistance, ringPosition } from '../../src/protocol/table/ring.ts';
+import { ringDistance, ringPosition } from '../../src/protocol/base/ring.ts';
 import { FalsePositiveChecker, flipFlop, lossAt, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { bytesOf, fromHex } from '../../src/util/bytes.ts';

@@ -8,9 +8,9 @@ import { type SimNode, Simulation } from '../../src/sim/index.ts';
 const JOINING = 300;
 
 /** A cluster of 20, and others that are about to join. */
-function cluster(pushPullIntervalMs: number): { sim: Simulation; newcomers: SimNode[] } {
+function cluster(pushPullIntervalMs: number, seed = 5): { sim: Simulation; newcomers: SimNode[] } {
   const tuning = { pushPullIntervalMs };
-  const sim = new Simulation({ seed: 5, profile: 'fast', history: 0, rejoinIntervalMs: 0, tuning });
+  const sim = new Simulation({ seed, profile: 'fast', history: 0, rejoinIntervalMs: 0, tuning });
   sim.addNodes(20);
   // Like members that run memberlist.
   sim.addNodes(2, 'plain', { tuning: { extensions: false } });
@@ -43,8 +43,8 @@ describe('many members that join through one', () => {
     expect(sum(sim, 'packetsSent') / sim.up.length).toBeLessThan(45);
   });
 
-  it('when the member through which they join dies before it has told anybody, they find each other', () => {
-    const { sim, newcomers } = cluster(60_000);
+  it.each([1, 5])('when their seed dies before it has told anybody, they find each other (%i)', (seed) => {
+    const { sim, newcomers } = cluster(60_000, seed);
     joinAll(sim, newcomers, 2);
     sim.run(30);
     sim.crash('n0');

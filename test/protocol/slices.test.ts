@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
-import { ringPosition } from '../../src/protocol/table/ring.ts';
+import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 

@@ -68,10 +68,10 @@ export interface Transmit {
 }
 
 /**
- * Our state for an exchange, for a join, or for a member of a join burst, which gets it without the other
+ * Our state for an exchange, for a join, or for a member of a join burst ('crowd'), which gets it without the other
  * joiners. A driver that may defer gets it in turns from GossipEngine.draftState().
  */
-export type WantedState = 'exchange' | 'join' | 'batched';
+export type WantedState = 'exchange' | 'join' | 'crowd';
 
 /**
  * A stream exchange for the driver. Connect to `to` and write `bytes`, which are complete (label, encryption

@@ -15,7 +15,7 @@ import type { ProbeParts } from '../probe/probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { ringDistance, ringPosition } from '../table/ring.ts';
+import { ringDistance, ringPosition } from '../base/ring.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { RingProbe } from './ring-probe.ts';
 

@@ -5,7 +5,7 @@ import { updateTicks } from '../base/math.ts';
 import type { LayerView, MemberDigest, MemberRef, Places } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { digestOf, digestsSince } from '../table/member-digest.ts';
-import { ringPosition } from '../table/ring.ts';
+import { ringPosition } from '../base/ring.ts';
 import { Summary } from '../table/summary.ts';
 import { positionAt, type RingOrder, ringOrder } from './ring-order.ts';
 

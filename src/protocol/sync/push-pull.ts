@@ -215,14 +215,22 @@ export class PushPull {
   }
 
   #exchangeWithAnyone(nowMs: number, report: ExchangeReport): void {
-    const { kernels, prng, members, scope, unverified } = this.#context;
+    const { joinBurst, kernels, prng, members, scope, unverified } = this.#context;
     const { table } = kernels;
     // Now and then somebody asks a member of any zone. So updates cross even if all relays are liars.
     const isRemote = scope.isPart && prng.unit() * scope.memberCount < 1;
     const from = isRemote ? table : scope;
     if (!members.hasCompany || from.sample(nowMs, 1, PICK.alive | unverified.pick, 0, -1) === 0) return;
     const slot = table.u32[table.picksOffset >>> 2] as number;
-    this.exchangeWith(nowMs, slot, report);
+    if (!joinBurst.isUnannounced || joinBurst.phase(nowMs) === BURST.listAwaited) {
+      this.exchangeWith(nowMs, slot, report);
+      return;
+    }
+    // Our list was lost. Without keys, a member that does not know us refuses a delta exchange.
+    this.exchange(nowMs, members.address(slot), false, (atMs, error, aliveBefore) => {
+      if (error === undefined) joinBurst.onAnnounced();
+      report(atMs, error, aliveBefore);
+    });
   }
 
   /**
@@ -324,7 +332,7 @@ export class PushPull {
     if (head.nodes !== 1 || this.#context.joinBurst.batch === undefined) return 'join';
     const record = this.#merger.peek(message, head);
     const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
-    return readsLists && this.#context.members.find(record.name) < 0 ? 'batched' : 'join';
+    return readsLists && this.#context.members.find(record.name) < 0 ? 'crowd' : 'join';
   }
 
   /** Our state as a push/pull message, written in several turns. */
@@ -332,7 +340,7 @@ export class PushPull {
     const { config, kernels, unverified } = this.#context;
     const join = state !== 'exchange';
     const userState = (): Uint8Array => config.localState?.(join) ?? NO_BYTES;
-    const batch = state === 'batched' ? this.#context.joinBurst.batch : undefined;
+    const batch = state === 'crowd' ? this.#context.joinBurst.batch : undefined;
     return new StateDraft(kernels.table, unverified, userState, join, undefined, batch);
   }
 

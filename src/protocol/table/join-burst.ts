@@ -64,6 +64,16 @@ export class JoinBurst {
     return this.#isBatched ? BURST.batched : BURST.settling;
   }
 
+  /** We joined in a burst, and neither a list nor an exchange has made us known to the others. */
+  get isUnannounced(): boolean {
+    return this.#from !== undefined;
+  }
+
+  /** A member other than the one we joined through has our state, and gossips about us. */
+  onAnnounced(): void {
+    this.#from = undefined;
+  }
+
   /** The slot of the member whose list we await, -1 = none. */
   awaitedSlot(nowMs: number): number {
     return this.#from !== undefined && nowMs < this.expectedMs ? this.#members.slotAt(this.#from) : -1;
