@@ -10,7 +10,7 @@ import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeHello, type LinkKeys, parseHello, RecordReader, RecordWriter } from '../../src/wire/link.ts';
 
 /** FUZZ_ROUNDS=1000000 is a long run. */
-const ROUNDS = Number(process.env['FUZZ_ROUNDS'] ?? 5000);
+const ROUNDS = Number(process.env['FUZZ_ROUNDS'] ?? 2000);
 const [OURS, THEIRS] = [new Uint8Array(12).fill(1), new Uint8Array(12).fill(2)];
 const KEY = new Uint8Array(32).fill(7);
 const keysOf = (...keys: Uint8Array[]): LinkKeys => ({

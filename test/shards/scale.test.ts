@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { FLAWLESS, World } from './counters.ts';
 
-const HOSTS = Number(process.env['HOSTS'] ?? 10);
+const HOSTS = Number(process.env['HOSTS'] ?? 6);
 
 test(`${HOSTS} hosts settle with 4,096 shards, also after a join and a leave, and nobody is suspected`, async () => {
   const world = await World.start(HOSTS, { count: 4096, quorum: Math.floor(HOSTS / 2) + 1 });

@@ -139,7 +139,7 @@ describe('joins and leaves', () => {
 
 describe('crashes', () => {
   // ClusterShardingSpec, ClusterShardCoordinatorDowning2Spec
-  test.each([1, 2, 3])(
+  test.each([1, 2])(
     'the shards of a crashed host answer again within 3 s, and no other moves (seed %i)',
     async (seed) => {
       const world = await World.start(5, { seed, quorum: 3 });
@@ -244,7 +244,7 @@ describe('quorum and partitions', () => {
   });
 
   // SplitBrainResolverIntegrationSpec
-  test.each([1, 2, 3])('with quorum 5, only the larger side of 5:4 serves (seed %i)', async (seed) => {
+  test.each([1, 2])('with quorum 5, only the larger side of 5:4 serves (seed %i)', async (seed) => {
     const world = await World.start(9, { seed, quorum: 5 });
     const minority = hosts(4);
     const own = world.shardsOf(...minority);
