@@ -1,5 +1,5 @@
 // `make calls`: calls to another process over loopback, beside undici. --write puts the table into
-// docs/shards.md.
+// docs/performance.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism, cpus, loadavg } from 'node:os';
@@ -74,4 +74,4 @@ const lines = [
   `Calls per second, and CPU time per call of both processes. Medians of ${ROUNDS} rounds from \`make calls\`, on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}, at a load of ${loadBefore.toFixed(1)}.`,
 ];
 console.log(lines.join('\n'));
-if (process.argv.includes('--write')) writeBetween('docs/shards.md', 'calls', lines);
+if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'calls', lines);

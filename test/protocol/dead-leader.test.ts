@@ -1,8 +1,8 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
+import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { GOSSIPED_DEATHS_MAX } from '../../src/protocol/fast/deaths.ts';
 import { sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';

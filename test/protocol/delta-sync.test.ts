@@ -2,13 +2,13 @@
 // Delta push-pull in virtual time: what it costs, and that it loses nothing, whatever happens during an
 // exchange.
 import { describe, expect, test, vi } from 'vitest';
-import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { JsDigest } from '../../src/kernels/js/digest.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
 import type { MemberInfo } from '../../src/protocol/base/types.ts';
+import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';

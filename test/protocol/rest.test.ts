@@ -2,8 +2,8 @@
 // failures are still found.
 import { describe, expect, it } from 'vitest';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
-import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { ringPosition } from '../../src/protocol/base/ring.ts';
+import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';

@@ -1,9 +1,9 @@
 // @module-tag slow
 // Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
+import { ringPosition } from '../../src/protocol/base/ring.ts';
 import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 

@@ -4,8 +4,8 @@ import { EXT, START_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
 import { senderTag } from '../../wire/sender-tag.ts';
 import type { LayerSetup } from '../layer.ts';
-import { ringPosition } from './ring.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
+import { ringPosition } from './ring.ts';
 
 const PAUSE_BITS = 3 << EXT.pauseShift;
 

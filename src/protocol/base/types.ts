@@ -68,8 +68,8 @@ export interface Transmit {
 }
 
 /**
- * Our state for an exchange, for a join, or for a member of a join burst ('crowd'), which gets it without the other
- * joiners. A driver that may defer gets it in turns from GossipEngine.draftState().
+ * Our state for an exchange, for a join, or for a member of a join burst ('crowd'), which gets it without the
+ * other joiners. A driver that may defer gets it in turns from GossipEngine.draftState().
  */
 export type WantedState = 'exchange' | 'join' | 'crowd';
 

@@ -3,6 +3,7 @@ import { RoundTrips } from '../../util/round-trips.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { encodeIndirectPing } from '../../wire/messages.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
+import { ringDistance, ringPosition } from '../base/ring.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
 import { OWN, WITNESSED } from '../membership/cause.ts';
@@ -15,7 +16,6 @@ import type { ProbeParts } from '../probe/probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { ringDistance, ringPosition } from '../base/ring.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { RingProbe } from './ring-probe.ts';
 

@@ -1,8 +1,8 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { mixBits } from '../../util/hash.ts';
 import { STATUS } from '../../wire/constants.ts';
-import type { MemberDigest } from '../layer.ts';
 import { ringPosition } from '../base/ring.ts';
+import type { MemberDigest } from '../layer.ts';
 import type { TableView } from './table-view.ts';
 import type { UpdateMemory } from './update-memory.ts';
 
