@@ -497,7 +497,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     await this.leave();
   }
 
-  /** What console.log() shows. */
+  /** @internal What console.log() shows. */
   [inspect.custom](depth: number, options: InspectOptions): string {
     if (depth < 0) return `[Cluster ${this.name}]`;
     return `Cluster ${inspect(this.#link ? summaryOf(this) : { name: this.name }, options)}`;
