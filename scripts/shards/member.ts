@@ -7,7 +7,7 @@ import { REJOIN_INTERVAL_MS } from './play.ts';
 export type Request = { readonly call: readonly [Method, unknown] } | { readonly cutPorts: readonly number[] };
 
 const [name = '', ...seeds] = process.argv.slice(2);
-const network = new FaultyNetwork();
+const network = new FaultyNetwork(1);
 let cutPorts: readonly number[] = [];
 network.add(({ to }) => (cutPorts.includes(to.port) ? 'drop' : undefined));
 const sockets = new NetTransport({ bind: { ip: Uint8Array.of(127, 0, 0, 1), port: 0 } });

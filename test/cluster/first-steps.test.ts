@@ -67,6 +67,21 @@ it("the README's caller reaches the README's service", async () => {
   expect(caller.output).toMatch(/^hello from \S+\n/);
 });
 
+it("the README's counter goes on when the process that holds it is stopped", async () => {
+  folder.write('count.mjs', programsOf('README.md')['count.mjs'] as string);
+  const counts = ({ output }: { readonly output: string }) => (output.match(/(?<=visits: )\d+/g) ?? []).map(Number);
+  const first = folder.node(['count.mjs']);
+  await first.until('visits: 1\n');
+  const second = folder.node(['count.mjs']);
+  await second.until('visits: ');
+  first.signal('SIGINT');
+  await first.ended();
+  const last = Math.max(...counts(first), ...counts(second));
+  await second.until(`visits: ${last + 2}\n`);
+  const all = [...counts(first), ...counts(second)];
+  expect(new Set(all).size).toBe(all.length);
+});
+
 it('the programs of docs/start.md: calls go on while instances stop, crash and come back', async () => {
   for (const [file, text] of Object.entries(programsOf('docs/start.md'))) folder.write(file, text);
   const nameOf = ({ output }: { readonly output: string }) => /^(.*) offers web$/m.exec(output)?.[1];

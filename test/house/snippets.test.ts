@@ -1,6 +1,6 @@
 // @module-tag slow
-// The code in the documents for users compiles against the published types. `make interop` compiles and runs
-// docs/recipes.md, which needs other packages.
+// The code in the documents for users compiles against the published types, and runs. `make interop` does
+// both for docs/recipes.md, which needs other packages.
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -15,7 +15,9 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, expect, test } from 'vitest';
+import { transformSync } from 'esbuild';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { Folder, freePort } from '../../scripts/programs.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const project = mkdtempSync(join(tmpdir(), 'hearsay-snippets-'));
@@ -48,9 +50,15 @@ function snippetsOf(document: string): [file: string, code: string][] {
   ]);
 }
 
+const PAGES = readdirSync(join(root, 'docs'))
+  .filter((name) => name.endsWith('.md') && name !== 'recipes.md')
+  .map((name) => `docs/${name}`);
+
+/** Their snippets run in test/cluster/first-steps.test.ts, test/cluster/transcripts.test.ts, and below. */
+const RUN_APART = ['docs/start.md', 'docs/errors.md', 'docs/warnings.md', 'docs/dns.md'];
+
 test('every snippet of the README and the manual compiles under strict', () => {
-  const pages = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md') && name !== 'recipes.md');
-  const snippets = ['README.md', ...pages.map((name) => `docs/${name}`)].flatMap(snippetsOf);
+  const snippets = ['README.md', ...PAGES].flatMap(snippetsOf);
   expect(snippets.length).toBeGreaterThan(40);
   mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
   symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');
@@ -74,4 +82,44 @@ test('every snippet of the README and the manual compiles under strict', () => {
     encoding: 'utf8',
   });
   expect({ stdout, status }).toEqual({ stdout: '', status: 0 });
+});
+
+function newFolder(): Folder {
+  const folder = new Folder();
+  onTestFinished(() => folder.end());
+  return folder;
+}
+
+test('every snippet of the manual runs', async () => {
+  const folder = newFolder();
+  const copy = (path: string, name = basename(path)) => folder.write(name, readFileSync(join(root, path), 'utf8'));
+  folder.write('package.json', '{ "type": "module" }');
+  copy('test/house/snippet-world.mjs');
+  copy('dist/cjs/worker.cjs', 'hearsay-worker.cjs');
+  for (const path of IMPORTED) copy(`examples/${path}`);
+  const files = PAGES.filter((page) => !RUN_APART.includes(page))
+    .flatMap(snippetsOf)
+    // test/sim/examples.test.ts runs those that are tests themselves.
+    .filter(([, code]) => !code.includes("'node:test'"))
+    .map(([file, code]) => {
+      folder.write(`${file}.mjs`, transformSync(code, { loader: 'ts', target: 'node20' }).code);
+      return `${file}.mjs`;
+    });
+  expect(files.length).toBeGreaterThan(30);
+  const program = folder.node(['snippet-world.mjs', ...files]);
+  await program.ended();
+  expect(program.output.match(/(?<=^ran ).*/gm), program.output).toEqual(files);
+});
+
+test('the snippet of docs/dns.md gets the port of a service from an agent', async () => {
+  const folder = newFolder();
+  const dns = `127.0.0.1:${await freePort()}`;
+  folder.write('web.json', '{ "service": { "name": "web", "port": 8080 } }');
+  const addresses = ['--bind', '127.0.0.1:0', '--http', '127.0.0.1:0', '--dns', dns];
+  await folder.node([join(root, 'dist/cli/main.js'), 'agent', ...addresses, '--config', 'web.json']).until(dns);
+  folder.write('resolver.cjs', `require('node:dns').setServers(['${dns}']);`);
+  folder.write('ask.mjs', `${snippetsOf('docs/dns.md')[0]?.[1]}console.log(port);`);
+  const program = folder.node(['--require', './resolver.cjs', 'ask.mjs']);
+  await program.ended();
+  expect(program.output).toBe('8080\n');
 });
