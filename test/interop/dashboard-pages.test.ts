@@ -142,6 +142,8 @@ describe('the dashboard in Chromium, with an invented cluster', () => {
       await page.keyboard.press(String(i + 1));
       await page.locator('nav a[aria-current]', { hasText: view }).waitFor();
     }
+    await page.keyboard.press(String(VIEWS.indexOf('events') + 1));
+    await page.getByRole('button', { name: 'Pause' }).waitFor();
     await page.keyboard.press('p');
     await page.getByRole('button', { name: 'Continue' }).waitFor();
     await page.keyboard.press('/');
