@@ -36,6 +36,10 @@ const LABELS = {
   dashboard: 'the page in the browser',
   metrics: 'Prometheus text',
   registry: 'services, checks, watching',
+  shards: 'shards, singletons, handoff',
+  calls: 'requests over a link',
+  leaf: 'a client without a member list',
+  'socket-io': 'the Socket.IO adapter',
   driver: 'carries out what an engine asks for',
   layers: 'protocols beside membership',
 };
