@@ -131,9 +131,9 @@ describe('a simulated load test', () => {
     };
     const report = await simulate({ scenario });
     expect(report).toMatchObject({ live: 36, seen: { min: 40, max: 40 }, areAllAgreed: false });
-    expect(problemOf(report)).toBe('144 verdicts are missing');
+    expect(problemOf(report)).toBe('144 dead declarations are missing');
     const html = htmlReport(report, '');
-    expect(html).toContain('<p class="bad">144 verdicts are missing.</p>');
+    expect(html).toContain('<p class="bad">144 dead declarations are missing.</p>');
     expect(html).toContain('<td>36; 40</td>');
   });
 
