@@ -39,10 +39,7 @@ const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
-/**
- * Members, and how many are killed. memberlist runs up to PEER_NODES: above that, two cores are its limit.
- */
-const DETECTION = [[5, 1], [100, 1], [1000, 1], [10_000, 1], [10_000, 100]];
+/** memberlist runs up to this size: above it, two cores are its limit. */
 const PEER_NODES = 100;
 
 const reports = new Map();
@@ -83,14 +80,14 @@ const table = (head, rows) => [row(...head), row(...head.map((_, i) => (i === 0 
 
 async function detection() {
   const rows = [];
-  const both = ({ every }) => `${ms(every.p50)} / ${ms(every.p99)}`;
-  for (const [nodes, kill] of DETECTION) {
-    const options = ['--nodes', `${nodes}`, '--kill', `${kill}`];
+  const both = ({ every }) => (every ? `${ms(every.p50)} / ${ms(every.p99)}` : 'not in a minute');
+  for (const nodes of sizes) {
+    const options = ['--nodes', `${nodes}`, '--kill', '1'];
     const [real, simulated] = [await loadTest(options), await loadTest(options, 'simulated')];
-    const peer = nodes <= PEER_NODES ? memberlist(nodes, kill) : undefined;
-    rows.push([number(nodes), kill, both(real), both(simulated), peer ? both(peer) : 'not run', real.accused, mib(real.rssBytes)]);
+    const peer = nodes <= PEER_NODES ? memberlist(nodes, 1) : undefined;
+    rows.push([number(nodes), both(real), both(simulated), peer ? both(peer) : 'not run', real.accused, mib(real.rssBytes)]);
   }
-  return table(['members', 'killed', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows);
+  return table(['members', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows);
 }
 
 async function atRest() {
@@ -261,7 +258,7 @@ async function picture() {
 const PARTS = { detection, joins, picture, rest: atRest, scenarios: byScenario, scale: byScale, broadcast: broadcasts, steady };
 
 /** Parts that use the sizes of --nodes. */
-const SIZED = ['rest', 'scale', 'steady', 'joins', 'broadcast'];
+const SIZED = ['detection', 'rest', 'scale', 'steady', 'joins', 'broadcast'];
 /** Parts that use --where. */
 const LOCATED = ['scale', 'joins', 'broadcast'];
 
