@@ -145,7 +145,7 @@ function summaryRows({ fleet, theory }: Show, measured: Measured): Row[] {
     },
     {
       key: 'suspicionMs',
-      text: 'crash: from suspicion to the first dead declaration',
+      text: 'crash: from suspicion to the first declaration',
       measured: between(firstSuspicionMs, firstDeadMs),
       predicted: theory.suspicionMs(),
       unit: 'ms',

@@ -43,7 +43,7 @@ What happens: all nodes start and find each other; one tells a rumor, which
 spreads by gossip; one sends a broadcast over a tree; one crashes and is found
 out; it comes back. Real sockets, one loopback address per
 node, all nodes in this process. Exit code 0: all of it happened; 1: something
-did not; 2: wrong arguments. From some 500 nodes on, this one process and its
+did not; 2: wrong arguments. From some 300 nodes on, this one process and its
 one core are the limit and not the protocol: acts may then time out.
 
 Examples:
@@ -52,7 +52,7 @@ Examples:
   hearsay gossip --loss 10%                      every tenth packet is lost
   hearsay gossip --json result.json --quiet      for programs`,
     )
-    .option('-n, --nodes <count>', 'members of the cluster', integer(3, 5000), 300)
+    .option('-n, --nodes <count>', 'members of the cluster', integer(3, 5000), 100)
     .addOption(
       new Option('-p, --profile <name>', 'timings: fast, or those of memberlist')
         .choices(Object.keys(PROFILES))
