@@ -191,11 +191,11 @@ describe('the rules for the source tree', () => {
   });
 
   test('the error rule finds an undocumented error code, and documentation without a code', () => {
-    const section = '(#err_a)\n## ERR_A\n**Meaning.** x **Cause.** x **What to do.** x\n';
-    expect(errorDocComplaints(['ERR_A'], section)).toEqual([]);
-    expect(errorDocComplaints(['ERR_A', 'ERR_B'], section)).toEqual(['docs/errors.md lacks ERR_B']);
-    expect(errorDocComplaints([], section)).toHaveLength(1);
-    expect(errorDocComplaints(['ERR_A'], '(#err_a)\n## ERR_A\n**Meaning.** x')).toHaveLength(2);
+    const row = '| `ERR_A` | x | x |\n';
+    expect(errorDocComplaints(['ERR_A'], row)).toEqual([]);
+    expect(errorDocComplaints(['ERR_A', 'ERR_B'], row)).toEqual(['docs/errors.md lacks ERR_B']);
+    expect(errorDocComplaints([], row)).toHaveLength(1);
+    expect(errorDocComplaints(['ERR_A'], '| `ERR_A` | | |')).toHaveLength(2);
   });
 
   test('the Makefile rule finds a target without help', () => {

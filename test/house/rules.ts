@@ -301,28 +301,23 @@ export function kernelComplaints(kernel: string, paths: ReadonlySet<string>): st
   return needed.filter((path) => !paths.has(path)).map((path) => `kernel ${kernel} lacks ${path}`);
 }
 
-/** Codes without a section `## CODE` in the document, and sections without a code. */
+/** Codes without a row `code | cause | what to do` in the document, and rows without a code. */
 export function errorDocComplaints(codes: readonly string[], document: string): string[] {
-  const sections = new Map<string, string>();
-  for (const part of document.split(/^## /m).slice(1)) {
-    const [title, ...body] = part.split('\n');
-    sections.set((title as string).trim(), body.join('\n'));
-  }
+  const rows = new Map(
+    [...document.matchAll(/^\| `(ERR_\w+)` \|(.*)$/gm)].map(([, code = '', rest = '']) => [code, rest.split('|')]),
+  );
   const complaints: string[] = [];
   for (const code of codes) {
-    const body = sections.get(code);
-    if (body === undefined) complaints.push(`docs/errors.md lacks ${code}`);
+    const cells = rows.get(code);
+    if (cells === undefined) complaints.push(`docs/errors.md lacks ${code}`);
     else {
-      for (const heading of ['Meaning', 'Cause', 'What to do']) {
-        if (!body.includes(`**${heading}.**`)) complaints.push(`docs/errors.md: ${code} lacks "${heading}"`);
+      for (const [i, column] of ['cause', 'what to do'].entries()) {
+        if (!cells[i]?.trim()) complaints.push(`docs/errors.md: ${code} lacks "${column}"`);
       }
-      if (!document.includes(`(#${code.toLowerCase()})`))
-        complaints.push(`docs/errors.md: ${code} is not in the table`);
     }
   }
-  for (const title of sections.keys()) {
-    if (title.startsWith('ERR_') && !codes.includes(title))
-      complaints.push(`docs/errors.md explains ${title}, which does not exist`);
+  for (const code of rows.keys()) {
+    if (!codes.includes(code)) complaints.push(`docs/errors.md explains ${code}, which does not exist`);
   }
   return complaints;
 }
