@@ -213,6 +213,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   CALLBACK_MS,
   RUNNING_CALLS_MS,
   'TURN_CODEC_SIZES.scratchBytes': TURN_CODEC_SIZES.scratchBytes,
+  'EVENT_LIMITS.memberEvents': EVENT_LIMITS.memberEvents,
   'EVENT_LIMITS.messages': EVENT_LIMITS.messages,
   'EVENT_LIMITS.messageBytes': EVENT_LIMITS.messageBytes,
   'DEFAULTS.membersMax': DEFAULTS.membersMax,
