@@ -5,8 +5,7 @@
 //
 // It runs in rounds of five million inputs, each with its own seed, and notes each finished part of a round
 // in the state file. The next run goes on there, also after changes of the sources: the table names all
-// commits. A finding ends the run with exit code 1. It is not noted, so the next run repeats it. --write puts
-// the table into docs/internals/hardening.md, also when the run is not complete.
+// commits. A finding ends the run with exit code 1. It is not noted, so the next run repeats it.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';

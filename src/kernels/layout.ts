@@ -1,7 +1,7 @@
 /**
  * Byte offsets of every arena, the single source for the TypeScript twins. `native/kernels/layout.hpp` has
- * the same numbers, and test/kernels/abi.test.ts compares the two. docs/internals/boundary.md shows the
- * layouts as pictures.
+ * the same numbers, and test/kernels/abi.test.ts compares the two. docs/internals/boundary.md explains
+ * the design.
  *
  * Rules for all arenas: little-endian; sections are aligned to 8 bytes; links are indices (slot + 1, so that
  * zeroed memory means "none"); new and freed memory is zero. "Relative" offsets count from the start of a

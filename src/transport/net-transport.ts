@@ -10,7 +10,7 @@ import { DgramSocket } from './udp-dgram.ts';
 
 /**
  * With port 0, a free TCP port is chosen and the same number is tried for UDP. This is repeated up to this
- * many times (protocol §15).
+ * many times.
  */
 const PORT_ATTEMPTS = 10;
 

@@ -54,10 +54,7 @@ export interface PacketSocket {
   close(): Promise<void>;
 }
 
-/**
- * Requested size of both socket buffers. It is halved until the system accepts it, as in memberlist (protocol
- * §15).
- */
+/** Requested size of both socket buffers. It is halved until the system accepts it, as in memberlist. */
 export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
 /** Most unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;

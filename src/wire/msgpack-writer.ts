@@ -113,7 +113,7 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** A byte field. An empty one is written as nil, which is how memberlist sends "none" (§19.2). */
+  /** A byte field. An empty one is written as nil, which is how memberlist sends "none" (§3.1). */
   rawOrNil(bytes: Uint8Array): this {
     return bytes.length === 0 ? this.nil() : this.raw(bytes);
   }

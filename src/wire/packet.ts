@@ -62,7 +62,7 @@ let lzwMemory = new Uint8Array(4096);
 
 /**
  * The outer layers of a packet (protocol §5.1): compression, CRC, encryption and label when sending (§5.3);
- * label and encryption when receiving (§5.4 steps 1 to 3). The rest of receiving belongs to the codec kernel.
+ * label and encryption when receiving (§5.4 steps 2, 3). The rest of receiving belongs to the codec kernel.
  */
 export class PacketSeal {
   readonly #options: SealOptions;

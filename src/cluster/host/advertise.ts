@@ -82,7 +82,7 @@ export function hasOnlyV6(): boolean {
   return all.length > 0 && all.every(({ family }) => family === 'IPv6');
 }
 
-/** The machine's first private IPv4 address (protocol §15), else its first one, else loopback. */
+/** The machine's first private IPv4 address, else its first one, else loopback. */
 function guessedIp(boundIp: Uint8Array): Uint8Array {
   const wanted = outerAddresses().filter(({ family }) => boundIp.length === 16 || family === 'IPv4');
   const best = wanted.find((entry) => isPrivateV4(entry.address)) ?? wanted[0];

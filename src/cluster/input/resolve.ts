@@ -18,8 +18,8 @@ export interface HostPort {
 }
 
 /**
- * Parses `host`, `host:port`, `[ipv6]:port`, `ipv6` or `name/host:port` (protocol §15). The node name before
- * the slash is accepted for compatibility and ignored. Throws ERR_ARGUMENT_INVALID, which names `field`.
+ * Parses `host`, `host:port`, `[ipv6]:port`, `ipv6` or `name/host:port`. The node name before the slash is
+ * accepted for compatibility and ignored. Throws ERR_ARGUMENT_INVALID, which names `field`.
  */
 export function parseHostPort(text: string, defaultPort: number, field: string): HostPort {
   const { host, port = defaultPort } = parseAddressParts(text.slice(text.indexOf('/') + 1)) ?? {};

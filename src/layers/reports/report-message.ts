@@ -2,7 +2,7 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
- * What members say in the layer `reports` (docs/wire.md §15), all little-endian:
+ * What members say in the layer `reports` (docs/internals/wire.md §15), all little-endian:
  *
  *   question  0 | id f64 | time f64 | about u8 | ago u32 | text
  *   answer    1 | id f64 | time f64 | three u32

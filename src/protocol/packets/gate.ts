@@ -27,7 +27,7 @@ export interface Asker {
 /**
  * Decides which messages are accepted, and what a datagram may cause. It refuses messages before the member
  * table sees them: those from forbidden networks, and those that the alive filter rejects (protocol §9.2
- * steps 3 to 5, §5.4 step 7). It also decides where answers go, and how many a datagram gets (protocol §5.5).
+ * steps 3 to 5, §5.4 step 1). It also decides where answers go, and how many a datagram gets (protocol §5.5).
  */
 export class Gate {
   readonly #context: Context;
