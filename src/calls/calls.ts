@@ -28,6 +28,8 @@ const WARNING_PAUSE_MS = 10_000;
 export interface CallsHost {
   readonly name: string;
   readonly clock: Clock;
+  /** A number that changes when this member or that one refutes an accusation or restarts. */
+  epoch(member: string): number;
   drive(commands: readonly LinkCommand[]): void;
   /** Runs a request of this member to itself in the next pass of the event loop. */
   nextPass(run: () => void): void;
@@ -169,6 +171,11 @@ export class Calls {
     }
     const nowMs = this.#host.clock.now();
     let link = this.#current.get(to);
+    if (link && nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
+      link.progressMs = nowMs;
+      // The other side closes the link of a member that it declares dead, and that FIN may still be on its way.
+      if (link.epoch !== this.#host.epoch(to)) link.retire('the link may be closed');
+    }
     if (!link || link.isRetired) {
       const failed = this.#unreachable.get(to);
       if (failed && nowMs < failed.untilMs) return failed.why;
@@ -177,7 +184,6 @@ export class Calls {
     }
     if (!link.isOpen && request.service <= SERVICE.questions && nowMs - link.progressMs >= PATIENCE_MS)
       return 'the link does not open';
-    if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) link.progressMs = nowMs;
     link.usedMs = nowMs;
     link.add(request);
     return undefined;
@@ -205,6 +211,7 @@ export class Calls {
     const link = new Outbound(
       ++this.#lastId,
       member,
+      this.#host.epoch(member),
       () => clock.now(),
       (channel) => this.#wake(channel),
     );

@@ -18,6 +18,8 @@ interface Lane {
 
 /** A link that this member has opened: its queue, and the requests that wait for replies. */
 export class Outbound extends Channel {
+  /** CallsHost.epoch() when it was dialled. */
+  readonly epoch: number;
   isOpen = false;
   /** It takes no more requests, and is closed when the open ones have ended. */
   isRetired = false;
@@ -32,8 +34,9 @@ export class Outbound extends Channel {
   readonly #now: () => number;
   #lastId = 0;
 
-  constructor(id: number, member: string, now: () => number, wake: (channel: Channel) => void) {
+  constructor(id: number, member: string, epoch: number, now: () => number, wake: (channel: Channel) => void) {
     super(id, member);
+    this.epoch = epoch;
     this.#now = now;
     this.#wake = () => wake(this);
     this.usedMs = now();

@@ -107,6 +107,22 @@ describe('questions and messages on a link', () => {
     expect(await echo('2')).toBe('2');
   });
 
+  test('a member that was declared dead does not write to the link that the other side has closed', async () => {
+    const { sim, a, b, got } = pair();
+    for (const name of ['c', 'd', 'e']) sim.addNode(name, { seeds: ['b'] });
+    await sim.runAsync(5000);
+    await a.send('b', 'before', { reliable: true });
+    sim.rule(({ from, to }) => (from === 'a' || to === 'a' ? 'drop' : undefined));
+    sim.pause('a', 2000);
+    await sim.runAsync(1900);
+    expect(b.member('a')?.status).toBe('dead');
+    sim.network.clear();
+    await sim.untilAsync(() => b.member('a')?.status === 'alive', 5000);
+    await sim.untilAsync(a.send('b', 'after', { reliable: true }), 100);
+    await sim.runAsync(100);
+    expect(got.map((line) => line.split(' ').at(-1))).toEqual(['before', 'after']);
+  });
+
   test('a member that leaves finishes its answers first', async () => {
     const { sim, b, echo } = pair();
     b.answer(({ data }) => sim.runAsync(800).then(() => data));
@@ -189,6 +205,7 @@ describe('bad input on a link', () => {
     const soon = (run: () => void): void => void planned.push(run);
     const calls = new Calls({
       name: 'b',
+      epoch: () => 0,
       clock: { now: () => 0, wallMs: () => 0, soon, after: () => () => {}, during: (promise) => promise },
       drive: (more) => commands.push(...more),
       nextPass: soon,

@@ -47,6 +47,25 @@ describe('broadcast()', () => {
       expect([...messages].sort(), name).toEqual(all.filter((text) => text !== `message ${name.slice(1)}`));
   });
 
+  it.each(['fast', 'lan'] as const)('waits for a member that is delayed by 200 ms (%s)', async (profile) => {
+    const sim = together(3, { profile });
+    await sim.cluster('n0').broadcast('round trips are measured');
+    sim.pause('n1', 200);
+    expect(await sim.cluster('n0').broadcast('news')).toMatchObject({ delivered: 2, silent: 0 });
+  });
+
+  it('waits a second for a member that is dead and still listed, and not again for the next message', async () => {
+    const sim = together(3);
+    sim.crash('n1');
+    const tookMs = [];
+    for (const text of ['first', 'second']) {
+      const startMs = sim.nowMs;
+      expect(await sim.cluster('n0').broadcast(text)).toMatchObject({ delivered: 1, silentNames: ['n1'] });
+      tookMs.push(sim.nowMs - startMs);
+    }
+    expect(tookMs.map((ms) => Math.round(ms / 500))).toEqual([2, 0]);
+  });
+
   it('names members that have died a moment ago, and reaches all others', async () => {
     const sim = together(100);
     for (let i = 50; i < 60; i++) sim.crash(`n${i}`);

@@ -18,10 +18,11 @@ import { type Asked, askedOf, newTask, type Task } from './task.ts';
 import { STREAM_MIN_MS, type Timeouts } from './timeouts.ts';
 
 /**
- * A member that nobody else answers for gets the message again after so many waits for an ack. After the last
- * of them it counts as silent.
+ * A member that nobody else answers for gets the message again after so many waits for an ack.
  */
-const WAITS_ALONE = [1, 1, 2, 3];
+const WAITS_ALONE = [1, 1, 2, 3, 6, 12, 24, 50];
+/** After so many attempts it counts as silent, if it is dead or its grace period is over. */
+const ATTEMPTS_MIN = 4;
 /**
  * A member acknowledges first and reports later. If no report arrives within this many waits for an ack, we
  * ask for it, and then again after twice the time.
@@ -305,11 +306,7 @@ export class Relay {
     }
     if (single) {
       if (this.#message.isPart && single.name === this.#message.origin) this.#finish(task, NOBODY);
-      else if ((asked?.sentMs.length ?? 0) < WAITS_ALONE.length) this.#send(nowMs, task, single, ALONE);
-      else {
-        silence.begins(nowMs, port.view.places.positionOf(single.name));
-        this.#finish(task, silentTally(1, single.name));
-      }
+      else this.#proceedAlone(nowMs, task, single, asked?.sentMs ?? []);
       return;
     }
     const patientMs = asked && !asked.isWorking ? this.#patientUntilMs(nowMs) : 0;
@@ -330,6 +327,20 @@ export class Relay {
     // Nobody there can tell the others, so we do.
     this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
     this.#finish(task, NOBODY);
+  }
+
+  #proceedAlone(nowMs: number, task: Task, member: MemberRef, sentMs: readonly number[]): void {
+    const { port, silence } = this.#parts;
+    const graceMs = port.find(member.name) === member ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
+    if (sentMs.length < ATTEMPTS_MIN) this.#send(nowMs, task, member, ALONE);
+    else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
+      this.#send(nowMs, task, member, ALONE);
+      this.#plan(task, Math.min(task.dueMs, graceMs));
+    } else {
+      silence.begins(nowMs, port.view.places.positionOf(member.name));
+      silence.noteReported(nowMs, member);
+      this.#finish(task, silentTally(1, member.name));
+    }
   }
 
   #send(nowMs: number, task: Task, to: MemberRef, level: number): void {

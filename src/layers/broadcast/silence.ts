@@ -1,8 +1,14 @@
+import type { MemberRef } from '../../protocol/layer.ts';
 import { AVOIDED_MAX } from './message.ts';
 
 /** For this time, a member that did not answer is not asked to pass messages on. */
 const AVOIDED_MS = 5000;
 const POSITIONS_MAX = 1024;
+/**
+ * A living member gets this time before it is reported as silent, ms. Garbage collection or a CPU quota
+ * delays an ack by much more than a few round trips.
+ */
+const GRACE_MS = 1000;
 
 /**
  * Members that have not answered recently, by position. They still get messages, but need not pass them on.
@@ -10,6 +16,8 @@ const POSITIONS_MAX = 1024;
 export class Silence {
   /** Until when each one is avoided. The latest comes last. */
   readonly #untilMs = new Map<number, number>();
+  /** When a member was last reported as silent. */
+  readonly #reportedMs = new WeakMap<MemberRef, number>();
 
   get isEmpty(): boolean {
     return this.#untilMs.size === 0;
@@ -19,6 +27,16 @@ export class Silence {
     this.#untilMs.delete(position);
     if (this.#untilMs.size >= POSITIONS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value as number);
     this.#untilMs.set(position, nowMs + AVOIDED_MS);
+  }
+
+  noteReported(nowMs: number, member: MemberRef): void {
+    this.#reportedMs.set(member, nowMs);
+  }
+
+  /** Until when to wait for the ack to a message of `sentMs`. A burst waits for a dead member only once. */
+  graceUntilMs(member: MemberRef, sentMs: number): number {
+    const hadGrace = sentMs - (this.#reportedMs.get(member) ?? Number.NEGATIVE_INFINITY) < GRACE_MS;
+    return hadGrace ? sentMs : sentMs + GRACE_MS;
   }
 
   /** The member has answered. */
