@@ -29,12 +29,11 @@ const TIME_MAX = 2 ** 48 - 1;
 /** Appends to a buffer that grows. It cannot fail. */
 export class MessageWriter {
   #bytes: Uint8Array;
-  #view: DataView;
   length = 0;
 
-  constructor(capacity = 1024) {
+  /** V8 keeps an array of up to 64 bytes on its heap, which is much cheaper. Most messages are that short. */
+  constructor(capacity = 64) {
     this.#bytes = new Uint8Array(capacity);
-    this.#view = new DataView(this.#bytes.buffer);
   }
 
   byte(value: number): void {
@@ -44,8 +43,7 @@ export class MessageWriter {
 
   word(value: number): void {
     this.#room(4);
-    this.#view.setUint32(this.length, value, true);
-    this.length += 4;
+    for (let shift = 0; shift < 32; shift += 8) this.#bytes[this.length++] = value >>> shift;
   }
 
   /** An unsigned integer below 2^53, 7 bits per byte, the lowest first. */
@@ -79,10 +77,9 @@ export class MessageWriter {
 
   #room(more: number): void {
     if (this.length + more <= this.#bytes.length) return;
-    const larger = new Uint8Array(Math.max(2 * this.#bytes.length, this.length + more));
-    larger.set(this.#bytes.subarray(0, this.length));
+    const larger = new Uint8Array(Math.max(1024, 2 * this.#bytes.length, this.length + more));
+    larger.set(this.#bytes);
     this.#bytes = larger;
-    this.#view = new DataView(larger.buffer);
   }
 }
 

@@ -13,11 +13,14 @@ const PLACES = 1 << PLACE_BITS;
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);
+  /** The places that have a time. */
+  readonly #places: number[] = [];
 
   /** A key was deleted at this time. `position` is its position in the hash index. */
   note(position: number, timeMs: number): void {
     if (this.#deletedMs.length === 0) this.#deletedMs = new Float64Array(PLACES);
     const place = position >>> (32 - PLACE_BITS);
+    if (this.#deletedMs[place] === 0 && timeMs > 0) this.#places.push(place);
     this.#deletedMs[place] = Math.max(this.#deletedMs[place] as number, timeMs);
   }
 
@@ -35,7 +38,8 @@ export class PurgedTombstones {
 
   /** The places with their times. */
   *[Symbol.iterator](): IterableIterator<[place: number, timeMs: number]> {
-    for (const [place, timeMs] of this.#deletedMs.entries()) if (timeMs > 0) yield [place, timeMs];
+    const deletedMs = this.#deletedMs;
+    for (const place of Uint16Array.from(this.#places).sort()) yield [place, deletedMs[place] as number];
   }
 
   /** Adds the graves of a snapshot or of another member. Invalid places are ignored. */
