@@ -173,7 +173,8 @@ export class Calls {
     let link = this.#current.get(to);
     if (link && nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
       link.progressMs = nowMs;
-      // The other side closes the link of a member that it declares dead, and that FIN may still be on its way.
+      // The other side closes the link of a member that it declares dead, and that FIN may still be on its
+      // way.
       if (link.epoch !== this.#host.epoch(to)) link.retire('the link may be closed');
     }
     if (!link || link.isRetired) {
