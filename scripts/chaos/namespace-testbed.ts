@@ -107,7 +107,7 @@ export class NamespaceTestbed implements Testbed {
   }
 
   async start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
-    const { name, seeds, isMoved, isBehindNat } = placement;
+    const { name, seeds, isMoved, isBehindNat, key } = placement;
     for (const seed of seeds) this.#seeds.add(seed);
     if (isMoved) {
       await this.#removeHost(name);
@@ -116,7 +116,8 @@ export class NamespaceTestbed implements Testbed {
     const host = await this.host(name, isBehindNat);
     const { options: own, wrapper = [] } = this.#setups.get(name) ?? {};
     const advertise = host.mappedAddress;
-    const options = { name, seeds: seeds.map((seed) => this.ipOf(seed)), ...(advertise && { advertise }), ...own };
+    const placed = { ...(advertise && { advertise }), ...(key && { keys: [key] }) };
+    const options = { name, seeds: seeds.map((seed) => this.ipOf(seed)), ...placed, ...own };
     const args = ['--no-warnings', 'member.mjs', JSON.stringify({ life, options })];
     const member = new MemberProcess(life, this.#spawnNode(name, host, wrapper, args), report);
     this.#members.set(name, member);

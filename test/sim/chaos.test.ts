@@ -26,6 +26,7 @@ const call = (n, kind, isOrdered = false) => ({ type: 'call', life: A, id: `${A}
 const received = (n, from = 'a') => ({ type: 'received', life: B, id: `${A}/${n}`, from });
 const resolved = (n, delivered) => ({ type: 'resolved', life: A, id: `${A}/${n}`, delivered });
 const stored = (life, version, isLocal) => ({ type: 'stored', life, key: 'k', version, isLocal });
+const rotated = (isComplete, isHealthy) => ({ type: 'rotated', life: A, key: 'new', isComplete, isHealthy });
 const rollCall = { type: 'rollCall', calls: [`${A}/1`], lives: [A, B] };
 
 describe('the checker of histories', () => {
@@ -57,6 +58,9 @@ describe('the checker of histories', () => {
     ['cut off', [call(1, 'send'), received(1, ''), rollCall]],
     ['cut off', [call(1, 'ask'), received(1), rollCall]],
     ['rejection', [call(1, 'ask'), { type: 'rejected', life: A, id: `${A}/1`, code: 'ERR_LAYER_FAILED', message: '' }]],
+    ['mass loss', [{ type: 'dropped', life: A, instance: 'b/web:1' }]],
+    ['rotation', [rotated(false, true)]],
+    ['rotation', [rotated(true, false), { type: 'keys', life: B, keys: ['old', 'new'] }]],
     ['ghost', [{ type: 'ghost', life: A, instance: 'b/web:1' }]],
     ['conflict', [{ type: 'event', life: A, event: 'conflict', member: 'b' }]],
   ])('finds a break of "%s" (%#)', (invariant, history) => {
@@ -72,7 +76,7 @@ describe('chaos trials', () => {
     expect(scales.some(({ members, faultsMs }) => members >= 40 && faultsMs >= 3_600_000)).toBe(true);
     const steps = scales.slice(0, 100).flatMap((scale, seed) => drawSchedule(seed, scale));
     expect(new Set(steps.map(({ kind }) => kind))).toEqual(
-      new Set(['start', 'leave', 'kill', 'pause', 'clock', 'network', 'work', 'settle']),
+      new Set(['start', 'leave', 'kill', 'pause', 'clock', 'network', 'isolate', 'rotate', 'work', 'settle']),
     );
     expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
   });

@@ -1,6 +1,7 @@
 // Processes that come and go, and clusters that have to find each other again.
 import assert from 'node:assert/strict';
 import { SERVICE } from '../../../src/sim/chaos/program.ts';
+import { KEYS } from '../../../src/sim/chaos/schedule.ts';
 import { PORT } from '../lan.ts';
 import { eventsOf, form, type Scenario, within } from '../scenario.ts';
 
@@ -20,6 +21,30 @@ export const CHURN: readonly Scenario[] = [
       await run.settle();
       const told = new Set(eventsOf(run, 'rejoined'));
       assert.equal(told.size, 6, `all six were declared dead, but only these got 'rejoined': ${[...told]}`);
+    },
+  },
+  {
+    name: 'key-rotation',
+    claim: 'a key rotation is not complete while a member is cut off, and completes after healing',
+    async play(run) {
+      for (const name of ['seed', 'a', 'b']) await run.start({ name, seeds: ['seed'], key: KEYS.first });
+      await run.settle();
+      await run.setNetwork({ isCut: splitOff('b') });
+      await run.work(3000);
+      await run.rotate('a', KEYS.next, false);
+      await run.settle();
+      await run.rotate('a', KEYS.next, true);
+      await run.start({ name: 'c', seeds: ['seed'], key: KEYS.next });
+      await run.settle();
+    },
+  },
+  {
+    name: 'cut-off',
+    claim: 'a member that is cut off from nine others keeps all their instances',
+    async play(run) {
+      await form(run, 'seed', ...'abcdefghi');
+      await run.isolate('a', 15_000);
+      await run.settle();
     },
   },
   {

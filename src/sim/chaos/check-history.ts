@@ -7,6 +7,7 @@ const REJECTIONS: Readonly<Record<CallKind, readonly string[]>> = {
   broadcast: [],
   send: ['ERR_MEMBER_UNKNOWN', 'ERR_STREAM_FAILED'],
   register: [],
+  rotate: [],
 };
 
 interface Call {
@@ -39,6 +40,8 @@ class HistoryReader {
   #present = new Set<Life>();
   readonly #endedAt = new Map<Life, number>();
   readonly #checkpointsAt: number[] = [];
+  /** The key of the last rotation, if that was reported as complete. */
+  #onlyKey: string | undefined;
 
   read(entry: Entry, index: number): string[] {
     switch (entry.type) {
@@ -67,6 +70,15 @@ class HistoryReader {
         return [];
       case 'ghost':
         return [`ghost: ${entry.life} offers ${entry.instance}, whose process has been replaced`];
+      case 'dropped':
+        return [`mass loss: ${entry.life} was cut off, and dropped ${entry.instance}`];
+      case 'rotated':
+        this.#onlyKey = entry.isComplete ? entry.key : undefined;
+        return entry.isHealthy && !entry.isComplete ? ['rotation: it is not complete in a healthy cluster'] : [];
+      case 'keys':
+        return this.#onlyKey === undefined || entry.keys.join() === this.#onlyKey
+          ? []
+          : [`rotation: it is reported as complete, but ${entry.life} has other keys`];
       case 'event':
         return entry.event === 'conflict' ? [`conflict: ${entry.life} reports a second ${entry.member}`] : [];
       case 'ended':

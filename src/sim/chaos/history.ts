@@ -6,7 +6,7 @@ export type Life = string;
 /** One call of the workload: `life/n`. It is also the payload, so a receiver knows the true sender. */
 export type CallId = string;
 
-export type CallKind = 'ask' | 'broadcast' | 'send' | 'register';
+export type CallKind = 'ask' | 'broadcast' | 'send' | 'register' | 'rotate';
 
 /** What one member sees. */
 export interface View {
@@ -41,6 +41,12 @@ export type Report =
   | { readonly type: 'counted' }
   /** The registry offers an instance of an earlier life of a member that has just joined. */
   | { readonly type: 'ghost'; readonly instance: string }
+  /** Its keys.rotate() has resolved. `isHealthy`: it was called in a healthy cluster. */
+  | { readonly type: 'rotated'; readonly key: string; readonly isComplete: boolean; readonly isHealthy: boolean }
+  /** Its keys after a rotation, as base64. */
+  | { readonly type: 'keys'; readonly keys: readonly string[] }
+  /** The registry has stopped offering an instance while this member was cut off from all others. */
+  | { readonly type: 'dropped'; readonly instance: string }
   | { readonly type: 'event'; readonly event: string; readonly member: string }
   | { readonly type: 'warning'; readonly code: string; readonly message: string };
 

@@ -13,7 +13,11 @@ export type Operation =
   | { readonly kind: 'broadcast'; readonly id: CallId; readonly bytes: number; readonly isOrdered: boolean }
   | { readonly kind: 'send'; readonly id: CallId; readonly to: readonly string[]; readonly isReliable: boolean }
   /** Replaces its instance by one on another port. */
-  | { readonly kind: 'register'; readonly id: CallId; readonly port: number };
+  | { readonly kind: 'register'; readonly id: CallId; readonly port: number }
+  | { readonly kind: 'rotate'; readonly id: CallId; readonly key: string; readonly isHealthy: boolean }
+  | { readonly kind: 'listKeys' }
+  /** While this is on, it reports each instance that its registry stops offering. */
+  | { readonly kind: 'watch'; readonly isOn: boolean };
 
 export const SERVICE = 'web';
 const MAP = 'chaos';
@@ -31,6 +35,7 @@ export class Program {
   readonly #openCalls = new Set<CallId>();
   readonly #seenNames = new Set<string>();
   #registering: Promise<unknown> = Promise.resolve();
+  #watching: AbortController | undefined;
 
   constructor(cluster: Cluster, life: Life, report: (report: Report) => void) {
     this.#cluster = cluster;
@@ -67,6 +72,16 @@ export class Program {
       this.#map.counter(COUNTER).add();
       return;
     }
+    if (operation.kind === 'watch') {
+      this.#watching?.abort();
+      if (operation.isOn) void this.#watch();
+      return;
+    }
+    if (operation.kind === 'listKeys') {
+      const base64 = (key: Uint8Array): string => Buffer.from(key).toString('base64');
+      void cluster.keys.list().then((keys) => this.#report({ type: 'keys', keys: keys.map(base64) }));
+      return;
+    }
     const { id, kind } = operation;
     const isOrdered = kind === 'broadcast' && operation.isOrdered;
     void this.#call(id, kind, isOrdered, async () => {
@@ -84,6 +99,12 @@ export class Program {
           this.#registering = this.#registering.then(() => this.#register(operation.port));
           await this.#registering;
           return undefined;
+        case 'rotate': {
+          const { key, isHealthy } = operation;
+          const { isComplete } = await cluster.keys.rotate(key);
+          this.#report({ type: 'rotated', key, isComplete, isHealthy });
+          return undefined;
+        }
       }
     });
   }
@@ -128,6 +149,12 @@ export class Program {
     const earlier = [...registry.own];
     await registry.register({ name: SERVICE, port, meta: { startedAt: this.#cluster.self.startedAt ?? 0 } });
     await Promise.all(earlier.map((registration) => registration.close()));
+  }
+
+  async #watch(): Promise<void> {
+    this.#watching = new AbortController();
+    for await (const { removed } of this.#cluster.registry().watch(SERVICE, { signal: this.#watching.signal }))
+      for (const { id } of removed) this.#report({ type: 'dropped', instance: id });
   }
 
   #lookForGhosts({ name, startedAt = 0 }: Member): void {

@@ -89,6 +89,27 @@ export class ChaosRun {
     }
   }
 
+  /** Cuts a member of a settled cluster off for `ms`. Mass-loss protection must keep its instances. */
+  async isolate(name: string, ms: number): Promise<void> {
+    const testbed = this.#testbed;
+    testbed.perform(name, { kind: 'watch', isOn: true });
+    await testbed.setNetwork({ isCut: (from, to) => (from === name) !== (to === name) });
+    await testbed.wait(ms);
+    testbed.perform(name, { kind: 'watch', isOn: false });
+    await testbed.view(name);
+    await testbed.setNetwork({});
+  }
+
+  /** A member rotates the key. When that has settled, all processes report their keys. */
+  async rotate(name: string, key: string, isHealthy: boolean): Promise<void> {
+    const testbed = this.#testbed;
+    const operation = this.#workload.rotate(this.#process(name).life, key, isHealthy);
+    testbed.perform(name, operation);
+    for (const endMs = testbed.nowMs + REPAIR_MS; testbed.nowMs < endMs; await testbed.wait(POLL_MS.first))
+      if (!(await testbed.view(name)).openCalls.includes(operation.id)) break;
+    for (const other of this.#processes.keys()) testbed.perform(other, { kind: 'listKeys' });
+  }
+
   /**
    * Ends all faults and waits until the members agree: on the membership within `mergeMs`, and on everything
    * within REPAIR_MS more. Then members call all others. Throws when the history so far breaks a guarantee.

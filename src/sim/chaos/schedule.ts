@@ -18,9 +18,10 @@ type Shape = keyof typeof SHAPES;
 export type Step =
   | { readonly kind: 'start'; readonly placement: Placement }
   | { readonly kind: 'leave' | 'kill'; readonly name: string }
-  | { readonly kind: 'pause' | 'clock'; readonly name: string; readonly ms: number }
+  | { readonly kind: 'pause' | 'clock' | 'isolate'; readonly name: string; readonly ms: number }
   /** A member's side is a hash of its name and `salt`, so later members have one too. */
   | { readonly kind: 'network'; readonly shape: Shape | undefined; readonly salt: number; readonly loss: number }
+  | { readonly kind: 'rotate'; readonly name: string; readonly key: string; readonly isHealthy: boolean }
   | { readonly kind: 'work'; readonly ms: number }
   | { readonly kind: 'settle' };
 
@@ -50,6 +51,11 @@ const PAUSES_MS = [200, 1500, 8000, 40_000] as const;
 const CLOCK_ERRORS_MS = [-300_000, -5000, 5000, 300_000] as const;
 /** How long a process stays down: less than the detection time, more, and more than it is remembered. */
 const DOWNTIMES_MS = [0, 0, 3000, 3000, 35_000] as const;
+/** One run in so many is encrypted, and begins with a key rotation under a fault. */
+const ENCRYPTED_ONE_IN = 8;
+export const KEYS = { first: btoa('the first of two'), next: btoa('and the next one') } as const;
+/** A cluster that is large enough for mass-loss protection begins with one member cut off. */
+const ISOLATION = { members: 10, ms: 10_000 } as const;
 
 /** Draws the faults of a chaos run. The same seed and scale give the same steps on any testbed. */
 export function drawSchedule(seed: number, scale: Scale): Step[] {
@@ -62,6 +68,8 @@ export async function playSchedule(run: ChaosRun, steps: readonly Step[], { oper
     if (step.kind === 'start') await run.start(step.placement);
     else if (step.kind === 'pause') run.pause(step.name, step.ms);
     else if (step.kind === 'clock') run.setClock(step.name, step.ms);
+    else if (step.kind === 'isolate') await run.isolate(step.name, step.ms);
+    else if (step.kind === 'rotate') await run.rotate(step.name, step.key, step.isHealthy);
     else if (step.kind === 'work') await run.work(step.ms, operationMs);
     else if (step.kind === 'settle') await run.settle();
     else if (step.kind === 'network')
@@ -80,6 +88,7 @@ export function describeSchedule(steps: readonly Step[]): string {
     'clock steps': steps.filter(({ kind }) => kind === 'clock'),
     partitions: steps.filter((step) => step.kind === 'network' && step.shape !== undefined),
     'periods of loss': steps.filter((step) => step.kind === 'network' && step.loss > 0),
+    rotations: steps.filter(({ kind }) => kind === 'rotate'),
     checkpoints: steps.filter(({ kind }) => kind === 'settle'),
   };
   return Object.entries(counts)
@@ -105,12 +114,14 @@ class Drawing {
   readonly #seeds: readonly string[];
   readonly #running = new Map<string, Placement>();
   readonly #pausedUntilMs = new Map<string, number>();
+  #key: string | undefined;
   #pods = 0;
   #nowMs = 0;
 
   constructor(seed: number, scale: Scale) {
     this.#random = new Prng(seed);
     this.#scale = scale;
+    this.#key = seed % ENCRYPTED_ONE_IN === 2 ? KEYS.first : undefined;
     this.#seeds = ['seed-1', 'seed-2'].slice(0, 1 + this.#random.below(2));
     // The first process of a cluster often has no seeds of its own.
     const isFirstAlone = this.#random.below(2) === 0;
@@ -118,6 +129,9 @@ class Drawing {
       this.#start({ name, seeds: i === 0 && isFirstAlone ? [] : this.#seeds });
     while (this.#running.size < scale.members) this.#start(this.#newPod());
     this.steps.push({ kind: 'settle' });
+    if (scale.members >= ISOLATION.members)
+      this.steps.push({ kind: 'isolate', name: 'pod-1', ms: ISOLATION.ms }, { kind: 'settle' });
+    if (this.#key) this.#rotate();
     for (let faults = 1; this.#nowMs < scale.faultsMs; faults++) {
       this.#fault();
       this.#work(Math.ceil(2 * scale.gapMs * this.#random.unit()));
@@ -146,6 +160,16 @@ class Drawing {
     }
   }
 
+  #rotate(): void {
+    const [paused, caller] = this.#some(2, () => true) as [Placement, Placement];
+    if (this.#random.below(3) === 0) this.#pause(paused.name);
+    else this.#network(this.#pick(['halves', 'thirds', 'minority', undefined] as const), this.#pick([0, ...LOSSES]));
+    this.#work(this.#pick(DOWNTIMES_MS));
+    const rotation = { kind: 'rotate', name: caller.name, key: KEYS.next } as const;
+    this.steps.push({ ...rotation, isHealthy: false }, { kind: 'settle' }, { ...rotation, isHealthy: true });
+    this.#key = KEYS.next;
+  }
+
   #restart(placements: readonly Placement[], isMoved = false): void {
     this.#stop(placements);
     for (const placement of placements) this.#start({ ...placement, isMoved });
@@ -167,7 +191,7 @@ class Drawing {
 
   #start(placement: Placement): void {
     this.#running.set(placement.name, placement);
-    this.steps.push({ kind: 'start', placement });
+    this.steps.push({ kind: 'start', placement: { ...placement, key: this.#key } });
   }
 
   #pause(name: string): void {

@@ -1,3 +1,4 @@
+import { Keyring } from '../../wire/keyring.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Life, Report, View } from './history.ts';
 import { type Operation, Program } from './program.ts';
@@ -23,10 +24,11 @@ export class SimulatedTestbed implements Testbed {
     return this.#simulation.runAsync(ms);
   }
 
-  start({ name, seeds, isMoved = false }: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+  start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+    const { name, seeds, isMoved = false, key } = placement;
     const simulation = this.#simulation;
     if (simulation.nodes.has(name)) simulation.restart(name, { elsewhere: isMoved });
-    else simulation.addNode(name, { seeds });
+    else simulation.addNode(name, { seeds, ...(key && { tuning: { keyring: keyringOf(key) } }) });
     this.#programs.set(name, new Program(simulation.cluster(name), life, report));
     return this.wait(START_MS);
   }
@@ -64,4 +66,9 @@ export class SimulatedTestbed implements Testbed {
   #program(name: string): Program {
     return this.#programs.get(name) as Program;
   }
+}
+
+function keyringOf(base64: string): Keyring {
+  const key = new Uint8Array(Buffer.from(base64, 'base64'));
+  return Keyring.create([key], key);
 }

@@ -10,6 +10,8 @@ export interface Placement {
   readonly isMoved?: boolean;
   /** True: it is reached through a mapped port, and its packets are masqueraded. Real networks only. */
   readonly isBehindNat?: boolean;
+  /** The cluster's key, as base64. Default: no encryption. */
+  readonly key?: string | undefined;
 }
 
 /** The state of the network. */

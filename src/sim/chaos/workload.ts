@@ -43,6 +43,10 @@ export class Workload {
     return { kind: 'register', id: this.#id(life), port: FIRST_PORT + (this.#count % PORTS) };
   }
 
+  rotate(life: Life, key: string, isHealthy: boolean): Operation & { readonly id: CallId } {
+    return { kind: 'rotate', id: this.#id(life), key, isHealthy };
+  }
+
   /** Calls by which `life` reaches all others in each way. */
   rollCall(life: Life, lives: readonly Life[]): (Operation & { readonly id: CallId })[] {
     const to = lives.filter((other) => other !== life).map(nameOf);

@@ -32,7 +32,8 @@ export class PeerTracker {
       if (!isLive) goneSince.set(name, goneSinceMs);
       const zone = ownZone === '' || !isLive ? '' : this.#zoneOf(member);
       const isNear = zone === ownZone || zone === '';
-      peers.push(isNear ? { name, isLive, goneSinceMs, unpacks } : { name, isLive, goneSinceMs, unpacks, zone });
+      const peer = { name, isLive, hasLeft: status === STATUS.left, goneSinceMs, unpacks };
+      peers.push(isNear ? peer : { ...peer, zone });
     }
     this.#goneSince = goneSince;
     return peers;

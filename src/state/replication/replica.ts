@@ -41,6 +41,7 @@ const HELD_MAX = 256;
 export interface Peer {
   readonly name: string;
   readonly isLive: boolean;
+  readonly hasLeft?: boolean;
   /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
   readonly goneSinceMs: number;
   /** It reads packed messages. */
@@ -228,6 +229,7 @@ export class Replica {
     this.#zones = new Map(peers.flatMap(({ name, zone }) => (zone === undefined ? [] : [[name, zone]])));
     this.#divide();
     const hadNobody = this.#liveSet.size <= 1;
+    this.#collector.noteMembers(nowMs, this.#liveSet, peers);
     this.#liveSet = new Set(this.#live);
     if (this.#gone.some(({ name }) => this.#liveSet.has(name)) || hadNobody) this.#history.noteReunion();
     this.#gone = peers.filter(({ isLive }) => !isLive);
@@ -356,7 +358,7 @@ export class Replica {
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
       this.#expireOwners(nowMs);
-      this.#collector.tick(this.#live);
+      this.#collector.tick(nowMs, this.#live);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }

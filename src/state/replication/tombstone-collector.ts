@@ -7,6 +7,8 @@ import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
 
 const NO_GROUP = new Uint8Array(0);
+/** Nothing is collected for so many intervals after a member has failed, up to this share of the records. */
+const GRACE = { intervals: 40, share: 0.1 } as const;
 
 export interface CertificateOptions {
   /**
@@ -19,6 +21,12 @@ export interface CertificateOptions {
   readonly sites: number;
   /** How long they keep it, ms. */
   readonly retentionMs: number;
+}
+
+interface MemberState {
+  readonly name: string;
+  readonly isLive: boolean;
+  readonly hasLeft?: boolean;
 }
 
 /** What one node has: the sum of all its tombstones up to a time. */
@@ -38,6 +46,9 @@ interface Horizon {
  * few bytes per node and interval, however many tombstones there are, and nothing when there are none. A late
  * node learns from the others that its old records have ended.
  *
+ * A failed member may be behind a partition, so tombstones wait a while for it. Without them it learns only
+ * that its own version of a key has ended, and may show a later deleted version until that is ended too.
+ *
  * Some nodes, chosen by the key (`sites`), keep a copy of the tombstone for `retentionMs`. After that, a node
  * that comes back with an old version can restore it, if it meets no member that covers the version. This is
  * the limit of the method.
@@ -47,6 +58,8 @@ export class TombstoneCollector {
   readonly #options: CertificateOptions;
   #published: Horizon | undefined;
   #live: readonly string[] = [];
+  /** When members that had the map have failed, the earliest first. */
+  readonly #failedMs = new Map<string, number>();
   /**
    * Members whose sum was missing or different at the last check. A member that answers that it does not have
    * the map is not asked again.
@@ -59,14 +72,24 @@ export class TombstoneCollector {
     store.isKeptHere = (key) => this.#isKeptHere(key);
   }
 
+  /** The members have changed. `before` are those that had the map. */
+  noteMembers(nowMs: number, before: Iterable<string>, members: readonly MemberState[]): void {
+    const accounted = new Set([this.#store.node]);
+    for (const { name, isLive, hasLeft } of members) if (isLive || hasLeft) accounted.add(name);
+    for (const name of this.#failedMs.keys()) if (accounted.has(name)) this.#failedMs.delete(name);
+    for (const name of before) if (!accounted.has(name)) this.#failedMs.set(name, nowMs);
+  }
+
   /** Publishes our sum and compares. `live` are all live members that may have the map, with this node. */
-  tick(live: readonly string[]): void {
+  tick(nowMs: number, live: readonly string[]): void {
     const { intervalMs, settleMs, retentionMs } = this.#options;
     const store = this.#store;
     const { wallMs } = store;
     this.#live = live;
     store.dormants.forget(wallMs - retentionMs);
     this.missing = [];
+    // Without our sum no other member collects either.
+    if (this.#awaitsFailed(nowMs)) return;
     const untilMs = Math.floor((wallMs - settleMs) / intervalMs) * intervalMs;
     const sum = store.tombstoneSum(untilMs);
     if (sum.count === 0 && !this.#othersWait(untilMs)) return;
@@ -93,6 +116,12 @@ export class TombstoneCollector {
       return;
     }
     store.collectTombstones(commonMs);
+  }
+
+  #awaitsFailed(nowMs: number): boolean {
+    for (const [name, failedMs] of this.#failedMs)
+      if (nowMs - failedMs > GRACE.intervals * this.#options.intervalMs) this.#failedMs.delete(name);
+    return this.#failedMs.size > 0 && this.#store.tombstones <= GRACE.share * this.#store.limits.records;
   }
 
   /** True when another member has published for this interval. */

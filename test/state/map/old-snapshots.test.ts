@@ -113,3 +113,39 @@ describe('a snapshot', () => {
     expect(readFileSync(file, 'utf8')).toBe('hearsay map 2\nwhatever follows');
   });
 });
+
+describe('the tombstones of deletions that a failed member has missed', () => {
+  async function afterMissedDeletion(limits = {}) {
+    const sim = new Simulation({ seed: 4 });
+    sim.addNodes(4);
+    sim.joinAll();
+    const [map] = sim.up.map(({ name }) => sim.cluster(name).map('m', { ...OPTIONS, limits }));
+    await sim.runAsync(1000);
+    const deleteSome = async () => {
+      for (let i = 0; i < 20; i++) map.set(`k${i}`, 'v');
+      for (let i = 0; i < 20; i++) map.delete(`k${i}`);
+      await sim.runAsync(10_000);
+      return map.stats.tombstones;
+    };
+    return { sim, map, deleteSome };
+  }
+
+  it('are kept for 40 intervals, because it may be behind a partition', async () => {
+    const { sim, map, deleteSome } = await afterMissedDeletion();
+    sim.crash('n3');
+    expect(await deleteSome()).toBe(20);
+    await sim.untilAsync(() => map.stats.tombstones === 0, 15_000);
+  });
+
+  it('are not kept for a member that has left', async () => {
+    const { sim, deleteSome } = await afterMissedDeletion();
+    await sim.cluster('n3').leave();
+    expect(await deleteSome()).toBe(0);
+  });
+
+  it('are not kept when they take more than a tenth of the records', async () => {
+    const { sim, deleteSome } = await afterMissedDeletion({ records: 100 });
+    sim.crash('n3');
+    expect(await deleteSome()).toBe(0);
+  });
+});
