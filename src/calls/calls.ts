@@ -17,7 +17,7 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 const REDIAL_MS = 50;
 /**
  * Messages and questions can also travel without a link. They are given back when their link has not opened,
- * or no message has moved, for this time, ms.
+ * or no message has moved, for this time, ms. A link that was not used for this time is verified first.
  */
 const PATIENCE_MS = 1000;
 const SWEEP_MS = 250;
@@ -28,8 +28,6 @@ const WARNING_PAUSE_MS = 10_000;
 export interface CallsHost {
   readonly name: string;
   readonly clock: Clock;
-  /** A number that changes when this member or that one refutes an accusation or restarts. */
-  epoch(member: string): number;
   drive(commands: readonly LinkCommand[]): void;
   /** Runs a request of this member to itself in the next pass of the event loop. */
   nextPass(run: () => void): void;
@@ -171,12 +169,6 @@ export class Calls {
     }
     const nowMs = this.#host.clock.now();
     let link = this.#current.get(to);
-    if (link && nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
-      link.progressMs = nowMs;
-      // The other side closes the link of a member that it declares dead, and that FIN may still be on its
-      // way.
-      if (link.epoch !== this.#host.epoch(to)) link.retire('the link may be closed');
-    }
     if (!link || link.isRetired) {
       const failed = this.#unreachable.get(to);
       if (failed && nowMs < failed.untilMs) return failed.why;
@@ -185,6 +177,10 @@ export class Calls {
     }
     if (!link.isOpen && request.service <= SERVICE.questions && nowMs - link.progressMs >= PATIENCE_MS)
       return 'the link does not open';
+    if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
+      link.progressMs = nowMs;
+      if (nowMs - link.usedMs >= PATIENCE_MS) link.verify();
+    }
     link.usedMs = nowMs;
     link.add(request);
     return undefined;
@@ -212,7 +208,6 @@ export class Calls {
     const link = new Outbound(
       ++this.#lastId,
       member,
-      this.#host.epoch(member),
       () => clock.now(),
       (channel) => this.#wake(channel),
     );
@@ -316,6 +311,7 @@ export class Calls {
     for (const link of [...this.#current.values()]) {
       if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
       else if (nowMs - link.progressMs >= PATIENCE_MS) {
+        if (link.isInDoubt) this.#close(link, 'the link does not answer');
         link.expel(SERVICE.messages, 'the link does not move');
         if (!link.isOpen) link.expel(SERVICE.questions, 'the link does not open');
       }

@@ -18,8 +18,6 @@ interface Lane {
 
 /** A link that this member has opened: its queue, and the requests that wait for replies. */
 export class Outbound extends Channel {
-  /** CallsHost.epoch() when it was dialled. */
-  readonly epoch: number;
   isOpen = false;
   /** It takes no more requests, and is closed when the open ones have ended. */
   isRetired = false;
@@ -33,10 +31,11 @@ export class Outbound extends Channel {
   readonly #wake: () => void;
   readonly #now: () => number;
   #lastId = 0;
+  /** The receipt that verify() waits for. */
+  #proof: 'due' | 'requested' | undefined;
 
-  constructor(id: number, member: string, epoch: number, now: () => number, wake: (channel: Channel) => void) {
+  constructor(id: number, member: string, now: () => number, wake: (channel: Channel) => void) {
     super(id, member);
-    this.epoch = epoch;
     this.#now = now;
     this.#wake = () => wake(this);
     this.usedMs = now();
@@ -58,8 +57,25 @@ export class Outbound extends Channel {
     this.#wake();
   }
 
+  /**
+   * Holds requests back until the other side confirms an empty record. An idle stream may have broken
+   * unnoticed: TCP has backed off in a partition, or a FIN was lost. A request that is written to it cannot
+   * be repeated, because it may have run.
+   */
+  verify(): void {
+    if (this.isOpen) this.#proof ??= 'due';
+  }
+
+  get isInDoubt(): boolean {
+    return this.#proof !== undefined;
+  }
+
   flush(commands: LinkCommand[]): void {
-    if (!this.isOpen) return;
+    if (this.#proof === 'due') {
+      this.#proof = 'requested';
+      this.write(commands, true);
+    }
+    if (!this.isOpen || this.isInDoubt) return;
     const messages: Request[] = [];
     const before = this.#lastId;
     for (let isMoving = true; isMoving; ) {
@@ -73,6 +89,7 @@ export class Outbound extends Channel {
   }
 
   onReceipt(): void {
+    this.#proof = undefined;
     for (const message of this.#unconfirmed.shift() ?? []) message.finish(NO_BYTES);
   }
 

@@ -118,7 +118,18 @@ describe('questions and messages on a link', () => {
     expect(b.member('a')?.status).toBe('dead');
     sim.network.clear();
     await sim.untilAsync(() => b.member('a')?.status === 'alive', 5000);
-    await sim.untilAsync(a.send('b', 'after', { reliable: true }), 100);
+    await sim.untilAsync(a.send('b', 'after', { reliable: true }), 1500);
+    await sim.runAsync(100);
+    expect(got.map((line) => line.split(' ').at(-1))).toEqual(['before', 'after']);
+  });
+
+  test('a message is not written to an idle link that a partition has broken', async () => {
+    const { sim, a, got } = pair();
+    await a.send('b', 'before', { reliable: true });
+    const heal = sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
+    await sim.runAsync(3000);
+    heal();
+    await sim.untilAsync(a.send('b', 'after', { reliable: true }), 1500);
     await sim.runAsync(100);
     expect(got.map((line) => line.split(' ').at(-1))).toEqual(['before', 'after']);
   });
@@ -205,7 +216,6 @@ describe('bad input on a link', () => {
     const soon = (run: () => void): void => void planned.push(run);
     const calls = new Calls({
       name: 'b',
-      epoch: () => 0,
       clock: { now: () => 0, wallMs: () => 0, soon, after: () => () => {}, during: (promise) => promise },
       drive: (more) => commands.push(...more),
       nextPass: soon,

@@ -113,6 +113,17 @@ describe('a message of send()', () => {
     expect(observed.messages('n1')).toEqual(['before', 'after']);
   });
 
+  it('a message of a moved sender does not wait behind one whose sender was killed before it told its clock', () => {
+    const observed = new Observed(3, { profile: 'fast' });
+    const { sim } = observed;
+    sim.act('n1', (engine, now) => engine.send(now, 'n2', bytesOf('last words'), false));
+    sim.restart('n1', { elsewhere: true });
+    sim.act('n1', (engine, now) => engine.join(now, [sim.node('n0').address]));
+    sim.run(3000);
+    observed.send('n1', 'n2', 'moved');
+    expect(sim.node('n2').messages()).toEqual(['moved']);
+  });
+
   it('messages arrive although the clocks of the members run at different speeds', () => {
     const observed = new Observed(0);
     observed.sim.addNode('slow', { clockRate: 0.9 });

@@ -132,11 +132,9 @@ export class MemberCalls {
     const link = this.#port.link();
     const mailbox = new Mailbox(clock, events);
     this.#mailbox = mailbox;
-    const incarnationOf = (name: string): number => link.member(name)?.incarnation ?? 0;
     return new Calls({
       name: link.hello.name,
       clock,
-      epoch: (member) => incarnationOf(link.hello.name) + incarnationOf(member),
       drive: (commands) => link.drivePeerLinks(commands),
       nextPass: (run) => (link.nextPass ? link.nextPass(run) : clock.soon(run)),
       handler,

@@ -145,7 +145,11 @@ export class Senders {
     this.#heldEnvelopes++;
     this.#heldBytes += data.length;
     sender.held.push(held);
-    if (sender.held.length > 1) return;
+    if (sender.held.length > 1) {
+      // The earlier envelopes may be those of a process that has been replaced, and will never answer.
+      if (sender.held.at(-2)?.by !== held.by) this.#ask(nowMs, sender);
+      return;
+    }
     this.#waiting.set(from, sender);
     sender.question = this.#port.randomId();
     sender.tries = 0;
@@ -155,7 +159,7 @@ export class Senders {
 
   #ask(nowMs: number, sender: Sender): void {
     sender.askedMs = nowMs;
-    this.#port.askClock(nowMs, sender.held[0] as Held, sender.question, sender.tries++ >= PACKETS);
+    this.#port.askClock(nowMs, sender.held.at(-1) as Held, sender.question, sender.tries++ >= PACKETS);
   }
 
   #release(name: string, sender: Sender): readonly Held[] {
