@@ -33,6 +33,7 @@ export {
   type RestoreResult,
   type SubscribeOptions,
 } from './cluster/features/map.ts';
+export type { ClusterKeys } from './cluster/features/keys.ts';
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
@@ -64,6 +65,7 @@ export type {
   LayerLimits,
   LayerPort,
   LayerSetup,
+  LayerView,
   MemberChange,
   MemberRef,
   SendOptions as LayerSendOptions,
