@@ -27,13 +27,13 @@ export type {
   Spread,
 } from './cluster/features/admin.ts';
 export type { Combine, Combined, CombineOptions, Turnout } from './cluster/features/combined.ts';
+export type { ClusterKeys } from './cluster/features/keys.ts';
 export {
   ClusterMap,
   type ClusterMapEvents,
   type RestoreResult,
   type SubscribeOptions,
 } from './cluster/features/map.ts';
-export type { ClusterKeys } from './cluster/features/keys.ts';
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';

@@ -1,7 +1,7 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { ClusterMap } from '../../cluster/features/map.ts';
 import type { Member } from '../../cluster/members/member.ts';
-import { textOf } from '../../util/bytes.ts';
+import { latin1, textOf } from '../../util/bytes.ts';
 import { type CallId, type CallKind, DELETED, type Life, type Report, type View } from './history.ts';
 
 /** What a program can be told to do. */
@@ -78,7 +78,7 @@ export class Program {
       return;
     }
     if (operation.kind === 'listKeys') {
-      const base64 = (key: Uint8Array): string => Buffer.from(key).toString('base64');
+      const base64 = (key: Uint8Array): string => btoa(latin1(key));
       void cluster.keys.list().then((keys) => this.#report({ type: 'keys', keys: keys.map(base64) }));
       return;
     }

@@ -1,3 +1,4 @@
+import { keyArgument } from '../../cluster/input/arguments.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Life, Report, View } from './history.ts';
@@ -69,6 +70,6 @@ export class SimulatedTestbed implements Testbed {
 }
 
 function keyringOf(base64: string): Keyring {
-  const key = new Uint8Array(Buffer.from(base64, 'base64'));
+  const key = keyArgument(base64);
   return Keyring.create([key], key);
 }

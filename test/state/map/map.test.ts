@@ -346,7 +346,7 @@ describe('deletion marks', () => {
   });
 
   it('a node that was away for long does not bring back deleted entries', () => {
-    const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000 });
+    const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 2000 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
     const heal = simulation.partition(['n3']);
@@ -379,7 +379,7 @@ describe('deletion marks', () => {
   });
 
   it('a deletion mark that was put aside is used again when an unknown older write arrives', () => {
-    const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 4000, retentionSites: 2 });
+    const { simulation, maps } = mapCluster(4, { certificateIntervalMs: 2000, retentionSites: 2 });
     maps[0]?.set('k', 'v');
     untilSame(simulation, maps);
     const heal = simulation.partition(['n3']);

@@ -79,19 +79,19 @@ describe('synced() on a bad network', () => {
     const { simulation } = mapCluster(5, {}, { profile: 'lan' });
     const names = Array.from({ length: 200 }, (_, i) => `m${i}`);
     const options = { antiEntropyIntervalMs: 0, gossipFanout: 0 };
-    for (const [i, name] of names.entries())
-      for (const node of ['n0', 'n1', 'n2', 'n3'])
-        for (let k = 0; k < (i % 10 === 0 ? 50 : 1); k++) simulation.map(node, name, options).set(`${node}${k}`, 'v');
     simulation.network.options = { ...simulation.network.options, ...network };
     const all: number[] = [];
     for (const [i, name] of names.entries()) {
+      const sources = ['n0', 'n1', 'n2', 'n3'].map((node) => simulation.map(node, name, options));
+      for (const [n, source] of sources.entries())
+        for (let k = 0; k < (i % 10 === 0 ? 50 : 1); k++) source.set(`n${n}${k}`, 'v');
       const beganMs = simulation.nowMs;
       const map = simulation.map('n4', name, options);
       map.synced(() => all.push(simulation.nowMs - beganMs));
       simulation.until(() => all.length > i, 60_000);
       expect(map.size).toBeGreaterThanOrEqual(3);
       expect(map.stats.exchangesFailed).toBe(0);
-      map.close();
+      for (const open of [map, ...sources]) open.close();
     }
     return all.sort((a, b) => a - b);
   }
