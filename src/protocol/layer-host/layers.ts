@@ -12,8 +12,6 @@ import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
 import { type ZoneActions, zoneViewOf } from './zone-view.ts';
 
-/** Ids of layers are bits of a u32. */
-export const LAYER_ID_MAX = 31;
 /** Most payload bytes of our acks. More would leave no room for updates. */
 export const ACK_BYTES_MAX = 512;
 /** Layers of programs have ids from here on. Lower ids are hearsay's own. */
