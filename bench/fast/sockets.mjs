@@ -80,14 +80,19 @@ const table = (head, rows) => [row(...head), row(...head.map((_, i) => (i === 0 
 
 async function detection() {
   const rows = [];
+  const idle = [];
   const both = ({ every }) => (every ? `${ms(every.p50)} / ${ms(every.p99)}` : 'not in a minute');
   for (const nodes of sizes) {
     const options = ['--nodes', `${nodes}`, '--kill', '1'];
     const [real, simulated] = [await loadTest(options), await loadTest(options, 'simulated')];
     const peer = nodes <= PEER_NODES ? memberlist(nodes, 1) : undefined;
     rows.push([number(nodes), both(real), both(simulated), peer ? both(peer) : 'not run', real.accused, mib(real.rssBytes)]);
+    if (peer === undefined || nodes !== PEER_NODES) continue;
+    const { perNode } = await loadTest(['--nodes', `${nodes}`, '--scenario', 'steady', '--duration', '10']);
+    const traffic = (packets, bytes) => `${number(packets, 1)} packets and ${number(bytes)} bytes`;
+    idle.push('', `At rest each of ${nodes} members sends ${traffic(perNode.packets.mean, perNode.bytes.mean)} of UDP payload per second. With memberlist it is ${traffic(peer.idlePackets, peer.idleBytes)}.`);
   }
-  return table(['members', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows);
+  return [...table(['members', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows), ...idle];
 }
 
 async function atRest() {

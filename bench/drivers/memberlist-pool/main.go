@@ -112,8 +112,12 @@ func main() {
 	joinedIn, seenByAll := join(members, *limit)
 	time.Sleep(*settle)
 
+	idlePackets, idleBytes := sent(members)
+	time.Sleep(*settle)
+
 	before := usage()
 	sentPackets, sentBytes := sent(members)
+	idleSeconds := settle.Seconds() * float64(*nodes)
 	measured := time.Now()
 	// Not the first, which all have joined through.
 	step := (*nodes - 1) / *kill
@@ -159,6 +163,7 @@ func main() {
 		"first": quantiles(firsts), "every": quantiles(all.every),
 		"verdicts": len(all.every), "verdictsExpected": expected,
 		"falsePositives": all.wrong, "accused": len(all.accused),
+		"idlePackets": float64(sentPackets-idlePackets) / idleSeconds, "idleBytes": float64(sentBytes-idleBytes) / idleSeconds,
 		"packetsPerNode": float64(packets-sentPackets) / seconds / float64(*nodes),
 		"bytesPerNode":   float64(bytes-sentBytes) / seconds / float64(*nodes),
 		"cpu":            (after - before) / seconds, "rssBytes": peakBytes(),
