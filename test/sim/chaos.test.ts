@@ -81,6 +81,11 @@ describe('chaos trials', () => {
     expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
   });
 
+  it.each([[1003, 'most clocks on one side of a partition are behind, and are corrected when it heals']])(
+    'seed %i passes: %s',
+    async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined(),
+  );
+
   it('a trial passes, and its seed repeats it', async () => {
     const report = await runChaosTrial(3);
     expect(report.problem).toBeUndefined();

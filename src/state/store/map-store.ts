@@ -271,10 +271,13 @@ export class MapStore implements ReconcileStore {
       }
       // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
-      if (this.restamper.isReplacedBy(entry, held) && this.restamper.isOurs(held)) {
-        this.clock.observe(entry);
-        this.rewrite(slot);
-        return 'stale';
+      if (this.restamper.isReplacedBy(entry, held)) {
+        if (this.restamper.isOurs(held)) {
+          this.clock.observe(entry);
+          this.rewrite(slot);
+          return 'stale';
+        }
+        if (this.restamper.isCatchingUp(wallMs)) return 'stale';
       }
       this.#noteConflict(entry, held, key);
     }

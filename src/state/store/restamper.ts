@@ -2,8 +2,12 @@ import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps, type Stamp } from './clock.ts';
 import type { OwnRecords } from './own-records.ts';
 import type { OwnWriters } from './own-writers.ts';
-import { decodeValue, mayWrite, nodeOf, parseKey, type RecordKey, type RecordValue } from './record.ts';
+import { latestSeen } from './precedence.ts';
+import { decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } from './record.ts';
 import { KIND } from './record-table.ts';
+
+/** After the time has jumped forward, writers get this long to move their records with it, ms. */
+const CATCH_UP_MS = 10_000;
 
 /**
  * Keeps a node's writes when its time jumps. A stamp from a wrong time would be refused by the others, or
@@ -20,6 +24,8 @@ export class Restamper {
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
   #hasRestoredAhead = false;
+  /** When the time last jumped forward. */
+  #forwardMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: OwnRecords, writers: OwnWriters) {
     this.#store = store;
@@ -55,6 +61,7 @@ export class Restamper {
     if (this.#pending === undefined && store.clock.timeMs <= limitMs) return;
     const { byMs = 0, trusted } = this.#pending ?? {};
     this.#pending = undefined;
+    if (byMs > 0) this.#forwardMs = wallMs;
     if (store.clock.timeMs > limitMs) store.clock.reset();
     const wrong: [slot: number, stamp: Stamp][] = [];
     for (const slot of store.all()) {
@@ -63,7 +70,8 @@ export class Restamper {
       const isOfThisLife = this.#writers.has(writer);
       const isAhead = timeMs > limitMs;
       if (!isAhead) store.clock.observe(entry);
-      const isBehind = trusted && isOfThisLife && entry.sequence > (trusted.get(writer) ?? 0) && !isDerived(entry);
+      const isDoubted = trusted && entry.sequence > (trusted.get(writer) ?? 0) && !isDerived(entry);
+      const isBehind = isOfThisLife && (isDoubted || (byMs > 0 && compareStamps(latestSeen(entry), entry) > 0));
       const isDue = isAhead ? isOfThisLife || !this.#hasRestoredAhead : isBehind;
       if (isDue && this.isOurs(entry)) wrong.push([slot, { timeMs: Math.min(wallMs, timeMs + byMs), counter }]);
     }
@@ -78,14 +86,19 @@ export class Restamper {
     return mayWrite(parsed, store.nextWrite(parsed.space).writer, kind === KIND.tombstone);
   }
 
+  /** True while the records that others wrote before the last jump may still have stamps that are behind. */
+  isCatchingUp(wallMs: number): boolean {
+    return Math.abs(wallMs - this.#forwardMs) < CATCH_UP_MS;
+  }
+
   /**
-   * True when `entry` has a later stamp than our record `held`, although we wrote ours after we had seen it.
-   * It was made before the time went back.
+   * True when `entry` has a later stamp than `held`, although the writer of `held` had seen it. It was made
+   * before the time went back.
    */
   isReplacedBy(entry: StateEntry, held: StateEntry): boolean {
-    if (nodeOf(held.writer) !== this.#store.node) return false;
-    const { base } = decodeValue(held.value) as RecordValue;
-    return compareStamps(base, entry) >= 0 && this.#store.table.log.isCovered(entry.writer, entry.sequence);
+    const base = decodeValue(held.value)?.base;
+    if (base === undefined || compareStamps(base, entry) < 0) return false;
+    return this.#store.table.log.isCovered(entry.writer, entry.sequence);
   }
 }
 
