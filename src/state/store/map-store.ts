@@ -271,13 +271,14 @@ export class MapStore implements ReconcileStore {
       }
       // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
-      if (this.restamper.isReplacedBy(entry, held)) {
+      const isCatchingUp = this.restamper.isCatchingUp(wallMs);
+      if ((isCatchingUp || nodeOf(held.writer) === this.node) && this.restamper.isReplacedBy(entry, held)) {
         if (this.restamper.isOurs(held)) {
           this.clock.observe(entry);
           this.rewrite(slot);
           return 'stale';
         }
-        if (this.restamper.isCatchingUp(wallMs)) return 'stale';
+        if (isCatchingUp) return 'stale';
       }
       this.#noteConflict(entry, held, key);
     }
