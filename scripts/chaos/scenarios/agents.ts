@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { DELETED } from '../../../src/sim/chaos/history.ts';
 import { MERGE_MS } from '../../../src/sim/chaos/run.ts';
+import { splitOff } from '../../../src/sim/chaos/testbed.ts';
 import { Prng } from '../../../src/util/prng.ts';
 import type { AgentProcess } from '../agent-process.ts';
 import type { NamespaceTestbed } from '../namespace-testbed.ts';
@@ -55,7 +56,7 @@ class Agents {
     if (fault === 'kill one') return this.#restart([name]);
     if (fault === 'kill all') return this.#restart(NAMES);
     if (fault === 'full disk') return this.#fillDisk(name);
-    if (fault === 'partition') await testbed.setNetwork({ isCut: (from, to) => (from === name) !== (to === name) });
+    if (fault === 'partition') await testbed.setNetwork({ isCut: splitOff(name) });
     else testbed.setClock(name, fault === 'clock ahead' ? 300_000 : -300_000);
     await this.#write();
     await testbed.setNetwork({});

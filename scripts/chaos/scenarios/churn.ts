@@ -2,13 +2,9 @@
 import assert from 'node:assert/strict';
 import { SERVICE } from '../../../src/sim/chaos/program.ts';
 import { KEYS } from '../../../src/sim/chaos/schedule.ts';
+import { splitOff } from '../../../src/sim/chaos/testbed.ts';
 import { PORT } from '../lan.ts';
 import { eventsOf, form, type Scenario, within } from '../scenario.ts';
-
-const splitOff =
-  (...side: string[]) =>
-  (from: string, to: string): boolean =>
-    side.includes(from) !== side.includes(to);
 
 export const CHURN: readonly Scenario[] = [
   {

@@ -1,6 +1,6 @@
 import { checkHistory } from './check-history.ts';
 import { type CallId, type Entry, type Life, nameOf, type View } from './history.ts';
-import type { NetworkFaults, Placement, Testbed } from './testbed.ts';
+import { type NetworkFaults, type Placement, splitOff, type Testbed } from './testbed.ts';
 import { agreementProblem, membershipProblem } from './views.ts';
 import { Workload } from './workload.ts';
 
@@ -93,7 +93,7 @@ export class ChaosRun {
   async isolate(name: string, ms: number): Promise<void> {
     const testbed = this.#testbed;
     testbed.perform(name, { kind: 'watch', isOn: true });
-    await testbed.setNetwork({ isCut: (from, to) => (from === name) !== (to === name) });
+    await testbed.setNetwork({ isCut: splitOff(name) });
     await testbed.wait(ms);
     testbed.perform(name, { kind: 'watch', isOn: false });
     await testbed.view(name);

@@ -22,6 +22,11 @@ export interface NetworkFaults {
   readonly loss?: number;
 }
 
+/** The `isCut` of a partition between these members and all others. */
+export function splitOff(...side: string[]): (from: string, to: string) => boolean {
+  return (from, to) => side.includes(from) !== side.includes(to);
+}
+
 /** Hosts and a network for a chaos run: simulated ones, or network namespaces. Members go by name. */
 export interface Testbed {
   readonly nowMs: number;
