@@ -1,11 +1,12 @@
 import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
-import { EXT, STATUS } from '../../wire/constants.ts';
+import { EXT } from '../../wire/constants.ts';
 import { encodeAck, encodeNack } from '../../wire/messages.ts';
 import { nackDelayMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
 import { ACK_BYTES_MAX, type Layers } from '../layer-host/layers.ts';
+import { isGone } from '../membership/member-events.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Asker, Gate } from '../packets/gate.ts';
@@ -116,7 +117,7 @@ export class Responder {
     const ext = record.ext;
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
-    if (slot >= 0 && members.status(slot) === STATUS.dead) this.#tellDead(slot, record, from);
+    if (slot >= 0 && isGone(members.status(slot))) this.#tellGone(slot, record, from);
     if (ext !== 0) {
       // Members behind a changed address announce these facts in their alive messages and acks too.
       if (slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
@@ -146,10 +147,10 @@ export class Responder {
   }
 
   /**
-   * A member that we hold for dead pings us. It may not know that, or we have missed its answer. Without this
-   * we would learn that it is alive only with an exchange of state, up to a minute later.
+   * A member that we list as dead or left pings us. It may not know that, or we have missed its refutation.
+   * Without this we would learn that it is alive only with an exchange of state, up to a minute later.
    */
-  #tellDead(slot: number, ping: RecordView, from: Address): void {
+  #tellGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
     if ((ping.hasSource(address) || sameHost(address.ip, from.ip)) && this.#direct.mayWarn()) this.#direct.warn(slot);
   }
