@@ -81,10 +81,11 @@ describe('chaos trials', () => {
     expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
   });
 
-  it.each([[1003, 'most clocks on one side of a partition are behind, and are corrected when it heals']])(
-    'seed %i passes: %s',
-    async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined(),
-  );
+  it.each([
+    [1003, 'most clocks on one side of a partition are behind, and are corrected when it heals'],
+    [3112, 'a member with the right time starts on such a side'],
+    [3724, 'a member that was paused spreads the leave of an earlier life'],
+  ])('seed %i passes: %s', async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined());
 
   it('a trial passes, and its seed repeats it', async () => {
     const report = await runChaosTrial(3);

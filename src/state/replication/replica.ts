@@ -347,6 +347,7 @@ export class Replica {
   tick(nowMs: number): void {
     const { gossipMs, intervalMs, collector } = this.#options;
     this.store.sweep();
+    this.store.restamper.tick(nowMs);
     this.#exchanges.tick(nowMs, (peer) => this.#liveSet.has(peer));
     this.#history.tick(nowMs);
     this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others);

@@ -237,7 +237,7 @@ export class MapStore implements ReconcileStore {
     const { wallMs } = this;
     this.#repair(wallMs);
     for (let i = 0; i < entries.length; i++) {
-      const outcome = this.#apply(wallMs, entries[i] as StateEntry);
+      const outcome = this.#apply(nowMs, wallMs, entries[i] as StateEntry);
       if (outcome === 'obsolete') result.obsolete.push(i);
       else result[outcome]++;
       if (outcome === 'refused') this.#refusals.refused(nowMs, entries[i] as StateEntry);
@@ -251,7 +251,7 @@ export class MapStore implements ReconcileStore {
     return result;
   }
 
-  #apply(wallMs: number, entry: StateEntry): 'applied' | 'stale' | 'refused' | 'obsolete' {
+  #apply(nowMs: number, wallMs: number, entry: StateEntry): 'applied' | 'stale' | 'refused' | 'obsolete' {
     const key = parseKey(entry.key);
     if (key === undefined || !this.#isAllowed(wallMs, entry, key)) return 'refused';
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
@@ -271,15 +271,7 @@ export class MapStore implements ReconcileStore {
       }
       // It is from a snapshot, and waits for the vote that shows whose clock is wrong.
       if (held.timeMs > limitMs && this.restamper.isOurs(held)) return 'refused';
-      const isCatchingUp = this.restamper.isCatchingUp(wallMs);
-      if ((isCatchingUp || nodeOf(held.writer) === this.node) && this.restamper.isReplacedBy(entry, held)) {
-        if (this.restamper.isOurs(held)) {
-          this.clock.observe(entry);
-          this.rewrite(slot);
-          return 'stale';
-        }
-        if (isCatchingUp) return 'stale';
-      }
+      if (this.restamper.defend(nowMs, slot, held, entry)) return 'stale';
       this.#noteConflict(entry, held, key);
     }
     this.clock.observe(entry);

@@ -1,10 +1,10 @@
-import type { StateEntry } from '../reconcile/port.ts';
+import type { ReconcileStore, StateEntry } from '../reconcile/port.ts';
 import type { HybridClock, Stamp } from './clock.ts';
 import type { RecordValue, Space } from './record.ts';
 import type { RecordTable } from './record-table.ts';
 
 /** What the parts of a MapStore that rewrite this node's own records need of it. */
-export interface OwnRecords {
+export interface OwnRecords extends Pick<ReconcileStore, 'apply'> {
   readonly node: string;
   readonly wallMs: number;
   readonly clock: HybridClock;

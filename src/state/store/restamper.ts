@@ -3,11 +3,14 @@ import { compareStamps, type Stamp } from './clock.ts';
 import type { OwnRecords } from './own-records.ts';
 import type { OwnWriters } from './own-writers.ts';
 import { latestSeen } from './precedence.ts';
-import { decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } from './record.ts';
+import { copyEntry, decodeValue, mayWrite, nodeOf, parseKey, type RecordKey } from './record.ts';
 import { KIND } from './record-table.ts';
 
-/** After the time has jumped forward, writers get this long to move their records with it, ms. */
-const CATCH_UP_MS = 10_000;
+/**
+ * How long we leave it to its writer to restamp a record, ms. Meanwhile we get its latest version: an earlier
+ * one with a new stamp would undo that.
+ */
+const WRITER_FIRST_MS = 10_000;
 
 /**
  * Keeps a node's writes when its time jumps. A stamp from a wrong time would be refused by the others, or
@@ -24,8 +27,8 @@ export class Restamper {
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
   #hasRestoredAhead = false;
-  /** When the time last jumped forward. */
-  #forwardMs = Number.NEGATIVE_INFINITY;
+  /** By slot, the oldest first: what defend() has put off. Other members do not send it again. */
+  readonly #deferred = new Map<number, { readonly entry: StateEntry; readonly dueMs: number }>();
 
   constructor(store: OwnRecords, writers: OwnWriters) {
     this.#store = store;
@@ -61,7 +64,6 @@ export class Restamper {
     if (this.#pending === undefined && store.clock.timeMs <= limitMs) return;
     const { byMs = 0, trusted } = this.#pending ?? {};
     this.#pending = undefined;
-    if (byMs > 0) this.#forwardMs = wallMs;
     if (store.clock.timeMs > limitMs) store.clock.reset();
     const wrong: [slot: number, stamp: Stamp][] = [];
     for (const slot of store.all()) {
@@ -79,26 +81,46 @@ export class Restamper {
   }
 
   /** True when we wrote this record, in this life or an earlier one, and may write it again. */
-  isOurs({ key, writer, kind }: StateEntry): boolean {
-    const store = this.#store;
-    if (nodeOf(writer) !== store.node) return false;
-    const parsed = parseKey(key) as RecordKey;
-    return mayWrite(parsed, store.nextWrite(parsed.space).writer, kind === KIND.tombstone);
-  }
-
-  /** True while the records that others wrote before the last jump may still have stamps that are behind. */
-  isCatchingUp(wallMs: number): boolean {
-    return Math.abs(wallMs - this.#forwardMs) < CATCH_UP_MS;
+  isOurs(entry: StateEntry): boolean {
+    return nodeOf(entry.writer) === this.#store.node && this.#mayRewrite(entry);
   }
 
   /**
-   * True when `entry` has a later stamp than `held`, although the writer of `held` had seen it. It was made
-   * before the time went back.
+   * `entry` has a later stamp than `held`. If it was written before `held` all the same, the time went back
+   * in between, and `held` needs a new stamp. Returns true when `held` stays.
    */
-  isReplacedBy(entry: StateEntry, held: StateEntry): boolean {
-    const base = decodeValue(held.value)?.base;
-    if (base === undefined || compareStamps(base, entry) < 0) return false;
-    return this.#store.table.log.isCovered(entry.writer, entry.sequence);
+  defend(nowMs: number, slot: number, held: StateEntry, entry: StateEntry): boolean {
+    if (!this.#precedes(entry, held)) return false;
+    const deferred = this.#deferred.get(slot) ?? { entry: copyEntry(entry), dueMs: nowMs + WRITER_FIRST_MS };
+    if (!this.isOurs(held) && nowMs < deferred.dueMs) this.#deferred.set(slot, deferred);
+    else if (this.#mayRewrite(held)) {
+      this.#store.clock.observe(entry);
+      this.#store.rewrite(slot);
+    } else return false;
+    return true;
+  }
+
+  /** Decides the cases that their writers have not. */
+  tick(nowMs: number): void {
+    for (const [slot, { entry, dueMs }] of this.#deferred) {
+      if (nowMs < dueMs) return;
+      if (this.#store.table.find(entry.key) === slot) this.#store.apply(nowMs, [entry], []);
+      this.#deferred.delete(slot);
+    }
+  }
+
+  #precedes(entry: StateEntry, held: StateEntry): boolean {
+    const seen = latestSeen(held);
+    if (compareStamps(seen, held) <= 0 || compareStamps(seen, entry) < 0) return false;
+    if (entry.writer === held.writer) return entry.sequence < held.sequence;
+    if (this.#store.table.log.isCovered(entry.writer, entry.sequence)) return true;
+    // A stamp from a clock that was ahead says nothing about the writes that were made since.
+    return seen.timeMs <= this.#store.wallMs && compareStamps(latestSeen(entry), entry) === 0;
+  }
+
+  #mayRewrite({ key, kind }: StateEntry): boolean {
+    const parsed = parseKey(key) as RecordKey;
+    return mayWrite(parsed, this.#store.nextWrite(parsed.space).writer, kind === KIND.tombstone);
   }
 }
 

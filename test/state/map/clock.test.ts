@@ -216,6 +216,29 @@ describe('a clock that is set back by an hour', () => {
   });
 });
 
+describe('all clocks on one side of a partition are behind until it heals', () => {
+  it('an overwrite and a deletion stay, although their writer has crashed', () => {
+    const { simulation, maps } = mapCluster(3);
+    const [writer, holder, other] = maps as [ReplicatedMap, ReplicatedMap, ReplicatedMap];
+    for (const key of ['w', 'd']) other.set(key, 'old');
+    untilSame(simulation, maps);
+    const setSide = (errorMs: number): void => {
+      for (const name of ['n0', 'n1']) simulation.node(name).clockErrorMs = errorMs;
+    };
+    const heal = simulation.partition(['n2']);
+    setSide(-5 * MINUTE_MS);
+    simulation.run(30_000);
+    writer.set('w', 'new');
+    writer.delete('d');
+    untilSame(simulation, [writer, holder]);
+    simulation.crash('n0');
+    setSide(0);
+    heal();
+    untilSame(simulation, [holder, other], 2 * MINUTE_MS);
+    expect([holder, other].map(contentOf)).toEqual([{ w: 'new' }, { w: 'new' }]);
+  });
+});
+
 describe('a snapshot that was written under a clock an hour ahead', () => {
   it('a snapshot written under a clock that was ahead does not silence the node that reads it', () => {
     const { simulation, maps, late, setRight } = withWrongClock(60 * MINUTE_MS);
