@@ -31,6 +31,8 @@ const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;
 const HISTORIES = 'out/chaos';
+/** The last events of a scenario that fails are printed, for logs that are kept without its history. */
+const EVENTS_SHOWN = 12;
 
 function scenariosNamed(list: string): Scenario[] {
   return list.split(',').map((name) => {
@@ -55,10 +57,18 @@ async function play(scenario: Scenario, project: string, seed: number, interrupt
   done.abort();
   const seconds = `${(testbed.nowMs / 1000).toFixed(0)} s`.padStart(6);
   console.log(`${problem ? 'FAIL' : 'ok  '} ${scenario.name.padEnd(20)} ${seconds}  ${scenario.claim}`);
+  if (run.repeatedRollCalls > 0)
+    console.log(
+      `     roll calls repeated, because a member got no CPU and was declared dead: ${run.repeatedRollCalls}`,
+    );
   const file = join(HISTORIES, `${scenario.name}.jsonl`);
   mkdirSync(join(ROOT, HISTORIES), { recursive: true });
   writeFileSync(join(ROOT, file), run.history.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
-  if (problem) console.log(`     ${problem}\n     history: ${file}`);
+  if (problem) {
+    const events = run.history.filter(({ type }) => type === 'event' || type === 'warning').slice(-EVENTS_SHOWN);
+    const lines = [problem, ...events.map((entry) => JSON.stringify(entry)), `history: ${file}`];
+    console.log(lines.map((line) => `     ${line}`).join('\n'));
+  }
   return !problem;
 }
 

@@ -1,4 +1,5 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Report } from '../../src/sim/chaos/history.ts';
 import type { Operation } from '../../src/sim/chaos/program.ts';
@@ -58,6 +59,20 @@ export class MemberProcess {
   pause(ms: number): void {
     this.#child.kill('SIGSTOP');
     this.#resume = setTimeout(() => this.#child.kill('SIGCONT'), ms);
+  }
+
+  /** The time that its threads have spent in the kernel's run queues, ms. */
+  starvedMs(): number {
+    const threads = `/proc/${this.#child.pid}/task`;
+    const waitedNs = (thread: string): number => {
+      try {
+        return Number(readFileSync(`${threads}/${thread}/schedstat`, 'utf8').split(' ')[1]);
+      } catch {
+        // The thread has ended, or the kernel keeps no such statistics.
+        return 0;
+      }
+    };
+    return this.#ending ? 0 : readdirSync(threads).reduce((ns, thread) => ns + waitedNs(thread), 0) / 1e6;
   }
 
   /** Rejects when the process had crashed before, or does not leave cleanly. */

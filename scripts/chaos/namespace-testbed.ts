@@ -140,6 +140,10 @@ export class NamespaceTestbed implements Testbed {
     this.#processes.get(name)?.kill('SIGUSR2');
   }
 
+  starvedMs(name: string): number {
+    return this.member(name).starvedMs();
+  }
+
   async setNetwork(faults: NetworkFaults): Promise<void> {
     this.#faults = faults;
     const { isCut, loss = 0 } = faults;

@@ -13,6 +13,10 @@ export const MERGE_MS = 60_000;
 export const REPAIR_MS = 90_000;
 /** Limit for the calls of a roll call, ms: the default timeout of ask(). */
 const ROLL_CALL_MS = 5000;
+/** A process that waits this long for a CPU may rightly be declared dead, ms. */
+const STARVED_MS = 200;
+/** Most roll calls of one checkpoint. The last one counts, whatever disturbs it. */
+const ROLL_CALLS_MAX = 4;
 /** Most members that call all others at a checkpoint: half of them the youngest, half drawn. */
 const CALLERS_MAX = 8;
 /** The pause between two comparisons of the views grows from the first value to the second, ms. */
@@ -28,6 +32,8 @@ export class ChaosRun {
   readonly history: Entry[] = [];
   /** The longest time that a healed cluster needed to agree, ms. */
   slowestAgreementMs = 0;
+  /** Roll calls that were repeated, because the host had starved a member to death. */
+  repeatedRollCalls = 0;
   readonly #testbed: Testbed;
   readonly #workload: Workload;
   /** Running processes by name, the oldest first. */
@@ -120,20 +126,49 @@ export class ChaosRun {
     await testbed.wait(Math.max(0, pausedUntilMs - testbed.nowMs));
     await testbed.setNetwork({});
     for (const name of this.#processes.keys()) testbed.setClock(name, 0);
-    const healedMs = testbed.nowMs;
-    let views = await this.#viewsWithout(membershipProblem, mergeMs);
-    if (!membershipProblem(views)) views = await this.#viewsWithout(agreementProblem, REPAIR_MS);
-    this.slowestAgreementMs = Math.max(this.slowestAgreementMs, testbed.nowMs - healedMs);
-    this.history.push({ type: 'checkpoint', views, atMs: testbed.nowMs });
-    if (!agreementProblem(views)) {
-      this.#workload.onAgreed(views[0]?.versions ?? {});
-      await this.#callRoll();
+    for (let left = ROLL_CALLS_MAX; left > 0; left--) {
+      const starved = this.#watchStarvation();
+      if (!(await this.#checkpoint(mergeMs))) break;
+      const rollCall = await this.#callRoll();
+      if (left > 1 && starved()) this.repeatedRollCalls++;
+      else {
+        this.history.push(rollCall);
+        break;
+      }
     }
     const [problem, ...others] = checkHistory(this.history);
     if (problem) throw new Error(others.length > 0 ? `${problem} (and ${others.length} more)` : problem);
   }
 
-  async #callRoll(): Promise<void> {
+  /** Returns false when the members have not agreed in time. */
+  async #checkpoint(mergeMs: number): Promise<boolean> {
+    const testbed = this.#testbed;
+    const healedMs = testbed.nowMs;
+    let views = await this.#viewsWithout(membershipProblem, mergeMs);
+    if (!membershipProblem(views)) views = await this.#viewsWithout(agreementProblem, REPAIR_MS);
+    this.slowestAgreementMs = Math.max(this.slowestAgreementMs, testbed.nowMs - healedMs);
+    this.history.push({ type: 'checkpoint', views, atMs: testbed.nowMs });
+    if (agreementProblem(views)) return false;
+    this.#workload.onAgreed(views[0]?.versions ?? {});
+    return true;
+  }
+
+  /**
+   * Hosts that share CPUs can pause a process although no schedule says so. The returned function tells
+   * whether a member has been declared dead since this call, and the kernel confirms that it was starved.
+   */
+  #watchStarvation(): () => boolean {
+    const testbed = this.#testbed;
+    const since = this.history.length;
+    const before = [...this.#processes.keys()].map((name) => [name, testbed.starvedMs(name)] as const);
+    const hasDied = (name: string): boolean =>
+      this.history
+        .slice(since)
+        .some((entry) => entry.type === 'event' && entry.event === 'dead' && entry.member === name);
+    return () => before.some(([name, ms]) => testbed.starvedMs(name) - ms >= STARVED_MS && hasDied(name));
+  }
+
+  async #callRoll(): Promise<Entry> {
     const testbed = this.#testbed;
     const lives = this.#lives();
     const drawn = Array.from({ length: CALLERS_MAX / 2 }, () => this.#workload.pick(lives));
@@ -149,7 +184,7 @@ export class ChaosRun {
       calls.some((id) => (this.#receipts.get(id) ?? 0) < lives.length - 1) ||
       views.some(({ openCalls }) => openCalls.length > 0);
     await this.#viewsWithout(isOpen, ROLL_CALL_MS);
-    this.history.push({ type: 'rollCall', calls, lives, atMs: testbed.nowMs });
+    return { type: 'rollCall', calls, lives, atMs: testbed.nowMs };
   }
 
   /** Polls the views until they have no problem, or until `limitMs` is over. */

@@ -49,6 +49,10 @@ export class SimulatedTestbed implements Testbed {
     this.#simulation.node(name).clockErrorMs = errorMs;
   }
 
+  starvedMs(): number {
+    return 0;
+  }
+
   async setNetwork({ isCut, loss = 0 }: NetworkFaults): Promise<void> {
     const { network } = this.#simulation;
     network.clear();

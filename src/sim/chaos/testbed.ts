@@ -38,6 +38,8 @@ export interface Testbed {
   pause(name: string, ms: number): void;
   /** Sets the wall clock of a process this far ahead, until the process ends. */
   setClock(name: string, errorMs: number): void;
+  /** How long the threads of a process have waited for a CPU since its start, ms. */
+  starvedMs(name: string): number;
   /** Replaces all faults of the network. */
   setNetwork(faults: NetworkFaults): Promise<void>;
   perform(name: string, operation: Operation): void;
