@@ -18,7 +18,11 @@ export async function packetFloorUs() {
   let received = 0;
   let notify = () => {};
   const handlers = {
-    packet: () => void received++,
+    take: () => {
+      received++;
+      return true;
+    },
+    packet: () => {},
     turn: () => notify(),
     error: (error) => {
       throw error;

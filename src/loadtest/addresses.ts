@@ -22,6 +22,12 @@ export function indexOf(ip: Uint8Array): number {
   return ((((ip[1] as number) - FIRST) << 16) | ((ip[2] as number) << 8) | (ip[3] as number)) - 1;
 }
 
+/** The same for an address whose 4 bytes were read as one number. */
+export function indexOfWord(word: number): number {
+  const isNode = (word & 255) === 127 && ((word >>> 8) & 255) >= FIRST;
+  return isNode ? (((((word >>> 8) & 255) - FIRST) << 16) | (((word >>> 16) & 255) << 8) | (word >>> 24)) - 1 : -1;
+}
+
 export function nameOf(index: number): string {
   return `n${index}`;
 }

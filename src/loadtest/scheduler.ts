@@ -65,7 +65,7 @@ export class Scheduler {
   }
 
   /** Lets a node read the packets that wait for it. */
-  #deliver(node: LoadNode): void {
+  deliver(node: LoadNode): void {
     if (!this.#mail.has(node.index) && node.pausedUntilMs === 0) return;
     this.#collect(node);
     this.handleCollected();
@@ -83,7 +83,7 @@ export class Scheduler {
   }
 
   pause(node: LoadNode, untilMs: number): void {
-    this.#deliver(node);
+    this.deliver(node);
     node.pausedUntilMs = untilMs;
     this.#urgent.push(untilMs, node);
   }
@@ -101,7 +101,7 @@ export class Scheduler {
       const overdue = left % OVERDUE_TURNS === 0 ? this.#periodic.pop(nowMs - PATIENCE_MS) : undefined;
       const due = overdue ?? this.#urgent.pop(nowMs) ?? (reader < 0 ? this.#periodic.pop(nowMs) : undefined);
       if (due !== undefined) this.#wake(nowMs, due);
-      else if (reader >= 0) this.#deliver(this.#nodes[reader] as LoadNode);
+      else if (reader >= 0) this.deliver(this.#nodes[reader] as LoadNode);
       else return false;
     }
     return true;
@@ -123,7 +123,7 @@ export class Scheduler {
       this.#urgent.push(node.pausedUntilMs, node);
       return;
     }
-    this.#deliver(node);
+    this.deliver(node);
     if (node.urgentMs <= nowMs) node.urgentMs = NEVER_MS;
     if (node.periodicMs <= nowMs) node.periodicMs = NEVER_MS;
     // Most timers belong to probes that were answered in the meantime.

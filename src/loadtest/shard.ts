@@ -19,13 +19,14 @@ import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import { STATUS } from '../wire/constants.ts';
-import { addressOf, indexOf, ipOf, nameOf } from './addresses.ts';
+import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { Faults } from './faults.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { type ShardWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
+import { ShardHeartbeats } from './shard-heartbeats.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample, ShardInput } from './types.ts';
@@ -43,6 +44,7 @@ export class Shard {
   /** By index among the nodes of all shards. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
+  readonly #beats: ShardHeartbeats;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
   readonly #streams = new TcpEndpoint(
@@ -76,6 +78,11 @@ export class Shard {
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
+    this.#beats = new ShardHeartbeats(
+      input,
+      (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
+      (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
+    );
     this.#backend = chooseBackend(input.backend);
     this.#luck = new Prng(input.seed ^ (input.index * 7919));
     this.#delay.enable();
@@ -171,6 +178,7 @@ export class Shard {
       // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
       // in the names that they share.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
+      beats: this.#sockets.length === 1 ? this.#beats.keeper(index) : undefined,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
       startedMs: Date.now(),
@@ -238,6 +246,7 @@ export class Shard {
       const node = this.#byIndex[index];
       if (!node) continue;
       this.#scheduler.kill(node);
+      this.#beats.stop(index);
       node.driver.stop();
     }
   }
@@ -261,7 +270,9 @@ export class Shard {
   pause(indices: readonly number[], ms: number): void {
     for (const index of indices) {
       const node = this.#byIndex[index];
-      if (node) this.#scheduler.pause(node, this.#now() + ms);
+      if (!node) continue;
+      this.#scheduler.pause(node, this.#now() + ms);
+      this.#beats.pause(index, node.pausedUntilMs);
     }
   }
 
@@ -348,9 +359,16 @@ export class Shard {
 
   #handlers(index: number | undefined): PacketHandlers {
     return {
+      take: (packet) => {
+        if (this.#isLost(indexOfWord(packet.fromIp), indexOfWord(packet.localIp))) return true;
+        const isHeartbeat = this.#beats.take(this.#arrivalMs(), packet);
+        if (isHeartbeat) this.#received++;
+        return isHeartbeat;
+      },
       packet: (from, bytes, localIp) => {
-        const to = index ?? (localIp ? indexOf(localIp) : -1);
-        if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck)) this.#receive(from, bytes, to);
+        // Packets of a shared socket have been through take().
+        if (index === undefined) this.#receive(from, bytes, localIp ? indexOf(localIp) : -1);
+        else if (!this.#isLost(indexOf(from.ip), index)) this.#receive(from, bytes, index);
       },
       turn: () => this.#turn(),
       error: () => undefined,
@@ -361,6 +379,19 @@ export class Shard {
   #arrivalMs(): number {
     this.#packetsMs ??= this.#now();
     return this.#packetsMs;
+  }
+
+  #isLost(from: number, to: number): boolean {
+    return this.#faults.isLost(this.#arrivalMs(), from, to, this.#luck);
+  }
+
+  #onSilence(node: LoadNode, dueMs: number): void {
+    const pauseMs = node.pausedUntilMs - this.#now();
+    if (pauseMs > 0) this.#clock.after(pauseMs, () => this.#onSilence(node, dueMs));
+    else if (node.isUp) {
+      this.#scheduler.deliver(node);
+      node.driver.turn((nowMs) => node.engine.handleSilence(nowMs, dueMs));
+    }
   }
 
   #receive(from: Address, bytes: Uint8Array, index: number): void {
@@ -450,6 +481,7 @@ export class Shard {
     this.#received = 0;
     if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
     this.#deferrals = 0;
+    this.#beats.tend(now);
     return this.#scheduler.run(now);
   }
 

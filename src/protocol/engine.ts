@@ -150,12 +150,15 @@ export class GossipEngine {
   /** Does everything that is due. Calling it too early does no harm. */
   handleTimeout(nowMs: number): void {
     this.#advance(nowMs);
+    this.#parts.ring.countHeartbeats();
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
       this.#fire(nowMs, timer);
   }
 
-  /** @deprecated Use handleTimeout(). */
-  handleSilence(nowMs: number, _dueMs: number): void {
+  /** `config.beats` has not heard the successor's heartbeat, which was due at `dueMs`. */
+  handleSilence(nowMs: number, dueMs: number): void {
+    this.#advance(nowMs);
+    this.#parts.ring.onSilence(dueMs);
     this.handleTimeout(nowMs);
   }
 
@@ -421,6 +424,7 @@ export class GossipEngine {
 
   /** Counters since the start. The object changes all the time: copy it to keep the present values. */
   get stats(): EngineStats {
+    this.#parts.ring.countHeartbeats();
     const { u32 } = this.#parts.kernels.queue;
     this.#parts.stats.broadcastsQueued = u32[QUEUE.queuedCount >>> 2] as number;
     this.#parts.stats.broadcastsEvicted = u32[QUEUE.evictedCount >>> 2] as number;
@@ -488,7 +492,7 @@ export class GossipEngine {
       case TIMER.probeTick:
         if (this.config.phiThreshold > 0) this.#parts.phi.tick(nowMs, lateMs);
         else this.#parts.prober.tick(nowMs, lateMs);
-        this.#parts.ring.wake(nowMs);
+        this.#parts.ring.beginPeriod(nowMs);
         this.#parts.fast?.beginPeriod();
         break;
       case TIMER.gossipTick:

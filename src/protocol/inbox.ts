@@ -223,13 +223,13 @@ export class Inbox {
     this.#context.rejectedFrom[Math.abs(code)] = from;
   }
 
-  #rememberHeartbeat(slot: number, ext: number, packet: number): void {
+  #rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: number): void {
     const { codec } = this.#context.kernels;
     const at = (codec.packetsOffset + packet * PACKET.stride) >>> 2;
     if (codec.u32[at + (PACKET.recordCount >>> 2)] !== 1 || codec.u32[CODEC.skippedParts >>> 2] !== 0) return;
     const offset = codec.u32[at + (PACKET.offset >>> 2)] as number;
     const length = codec.u32[at + (PACKET.length >>> 2)] as number;
-    this.#parts.ring.rememberHeartbeat(slot, ext, codec.u8.subarray(offset, offset + length));
+    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, codec.u8.subarray(offset, offset + length));
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {
@@ -240,7 +240,7 @@ export class Inbox {
       case MESSAGE.ping: {
         const { ext } = record;
         const slot = responder.ping(nowMs, record, from);
-        if (slot >= 0) this.#rememberHeartbeat(slot, ext, packet);
+        if (slot >= 0) this.#rememberHeartbeat(nowMs, slot, ext, packet);
         break;
       }
       case MESSAGE.indirectPing:

@@ -1,5 +1,6 @@
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
+import type { RawPacket } from '../util/raw-packet.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
 import {
@@ -32,6 +33,8 @@ class Ring {
  * the ring, and the next one makes another.
  */
 let threadRing: Ring | undefined;
+/** The current datagram. */
+const raw: RawPacket = { fromIp: 0, fromPort: 0, localIp: 0, bytes: new Uint8Array(0), offset: 0, length: 0 };
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
@@ -247,6 +250,8 @@ export class BatchedSocket implements PacketSocket {
     const length = view.getUint32(at + DESCRIPTOR.length, true);
     this.stats.packetsReceived++;
     this.stats.bytesReceived += length;
+    const isV4 = view.getUint8(at + DESCRIPTOR.peerIpLength) === 4;
+    if (isV4 && this.#handlers.take?.(rawAt(bytes, view, at))) return length;
     const from = peerAt(bytes, view, at);
     if (from === undefined) return length;
     const localKnown = (view.getUint8(at + DESCRIPTOR.flags) & DESCRIPTOR_FLAG.localKnown) !== 0;
@@ -306,6 +311,17 @@ export class BatchedSocket implements PacketSocket {
     this.#out = bigger;
     this.#outView = new DataView(bigger.buffer);
   }
+}
+
+/** The datagram of a descriptor. Each call changes the same object. */
+function rawAt(memory: Uint8Array, view: DataView, at: number): RawPacket {
+  raw.fromIp = view.getInt32(at + DESCRIPTOR.peerIp, true);
+  raw.fromPort = view.getUint16(at + DESCRIPTOR.peerPort, true);
+  raw.localIp = view.getInt32(at + DESCRIPTOR.localIp, true);
+  raw.bytes = memory;
+  raw.offset = view.getUint32(at + DESCRIPTOR.offset, true);
+  raw.length = view.getUint32(at + DESCRIPTOR.length, true);
+  return raw;
 }
 
 /** The peer address in a descriptor. */

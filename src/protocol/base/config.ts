@@ -6,6 +6,7 @@ import type { NonceSource } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import type { LayerSetup } from '../layer.ts';
 import { parseCidr } from './cidr.ts';
+import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
 import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
@@ -104,6 +105,8 @@ export interface EngineConfig extends TuningValues {
    * updates from all to all at the same moment.
    */
   readonly sharesProcess: boolean;
+  /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
+  readonly beats: HeartbeatKeeper | undefined;
   /** Takes the events about members in place of objects. The engine emits 'logged' for each. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }
@@ -153,6 +156,7 @@ const COMMON = {
   layers: [],
   stopwatch: undefined,
   sharesProcess: false,
+  beats: undefined,
 } as const;
 
 const preset =
@@ -196,6 +200,7 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     extensions: config.extensions,
     pingPayload: config.pingPayload,
     sharesProcess: config.sharesProcess,
+    beats: config.beats,
     memberLog: config.memberLog,
     compression: config.compression,
     verifyOutgoing: config.verifyOutgoing,

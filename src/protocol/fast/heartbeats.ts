@@ -1,5 +1,7 @@
 import { bytesEqual } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
+import type { HeartbeatKeeper } from '../base/heartbeat-keeper.ts';
+import { scaledProbeIntervalMs } from '../base/math.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { PING_BYTES_MAX } from '../probe/prober.ts';
@@ -27,13 +29,19 @@ interface Heartbeat extends Neighbour {
 /**
  * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us.
  * A heartbeat has the same bytes as the one before, until something about its sender changes. So it is
- * encoded and decoded only once.
+ * encoded and decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
  */
 export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
+  readonly #keeper: HeartbeatKeeper | undefined;
   #own: Heartbeat | undefined;
   #heard: Heartbeat | undefined;
+  /** True after the keeper has listened to the present successor. */
+  #isTaken = false;
+  /** What count() has counted. */
+  #sent = 0;
+  #taken = 0;
   /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
   #heardSlot = -1;
@@ -42,25 +50,46 @@ export class Heartbeats {
   #lateness = new RoundTrips();
 
   constructor(context: Context, outbox: Outbox) {
+    const { beats, keyring } = context.config;
     this.#context = context;
     this.#outbox = outbox;
+    // An encrypted packet never has the same bytes as another one.
+    const isEncrypted = keyring !== undefined && keyring.size > 0;
+    this.#keeper = context.self.isFast && !isEncrypted ? beats : undefined;
+  }
+
+  /** True when a keeper sends our heartbeats. Then call send() only when something may have changed. */
+  get isKept(): boolean {
+    return this.#keeper !== undefined;
   }
 
   /** Sends a heartbeat to our predecessor. */
-  send(to: Neighbour): void {
-    const { members, self, stats } = this.#context;
+  send(nowMs: number, to: Neighbour): void {
+    const { config, members, self, stats } = this.#context;
     let heartbeat = this.#own;
     const isNew = heartbeat?.slot !== to.slot || heartbeat.generation !== to.generation || heartbeat.ext !== self.ext;
     if (heartbeat === undefined || isNew) {
       heartbeat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
       this.#own = heartbeat;
     }
-    stats.ringBeatsSent++;
-    this.#outbox.commitKept(heartbeat.bytes, members.address(to.slot), SEND.extended);
+    if (this.#keeper === undefined) {
+      stats.ringBeatsSent++;
+      this.#outbox.commitKept(heartbeat.bytes, members.address(to.slot), SEND.extended);
+    } else if (isNew) {
+      this.count();
+      this.#keeper.send(this.#outbox.sealed(heartbeat.bytes), members.address(to.slot), nowMs, config.ringIntervalMs);
+    }
+  }
+
+  /** We have no predecessor. */
+  rest(): void {
+    this.#own = undefined;
+    this.#keeper?.rest();
   }
 
   /** A heartbeat came from our successor. */
   onHeartbeat(nowMs: number, from: Neighbour): void {
+    this.#catchUp();
     const { ringIntervalMs } = this.#context.config;
     const lateMs = nowMs - this.#heardMs - ringIntervalMs;
     // A very late heartbeat means that one was lost in between, so do not count it.
@@ -71,8 +100,9 @@ export class Heartbeats {
   }
 
   /** A heartbeat came that has these bytes and contains nothing else. */
-  remember(from: Neighbour, ext: number, packet: Uint8Array): void {
+  remember(nowMs: number, from: Neighbour, ext: number, packet: Uint8Array): void {
     this.#heard = { bytes: packet.slice(), slot: from.slot, generation: from.generation, ext };
+    this.listen(nowMs);
   }
 
   /**
@@ -95,6 +125,8 @@ export class Heartbeats {
   forget(): void {
     this.#own = undefined;
     this.#heard = undefined;
+    if (this.#isTaken) this.#keeper?.ignore();
+    this.#isTaken = false;
   }
 
   /** True when the last heartbeat came from this member. */
@@ -104,6 +136,7 @@ export class Heartbeats {
 
   /** When the last heartbeat came. */
   get heardMs(): number {
+    this.#catchUp();
     return this.#heardMs;
   }
 
@@ -112,6 +145,49 @@ export class Heartbeats {
     const { ringTimeoutMs } = this.#context.config;
     const usualMs = Math.min(this.#lateness.timeoutMs(0), ringTimeoutMs * LATENESS_TIMEOUTS_MAX);
     return Math.max(Math.ceil(ringTimeoutMs / 2), usualMs);
+  }
+
+  /** True while the keeper waits for the heartbeats of our successor. It only tells us of late ones. */
+  get isTaken(): boolean {
+    return this.#isTaken && this.#keeper?.isListening === true;
+  }
+
+  /** No heartbeat has been late for long. */
+  forgetLateness(): void {
+    this.#lateness = new RoundTrips();
+  }
+
+  /** Adds to the statistics what the keeper has done since the last call. */
+  count(): void {
+    if (this.#keeper === undefined) return;
+    const { awareness, stats } = this.#context;
+    const { sent, taken } = this.#keeper;
+    const newSent = sent - this.#sent;
+    const newTaken = taken - this.#taken;
+    this.#sent = sent;
+    this.#taken = taken;
+    stats.ringBeatsSent += newSent;
+    stats.packetsSent += newSent;
+    stats.bytesSent += newSent * (this.#own?.bytes.length ?? 0);
+    stats.ringBeatsReceived += newTaken;
+    stats.packetsReceived += newTaken;
+    stats.bytesReceived += newTaken * (this.#heard?.bytes.length ?? 0);
+    awareness.apply(-newTaken);
+  }
+
+  /** From now on the keeper takes heartbeats like the last one. */
+  listen(nowMs: number): void {
+    const heartbeat = this.#heard;
+    if (heartbeat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
+    const { awareness, config, members } = this.#context;
+    const patienceMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
+    this.#keeper.listen(this.#outbox.sealed(heartbeat.bytes), members.address(heartbeat.slot), nowMs, patienceMs);
+    this.#isTaken = true;
+  }
+
+  /** Learns from the keeper when the last heartbeat came. */
+  #catchUp(): void {
+    if (this.#isTaken && this.#keeper) this.#heardMs = Math.max(this.#heardMs, this.#keeper.heardMs);
   }
 
   #encode(slot: number): Uint8Array {

@@ -114,14 +114,25 @@ export class RingProber {
     this.#watchAt(nowMs + 1 + prng.below(config.ringIntervalMs), 0);
   }
 
-  /** Sends a heartbeat. */
+  /** Sends a heartbeat, or has the keeper of heartbeats send the right ones. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
-    this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
-    this.#walked = 0;
+    if (!this.#heartbeats.isKept) {
+      this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
+      this.#walked = 0;
+    }
     if (this.#isStale) this.findNeighbours();
-    if (this.#predecessor.slot >= 0) this.#heartbeats.send(this.#predecessor);
+    if (this.#predecessor.slot < 0) this.#heartbeats.rest();
+    else this.#heartbeats.send(nowMs, this.#predecessor);
+  }
+
+  /** A protocol period begins. Our extension word may have changed, and heartbeats carry it. */
+  beginPeriod(nowMs: number): void {
+    this.wake(nowMs);
+    if (!this.#heartbeats.isKept) return;
+    this.#walked = 0;
+    if (this.#tickToken === 0) this.tick(nowMs);
   }
 
   /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
@@ -130,6 +141,7 @@ export class RingProber {
     const { timers } = this.#context;
     this.#isAsleep = true;
     this.forgetNeighbours();
+    this.#heartbeats.rest();
     timers.cancel(this.#tickToken);
     timers.cancel(this.#watchToken);
     return true;
@@ -149,6 +161,16 @@ export class RingProber {
   /** The member that watches us, -1 = unknown. */
   get predecessor(): number {
     return this.#predecessor.slot;
+  }
+
+  /** Adds to the statistics what the keeper of heartbeats has done. */
+  countHeartbeats(): void {
+    this.#heartbeats.count();
+  }
+
+  /** The keeper of heartbeats has not heard the successor, which was due at `dueMs`. */
+  onSilence(dueMs: number): void {
+    this.#watchAt(dueMs, 0);
   }
 
   #tickAt(ms: number): void {
@@ -171,8 +193,11 @@ export class RingProber {
     this.#heardMs = Math.max(this.#heardMs, this.#heartbeats.heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
-    if (nowMs < dueMs) this.#watchAt(dueMs, 0);
-    else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
+    if (nowMs < dueMs) {
+      // While a keeper takes the heartbeats, it tells us of silence.
+      if (this.#heartbeats.isTaken) this.#heartbeats.forgetLateness();
+      else this.#watchAt(dueMs, 0);
+    } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
       // We were late ourselves. Packets of the successor may be waiting in the socket.
       this.#watchAt(nowMs + graceMs, 1);
     } else {
@@ -198,8 +223,8 @@ export class RingProber {
   }
 
   /** Remembers the packet of a heartbeat that contained nothing else. */
-  rememberHeartbeat(slot: number, ext: number, packet: Uint8Array): void {
-    if (slot === this.#successor.slot) this.#heartbeats.remember(this.#successor, ext, packet);
+  rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
+    if (slot === this.#successor.slot) this.#heartbeats.remember(nowMs, this.#successor, ext, packet);
   }
 
   /** See Heartbeats.isRepeated(). */
@@ -210,6 +235,7 @@ export class RingProber {
   /** Call this for a packet for which isRepeatedHeartbeat() was true. */
   onRepeatedHeartbeat(nowMs: number): void {
     this.onHeartbeat(nowMs, this.#successor.slot);
+    this.#heartbeats.listen(nowMs);
   }
 
   /** Probes the next successor without waiting for the next interval. */
@@ -224,7 +250,7 @@ export class RingProber {
     this.wake(nowMs);
     const wasSuccessor = slot === this.#successor.slot;
     if (wasSuccessor || slot === this.#predecessor.slot) {
-      this.#heartbeats.forget();
+      this.#forgetHeartbeats();
       const { generation } = wasSuccessor ? this.#successor : this.#predecessor;
       if (this.#isEligible(slot) && this.#context.members.generation(slot) === generation) return;
       this.forgetNeighbours();
@@ -234,6 +260,17 @@ export class RingProber {
     // Nearly always another member has died, and that changes nothing here.
     if (this.#isStale || this.#context.members.status(slot) !== STATUS.alive) return;
     if (this.#isNearer(slot) && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#scheduleNext(nowMs);
+  }
+
+  /**
+   * A neighbour has changed, so other heartbeats will come, and ours have another receiver or other bytes.
+   */
+  #forgetHeartbeats(): void {
+    const { config, timers } = this.#context;
+    // The keeper would have told us when the successor is silent.
+    if (this.#heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
+    this.#heartbeats.forget();
+    if (this.#heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {
@@ -485,7 +522,7 @@ export class RingProber {
     Object.assign(this.#successor, noNeighbour());
     Object.assign(this.#predecessor, noNeighbour());
     this.#isStale = true;
-    this.#heartbeats.forget();
+    this.#forgetHeartbeats();
   }
 
   /**
@@ -524,7 +561,7 @@ export class RingProber {
     const ahead = ringDistance(this.#position, position);
     const isPredecessor = behind < this.#predecessor.distance;
     const isSuccessor = ahead < this.#successor.distance;
-    if (isPredecessor || isSuccessor) this.#heartbeats.forget();
+    if (isPredecessor || isSuccessor) this.#forgetHeartbeats();
     if (isPredecessor) setNeighbour(this.#predecessor, slot, members.generation(slot), behind);
     if (!isSuccessor) return false;
     setNeighbour(this.#successor, slot, members.generation(slot), ahead);

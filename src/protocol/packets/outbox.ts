@@ -105,6 +105,11 @@ export class Outbox {
     this.#push(to, KEPT, message.length, flags);
   }
 
+  /** The packet in which a message travels alone. */
+  sealed(message: Uint8Array): Uint8Array {
+    return this.#seal.seal(message, false);
+  }
+
   /** Bytes for messages in a gossip packet, without the head of the compound. */
   get updateRoom(): number {
     return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;

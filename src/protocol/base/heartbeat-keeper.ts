@@ -1,0 +1,26 @@
+import type { Address } from '../../util/address.ts';
+
+/**
+ * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
+ * packets of a member when idle, and always have the same bytes. So a driver can deal with them without the
+ * engine.
+ */
+export interface HeartbeatKeeper {
+  /** Sends this packet every `everyMs`, first at `firstMs`. It replaces the previous packet. */
+  send(packet: Uint8Array, to: Address, firstMs: number, everyMs: number): void;
+  /** Sends no more packets. */
+  rest(): void;
+  /**
+   * From now on the keeper takes packets from this address with these bytes. When none has come for
+   * `patienceMs`, it stops taking them and calls GossipEngine.handleSilence().
+   */
+  listen(packet: Uint8Array, from: Address, nowMs: number, patienceMs: number): void;
+  /** Takes no more packets. */
+  ignore(): void;
+  readonly isListening: boolean;
+  /** When it last took a packet. */
+  readonly heardMs: number;
+  /** Number of packets that it has sent and taken since the start. */
+  readonly sent: number;
+  readonly taken: number;
+}
