@@ -8,6 +8,7 @@
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
 //                                           consul, bursts, postgres, ecosystem, adapters
 //     --except        all suites but those named
+//     --prepare       only install and build what the suites need
 //     --write         dns, consul: write their part of docs/interop.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
@@ -88,16 +89,24 @@ const hashicorp = isolated.length > 0 ? installFromConda('hashicorp', ECOSYSTEM)
 if (isolated.length > 0 && !hashicorp) miss(['ecosystem'], `${ECOSYSTEM.join(', ')}: ${whyNoConda()}`, CI);
 const haproxy = hashicorp ? unpackHaproxy() : '';
 const adapters = wants('adapters') && !options.baseline ? installPackages('adapters', ['adapters']) : '';
-const results = runSuites();
-process.exitCode = summarize(results);
+process.exitCode = options.prepare ? Number(absent.some(({ failed }) => failed)) : summarize(runSuites());
 
 function parseArguments(args) {
-  const parsed = { suites: [], build: true, baseline: false, except: false, write: false, mixedMs: '120000' };
+  const parsed = {
+    suites: [],
+    build: true,
+    baseline: false,
+    except: false,
+    prepare: false,
+    write: false,
+    mixedMs: '120000',
+  };
   for (let i = 0; i < args.length; i++) {
     const arg = args[i];
     if (arg === '--no-build') parsed.build = false;
     else if (arg === '--baseline') parsed.baseline = true;
     else if (arg === '--except') parsed.except = true;
+    else if (arg === '--prepare') parsed.prepare = true;
     else if (arg === '--write') parsed.write = true;
     else if (arg === '--mixed-ms') parsed.mixedMs = args[++i] ?? parsed.mixedMs;
     else if (SUITES.includes(arg)) parsed.suites.push(arg);
