@@ -237,7 +237,7 @@ class Replay {
 
   queued(): Case['queued'] {
     const { queue, names } = this.kernels;
-    const { entries, heap } = broadcastQueueSections(queue.arena);
+    const { entriesOffset: entries, heap } = broadcastQueueSections(queue.arena);
     const found: Case['queued'] = [];
     for (let i = 0; i < (queue.u32[HEADER.capacity >>> 2] as number); i++) {
       const at = entries + i * QUEUE_ENTRY.stride;

@@ -38,17 +38,17 @@ export interface BroadcastQueueArenaOptions {
 
 /** Absolute offsets of the sections, and the end of the last one. */
 export interface BroadcastQueueSections {
-  readonly requests: number;
-  readonly packets: number;
-  readonly finished: number;
-  readonly items: number;
-  readonly entries: number;
+  readonly requestsOffset: number;
+  readonly packetsOffset: number;
+  readonly finishedOffset: number;
+  readonly itemsOffset: number;
+  readonly entriesOffset: number;
   readonly order0: number;
   readonly order1: number;
   readonly index: number;
   readonly heap: number;
-  readonly in: number;
-  readonly out: number;
+  readonly inOffset: number;
+  readonly outOffset: number;
   readonly byteLength: number;
 }
 
@@ -103,23 +103,23 @@ export function grownBroadcastQueueArena(old: Arena, sizes: Partial<Sizes>): Are
   const copy = (fromOffset: number, toOffset: number, bytes: number): void => {
     new Uint8Array(arena, toOffset, bytes).set(new Uint8Array(old, fromOffset, bytes));
   };
-  copy(from.requests, to.requests, before.requestCapacity * QUEUE_REQUEST.stride);
-  copy(from.packets, to.packets, before.requestCapacity * QUEUE_PACKET.stride);
-  copy(from.finished, to.finished, before.finishedCapacity * 4);
-  copy(from.items, to.items, before.inItemCapacity * QUEUE_ITEM.stride);
-  copy(from.entries, to.entries, before.capacity * QUEUE_ENTRY.stride);
+  copy(from.requestsOffset, to.requestsOffset, before.requestCapacity * QUEUE_REQUEST.stride);
+  copy(from.packetsOffset, to.packetsOffset, before.requestCapacity * QUEUE_PACKET.stride);
+  copy(from.finishedOffset, to.finishedOffset, before.finishedCapacity * 4);
+  copy(from.itemsOffset, to.itemsOffset, before.inItemCapacity * QUEUE_ITEM.stride);
+  copy(from.entriesOffset, to.entriesOffset, before.capacity * QUEUE_ENTRY.stride);
   copy(from.order0, to.order0, before.capacity * 8);
   copy(from.order1, to.order1, before.capacity * 8);
   copy(from.heap, to.heap, before.heapBytes);
-  copy(from.in, to.in, before.inBytes);
-  copy(from.out, to.out, before.outBytes);
+  copy(from.inOffset, to.inOffset, before.inBytes);
+  copy(from.outOffset, to.outOffset, before.outBytes);
 
   for (let i = 0; i < before.requestCapacity; i++) {
-    const at = (to.packets + i * QUEUE_PACKET.stride + QUEUE_PACKET.offset) >> 2;
-    if (u32[at] !== 0) u32[at] = (u32[at] as number) - from.out + to.out;
+    const at = (to.packetsOffset + i * QUEUE_PACKET.stride + QUEUE_PACKET.offset) >> 2;
+    if (u32[at] !== 0) u32[at] = (u32[at] as number) - from.outOffset + to.outOffset;
   }
   for (let entry = 0; entry < (u32[QUEUE.entryTop >> 2] as number); entry++) {
-    const key = u32[(to.entries + entry * QUEUE_ENTRY.stride + QUEUE_ENTRY.key) >> 2] as number;
+    const key = u32[(to.entriesOffset + entry * QUEUE_ENTRY.stride + QUEUE_ENTRY.key) >> 2] as number;
     if (key === 0) continue;
     const mask = (u32[QUEUE.indexBuckets >> 2] as number) - 1;
     let bucket = homeBucket(key, indexShift(mask + 1));
@@ -192,19 +192,19 @@ function indexBucketsFor(capacity: number): number {
 }
 
 function sectionsFor(sizes: Sizes, indexBuckets: number): BroadcastQueueSections {
-  const packets = QUEUE.requestsOffset + sizes.requestCapacity * QUEUE_REQUEST.stride;
-  const finished = packets + sizes.requestCapacity * QUEUE_PACKET.stride;
-  const items = finished + align8(sizes.finishedCapacity * 4);
-  const entries = items + sizes.inItemCapacity * QUEUE_ITEM.stride;
-  const order0 = entries + sizes.capacity * QUEUE_ENTRY.stride;
+  const packetsOffset = QUEUE.requestsOffset + sizes.requestCapacity * QUEUE_REQUEST.stride;
+  const finishedOffset = packetsOffset + sizes.requestCapacity * QUEUE_PACKET.stride;
+  const itemsOffset = finishedOffset + align8(sizes.finishedCapacity * 4);
+  const entriesOffset = itemsOffset + sizes.inItemCapacity * QUEUE_ITEM.stride;
+  const order0 = entriesOffset + sizes.capacity * QUEUE_ENTRY.stride;
   const order1 = order0 + sizes.capacity * 8;
   const index = order1 + sizes.capacity * 8;
   const heap = index + indexBuckets * 4;
-  const input = heap + align8(sizes.heapBytes);
-  const out = input + align8(sizes.inBytes);
-  const byteLength = out + align8(sizes.outBytes);
-  const requests = QUEUE.requestsOffset;
-  return { requests, packets, finished, items, entries, order0, order1, index, heap, in: input, out, byteLength };
+  const inOffset = heap + align8(sizes.heapBytes);
+  const outOffset = inOffset + align8(sizes.inBytes);
+  const byteLength = outOffset + align8(sizes.outBytes);
+  const offsets = { packetsOffset, finishedOffset, itemsOffset, entriesOffset, inOffset, outOffset };
+  return { requestsOffset: QUEUE.requestsOffset, ...offsets, order0, order1, index, heap, byteLength };
 }
 
 function sizesIn(u32: Uint32Array): Record<keyof Sizes, number> {

@@ -33,7 +33,7 @@ export class BroadcastHeap {
     this.#u32 = new Uint32Array(arena);
     this.#heap = sections.heap;
     this.#heapBytes = this.#u32[QUEUE.heapBytes >> 2] as number;
-    this.#entries = sections.entries >> 2;
+    this.#entries = sections.entriesOffset >> 2;
   }
 
   /** Allocates the block of an entry and copies `length` bytes from the absolute offset `from` into it. */

@@ -23,7 +23,7 @@ export class BroadcastIndex {
     this.#buckets = sections.index >> 2;
     this.#mask = count - 1;
     this.#shift = indexShift(count);
-    this.#entries = sections.entries >> 2;
+    this.#entries = sections.entriesOffset >> 2;
   }
 
   /** The entry with a key, or -1. */

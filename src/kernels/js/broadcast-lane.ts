@@ -81,7 +81,7 @@ export class BroadcastLane {
     const capacity = this.#u32[HEADER.capacity >> 2] as number;
     const offset = this.#lane === LANE.membership ? sections.order0 : sections.order1;
     this.#order = new Uint32Array(arena, offset, 2 * capacity);
-    this.#entries = sections.entries >> 2;
+    this.#entries = sections.entriesOffset >> 2;
   }
 
   get count(): number {

@@ -1,7 +1,8 @@
 import { HearsayError } from '../../util/errors.ts';
 import { COMPOUND_PARTS_MAX, MESSAGE } from '../../wire/constants.ts';
-import { broadcastQueueSections } from '../arenas/broadcast-queue.ts';
+import { type BroadcastQueueSections, broadcastQueueSections } from '../arenas/broadcast-queue.ts';
 import { checkCount } from '../arenas/header.ts';
+import { WithSections } from '../arenas/sections.ts';
 import { type Arena, type BroadcastQueue, LANE, type MemberTable, type PacketCodec } from '../contract.ts';
 import {
   align8,
@@ -60,21 +61,14 @@ const USER_CREDIT = QUEUE.userCredit >> 2;
  * busy the membership lane is. With userShare 0, or with an empty user lane, the packets are exactly those of
  * memberlist.
  */
-export class JsBroadcastQueue implements BroadcastQueue {
+export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> implements BroadcastQueue {
   readonly backend = 'js';
   arena!: Arena;
   u8!: Uint8Array;
   u32!: Uint32Array;
   capacity = 0;
   requestCapacity = 0;
-  requestsOffset = 0;
-  packetsOffset = 0;
-  finishedOffset = 0;
-  entriesOffset = 0;
-  itemsOffset = 0;
-  inOffset = 0;
   inBytes = 0;
-  outOffset = 0;
   outBytes = 0;
 
   #f64!: Float64Array;
@@ -91,11 +85,13 @@ export class JsBroadcastQueue implements BroadcastQueue {
   #finishedCapacity = 0;
 
   constructor(arena: Arena) {
+    super();
     this.rehome(arena);
   }
 
   rehome(arena: Arena): void {
     const sections = broadcastQueueSections(arena);
+    Object.assign(this, sections);
     this.arena = arena;
     this.u8 = new Uint8Array(arena);
     this.u32 = new Uint32Array(arena);
@@ -103,16 +99,9 @@ export class JsBroadcastQueue implements BroadcastQueue {
     const u32 = this.u32;
     this.capacity = u32[HEADER.capacity >> 2] as number;
     this.requestCapacity = u32[QUEUE.requestCapacity >> 2] as number;
-    this.requestsOffset = sections.requests;
-    this.packetsOffset = sections.packets;
-    this.finishedOffset = sections.finished;
-    this.entriesOffset = sections.entries;
-    this.itemsOffset = sections.items;
-    this.inOffset = sections.in;
     this.inBytes = u32[QUEUE.inBytes >> 2] as number;
-    this.outOffset = sections.out;
     this.outBytes = u32[QUEUE.outBytes >> 2] as number;
-    this.#entries = sections.entries >> 2;
+    this.#entries = sections.entriesOffset >> 2;
     this.#heap.attach(arena, sections);
     this.#index.attach(arena, sections);
     this.#membership.attach(arena, sections);

@@ -3,6 +3,7 @@ import { START_BYTES, STATUS } from '../../wire/constants.ts';
 import { type DeltaSections, deltaSections } from '../arenas/delta.ts';
 import { checkCount } from '../arenas/header.ts';
 import { metaAt, metaEnd, startOf } from '../arenas/profile.ts';
+import { WithSections } from '../arenas/sections.ts';
 import { type Arena, type Delta, type MemberTable, type PacketCodec, PROFILE } from '../contract.ts';
 import {
   DELTA_COLUMN as COLUMN,
@@ -29,12 +30,11 @@ const PROBES_MAX = 8;
 const CHECKSUM_BYTES = 4;
 
 /** The TypeScript twin of the delta. native/kernels/delta.hpp follows it byte for byte. */
-export class JsDelta implements Delta {
+export class JsDelta extends WithSections<DeltaSections> implements Delta {
   readonly backend = 'js';
   arena!: Arena;
   u8!: Uint8Array;
   u32!: Uint32Array;
-  #sections!: DeltaSections;
   #reader!: DeltaReader;
   readonly #hash = new Hash64();
   /** Ends of the columns, relative to their starts. */
@@ -51,36 +51,24 @@ export class JsDelta implements Delta {
 
   /** Throws ERR_ARENA_INVALID when createDeltaArena() has not made `arena`. */
   constructor(arena: Arena) {
+    super();
     this.rehome(arena);
   }
 
   rehome(arena: Arena): void {
-    this.#sections = deltaSections(arena);
+    Object.assign(this, deltaSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);
     this.u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
-    this.#reader = new DeltaReader(this.u32, this.#sections);
-  }
-
-  get capacity(): number {
-    return this.#sections.capacity;
-  }
-  get blockBytes(): number {
-    return this.#sections.blockBytes;
-  }
-  get slotsOffset(): number {
-    return this.#sections.slotsOffset;
-  }
-  get outOffset(): number {
-    return this.#sections.outOffset;
+    this.#reader = new DeltaReader(this.u32, this);
   }
 
   encode(table: MemberTable, first: number, count: number, budgetBytes: number): number {
     if (!(table instanceof JsMemberTable)) {
       throw new HearsayError('ERR_ARGUMENT_INVALID', `table: expected one of the backend "js", got "${table.backend}"`);
     }
-    checkCount('first + count', first + count, 0, this.#sections.capacity);
-    checkCount('budgetBytes', budgetBytes, 0, this.#sections.blockBytes);
+    checkCount('first + count', first + count, 0, this.capacity);
+    checkCount('budgetBytes', budgetBytes, 0, this.blockBytes);
     const { u32 } = this;
     this.#tops.fill(0);
     this.#dictionaryCount = 0;
@@ -90,10 +78,10 @@ export class JsDelta implements Delta {
     this.#nameLength = 0;
     this.#profile = -1;
     this.#metaLength = 0;
-    const buckets = this.#sections.bucketsOffset >>> 2;
-    u32.fill(0, buckets, buckets + 2 * this.#sections.dictionaryCapacity);
+    const buckets = this.bucketsOffset >>> 2;
+    u32.fill(0, buckets, buckets + 2 * this.dictionaryCapacity);
     const rowTop = Math.min(table.u32[TABLE.rowTop >>> 2] as number, table.capacity);
-    const slots = this.#sections.slotsOffset >>> 2;
+    const slots = this.slotsOffset >>> 2;
     let used = 0;
     for (; used < count; used++) {
       const slot = u32[slots + first + used] as number;
@@ -191,7 +179,7 @@ export class JsDelta implements Delta {
   /** Writes a string: its number + 1 if it is in the dictionary; else 0, its length and its bytes. */
   #putString(bytes: Uint8Array, at: number, length: number): void {
     const { u8, u32 } = this;
-    const { bucketsOffset, dictionaryCapacity, dictionaryOffset } = this.#sections;
+    const { bucketsOffset, dictionaryCapacity, dictionaryOffset } = this;
     const column = this.#column(COLUMN.strings);
     const mask = 2 * dictionaryCapacity - 1;
     const start = murmur3(bytes, at, length, 0) & mask;
@@ -221,7 +209,7 @@ export class JsDelta implements Delta {
   }
 
   #column(index: number): number {
-    return this.#sections.columnsOffset + index * this.#sections.columnStride;
+    return this.columnsOffset + index * this.columnStride;
   }
 
   #putByte(column: number, value: number): void {
@@ -255,7 +243,7 @@ export class JsDelta implements Delta {
   /** Writes head and columns into `out`. Without a row there is no block. */
   #finish(): void {
     const { u8, u32 } = this;
-    const { outOffset } = this.#sections;
+    const { outOffset } = this;
     u32[DELTA.dictionaryCount >>> 2] = this.#dictionaryCount;
     u32[DELTA.outLength >>> 2] = 0;
     if (this.#rows === 0) return;

@@ -2,6 +2,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { type DigestSections, digestSections } from '../arenas/digest.ts';
 import { checkCount } from '../arenas/header.ts';
+import { WithSections } from '../arenas/sections.ts';
 import type { Arena, Digest, MemberTable } from '../contract.ts';
 import { DIGEST, DIGEST_CELL, DIGEST_CELL_BYTES, DIGEST_ITEM, HEADER, ROW, TABLE } from '../layout.ts';
 import { Hash64 } from './hash64.ts';
@@ -23,50 +24,25 @@ const LOOKUP = { name: 0, flags: 1, stride: 2 } as const;
 const FLAG = { wanted: 1, matched: 2, listed: 4 } as const;
 
 /** The TypeScript twin of the digest. native/kernels/digest.hpp follows it byte for byte. */
-export class JsDigest implements Digest {
+export class JsDigest extends WithSections<DigestSections> implements Digest {
   readonly backend = 'js';
   arena!: Arena;
   u8!: Uint8Array;
   u32!: Uint32Array;
-  #sections!: DigestSections;
   readonly #hash = new Hash64();
   readonly #positions = new Int32Array(4);
 
   /** Throws ERR_ARENA_INVALID when createDigestArena() has not made `arena`. */
   constructor(arena: Arena) {
+    super();
     this.rehome(arena);
   }
 
   rehome(arena: Arena): void {
-    this.#sections = digestSections(arena);
+    Object.assign(this, digestSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);
     this.u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
-  }
-
-  get capacity(): number {
-    return this.#sections.capacity;
-  }
-  get cellCapacity(): number {
-    return this.#sections.cellCapacity;
-  }
-  get rangeCapacity(): number {
-    return this.#sections.rangeCapacity;
-  }
-  get nameCapacity(): number {
-    return this.#sections.nameCapacity;
-  }
-  get itemsOffset(): number {
-    return this.#sections.itemsOffset;
-  }
-  get rangesOffset(): number {
-    return this.#sections.rangesOffset;
-  }
-  get namesOffset(): number {
-    return this.#sections.namesOffset;
-  }
-  get slotsOffset(): number {
-    return this.#sections.slotsOffset;
   }
 
   hashTable(table: MemberTable, rowsMax = 0xffffffff): number {
@@ -75,7 +51,7 @@ export class JsDigest implements Digest {
     }
     const u32 = this.u32;
     const rows = Math.min(table.u32[TABLE.rowTop >>> 2] as number, rowsMax);
-    if (rows > this.#sections.capacity) return -1;
+    if (rows > this.capacity) return -1;
     const { names, profiles } = table;
     const key = u32.subarray(DIGEST.key >>> 2, (DIGEST.key >>> 2) + 4);
     names.setHashKey(key);
@@ -87,7 +63,7 @@ export class JsDigest implements Digest {
     let sumHigh = 0;
     for (let slot = 0; slot < rows; slot++) {
       const row = (table.rowsOffset >>> 2) + slot * (ROW.stride >>> 2);
-      const item = (this.#sections.itemsOffset >>> 2) + slot * (DIGEST_ITEM.stride >>> 2);
+      const item = (this.itemsOffset >>> 2) + slot * (DIGEST_ITEM.stride >>> 2);
       const nameId = table.u32[row + (ROW.nameId >>> 2)] as number;
       if (nameId === 0) {
         u32[item] = 0;
@@ -133,12 +109,12 @@ export class JsDigest implements Digest {
   rangeSums(bits: number): number {
     checkCount('bits', bits, 0, 16);
     const count = 1 << bits;
-    checkCount('2^bits', count, 1, this.#sections.rangeCapacity);
+    checkCount('2^bits', count, 1, this.rangeCapacity);
     const u32 = this.u32;
     const hash = this.#hash;
-    const ranges = this.#sections.rangesOffset >>> 2;
+    const ranges = this.rangesOffset >>> 2;
     u32.fill(0, ranges, ranges + 2 * count);
-    const items = this.#sections.itemsOffset >>> 2;
+    const items = this.itemsOffset >>> 2;
     const rows = this.#rows();
     for (let slot = 0; slot < rows; slot++) {
       const state = u32[items + 2 * slot] as number;
@@ -161,7 +137,7 @@ export class JsDigest implements Digest {
     const { u8 } = this;
     let to = at;
     for (let i = 0; i < cells; i++) {
-      const cell = this.#sections.ownCellsOffset + i * DIGEST_CELL.stride;
+      const cell = this.ownCellsOffset + i * DIGEST_CELL.stride;
       for (let k = 0; k < DIGEST_CELL_BYTES; k++) out[to++] = u8[cell + k] as number;
     }
     return end;
@@ -172,7 +148,7 @@ export class JsDigest implements Digest {
     if (at + cells * DIGEST_CELL_BYTES > source.length) return -1;
     this.#fillOwn(cells);
     const { u8, u32 } = this;
-    const { ownCellsOffset, theirCellsOffset } = this.#sections;
+    const { ownCellsOffset, theirCellsOffset } = this;
     for (let i = 0; i < cells; i++) {
       const own = ownCellsOffset + i * DIGEST_CELL.stride;
       const their = theirCellsOffset + i * DIGEST_CELL.stride;
@@ -194,9 +170,9 @@ export class JsDigest implements Digest {
   }
 
   match(count: number): number {
-    checkCount('count', count, 0, this.#sections.nameCapacity);
+    checkCount('count', count, 0, this.nameCapacity);
     const { u32 } = this;
-    const { lookupOffset, lookupSize, namesOffset, slotsOffset, itemsOffset } = this.#sections;
+    const { lookupOffset, lookupSize, namesOffset, slotsOffset, itemsOffset } = this;
     const lookup = lookupOffset >>> 2;
     const names = namesOffset >>> 2;
     const slots = slotsOffset >>> 2;
@@ -232,12 +208,12 @@ export class JsDigest implements Digest {
   }
 
   #rows(): number {
-    return Math.min(this.u32[DIGEST.rows >>> 2] as number, this.#sections.capacity);
+    return Math.min(this.u32[DIGEST.rows >>> 2] as number, this.capacity);
   }
 
   #checkCells(cells: number): void {
-    checkCount('cells', cells, 4, this.#sections.cellCapacity);
-    checkCount('cells / 4', cells / 4, 1, this.#sections.cellCapacity);
+    checkCount('cells', cells, 4, this.cellCapacity);
+    checkCount('cells / 4', cells / 4, 1, this.cellCapacity);
   }
 
   /**
@@ -271,8 +247,8 @@ export class JsDigest implements Digest {
 
   #fillOwn(cells: number): void {
     const { u32 } = this;
-    const own = this.#sections.ownCellsOffset >>> 2;
-    const items = this.#sections.itemsOffset >>> 2;
+    const own = this.ownCellsOffset >>> 2;
+    const items = this.itemsOffset >>> 2;
     u32.fill(0, own, own + 4 * cells);
     const quarter = cells / 4;
     const rows = this.#rows();
@@ -291,9 +267,9 @@ export class JsDigest implements Digest {
    */
   #peelAll(cells: number): number {
     const { u32 } = this;
-    const first = this.#sections.theirCellsOffset >>> 2;
-    const names = this.#sections.namesOffset >>> 2;
-    const limit = Math.min(cells, this.#sections.nameCapacity);
+    const first = this.theirCellsOffset >>> 2;
+    const names = this.namesOffset >>> 2;
+    const limit = Math.min(cells, this.nameCapacity);
     const quarter = cells / 4;
     let found = 0;
     for (let pass = 0; pass < PASSES_MAX; pass++) {
@@ -320,7 +296,7 @@ export class JsDigest implements Digest {
    * within STEPS_MAX steps.
    */
   #find(name: number): number {
-    const { lookupOffset, lookupSize } = this.#sections;
+    const { lookupOffset, lookupSize } = this;
     const lookup = lookupOffset >>> 2;
     let at = (Math.imul(name, GOLDEN) >>> 0) & (lookupSize - 1);
     for (let steps = 0; steps < STEPS_MAX; steps++) {

@@ -8,6 +8,8 @@ import {
   START_BIT,
   STATUS,
 } from '../../wire/constants.ts';
+import type { MemberTableSections } from '../arenas/member-table.ts';
+import { WithSections } from '../arenas/sections.ts';
 import {
   type Arena,
   CHANGE_FLAG,
@@ -49,7 +51,7 @@ import {
 const NEWS_FIXED_BYTES = 128;
 
 /** The TypeScript twin of the member table. native/kernels/member_table.hpp follows it byte for byte. */
-export class JsMemberTable implements MemberTable {
+export class JsMemberTable extends WithSections<MemberTableSections> implements MemberTable {
   readonly backend = 'js';
   readonly names: JsInterner;
   readonly profiles: JsInterner;
@@ -60,9 +62,11 @@ export class JsMemberTable implements MemberTable {
 
   /** Throws ERR_ARENA_INVALID when createMemberTableArena() has not made `arena`. */
   constructor(arena: Arena, names: JsInterner, profiles: JsInterner) {
+    super();
     this.names = names;
     this.profiles = profiles;
     this.#rows = new MemberRows(arena);
+    Object.assign(this, this.#rows.sections);
     this.#order = new MemberOrder(this.#rows, names, profiles);
     this.#draft = new ProfileDraft(profiles);
   }
@@ -76,27 +80,10 @@ export class JsMemberTable implements MemberTable {
   get u32(): Uint32Array {
     return this.#rows.u32;
   }
-  get capacity(): number {
-    return this.#rows.sections.capacity;
-  }
-  get outOffset(): number {
-    return this.#rows.sections.outOffset;
-  }
-  get picksOffset(): number {
-    return this.#rows.sections.picksOffset;
-  }
-  get rowsOffset(): number {
-    return this.#rows.sections.rowsOffset;
-  }
-  get orderOffset(): number {
-    return this.#rows.sections.orderOffset;
-  }
-  get slotOfOffset(): number {
-    return this.#rows.sections.slotOfOffset;
-  }
 
   rehome(arena: Arena): void {
     this.#rows.rehome(arena);
+    Object.assign(this, this.#rows.sections);
   }
 
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number {

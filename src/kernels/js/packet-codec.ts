@@ -3,6 +3,7 @@ import { crc32 } from '../../wire/crc.ts';
 import { lzwCompress, lzwDecompress } from '../../wire/lzw.ts';
 import { checkCount } from '../arenas/header.ts';
 import { type PacketCodecSections, packetCodecSections } from '../arenas/packet-codec.ts';
+import { WithSections } from '../arenas/sections.ts';
 import type { Arena, PacketCodec } from '../contract.ts';
 import { CODEC, PACKET, RECORD, RECORD_FLAG } from '../layout.ts';
 import { RecordDecoder } from './record-decoder.ts';
@@ -14,12 +15,11 @@ import { RecordDecoder } from './record-decoder.ts';
  * last call has used. A rejected datagram zeroes what it has used itself, so that the next ones find clean
  * memory.
  */
-export class JsPacketCodec implements PacketCodec {
+export class JsPacketCodec extends WithSections<PacketCodecSections> implements PacketCodec {
   readonly backend = 'js';
   arena!: Arena;
   u8!: Uint8Array;
   u32!: Uint32Array;
-  private sections!: PacketCodecSections;
   private decoder!: RecordDecoder;
 
   private recordCount = 0;
@@ -31,38 +31,20 @@ export class JsPacketCodec implements PacketCodec {
 
   /** Throws ERR_ARENA_INVALID when createPacketCodecArena() has not made `arena`. */
   constructor(arena: Arena) {
+    super();
     this.rehome(arena);
   }
 
   rehome(arena: Arena): void {
-    this.sections = packetCodecSections(arena);
+    Object.assign(this, packetCodecSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);
     this.u32 = new Uint32Array(arena);
-    this.decoder = new RecordDecoder(this.u8, this.u32, this.sections.scratchOffset + this.sections.scratchBytes);
-  }
-
-  get packetCapacity(): number {
-    return this.sections.packetCapacity;
-  }
-  get recordCapacity(): number {
-    return this.sections.recordCapacity;
-  }
-  get inboxOffset(): number {
-    return this.sections.inboxOffset;
-  }
-  get inboxBytes(): number {
-    return this.sections.inboxBytes;
-  }
-  get packetsOffset(): number {
-    return this.sections.packetsOffset;
-  }
-  get recordsOffset(): number {
-    return this.sections.recordsOffset;
+    this.decoder = new RecordDecoder(this.u8, this.u32, this.scratchOffset + this.scratchBytes);
   }
 
   index(count: number, first = 0): number {
-    checkCount('count', count, 0, this.sections.packetCapacity);
+    checkCount('count', count, 0, this.packetCapacity);
     checkCount('first', first, 0, count);
     this.begin();
     const { u32, decoder } = this;
@@ -70,16 +52,16 @@ export class JsPacketCodec implements PacketCodec {
     for (; next < count; next++) {
       this.packet = next;
       const firstRecord = this.recordCount;
-      this.recordLimit = Math.min(this.sections.recordCapacity, firstRecord + MESSAGES_MAX);
+      this.recordLimit = Math.min(this.recordCapacity, firstRecord + MESSAGES_MAX);
       const firstScratch = decoder.scratchTop;
       const firstSkipped = this.skippedParts;
-      const at = this.sections.packetsOffset + next * PACKET.stride;
+      const at = this.packetsOffset + next * PACKET.stride;
       const code = this.open(u32[(at + PACKET.offset) >>> 2] as number, u32[(at + PACKET.length) >>> 2] as number);
       if (code !== REJECT.none) {
         this.takeBack(firstRecord, firstScratch);
         this.skippedParts = firstSkipped;
         // Earlier datagrams have used the room that this one needs. The next call has all of it.
-        if (code === REJECT.oversized && (firstRecord > 0 || firstScratch > this.sections.scratchOffset)) break;
+        if (code === REJECT.oversized && (firstRecord > 0 || firstScratch > this.scratchOffset)) break;
       }
       u32[(at + PACKET.result) >>> 2] = -code;
       u32[(at + PACKET.firstRecord) >>> 2] = firstRecord;
@@ -90,7 +72,7 @@ export class JsPacketCodec implements PacketCodec {
   }
 
   indexState(from: number, nodes: number): number {
-    const { inboxOffset, inboxBytes, scratchOffset, recordCapacity } = this.sections;
+    const { inboxOffset, inboxBytes, scratchOffset, recordCapacity } = this;
     checkCount('from', from, 0, inboxBytes);
     checkCount('nodes', nodes, 0, 0xffffffff);
     this.begin();
@@ -105,7 +87,7 @@ export class JsPacketCodec implements PacketCodec {
     for (let i = 0; i < nodes && code === REJECT.none; i++) {
       code = this.addRecord(MESSAGE.pushPull, at, end);
       at = this.decoder.pos;
-      const record = this.sections.recordsOffset + i * RECORD.stride;
+      const record = this.recordsOffset + i * RECORD.stride;
       if (code === REJECT.none && this.u8[record + RECORD.flags] === RECORD_FLAG.refused) this.skippedParts++;
     }
     if (code !== REJECT.none) this.takeBack(0, scratchOffset);
@@ -125,7 +107,7 @@ export class JsPacketCodec implements PacketCodec {
   /** Zeroes what the last call has used. */
   private begin(): void {
     const { u8, u32 } = this;
-    const { recordsOffset, recordCapacity, scratchOffset, scratchBytes } = this.sections;
+    const { recordsOffset, recordCapacity, scratchOffset, scratchBytes } = this;
     const records = Math.min(u32[CODEC.recordCount >>> 2] as number, recordCapacity);
     u8.fill(0, recordsOffset, recordsOffset + records * RECORD.stride);
     const used = Math.min(u32[CODEC.scratchTop >>> 2] as number, scratchBytes);
@@ -138,14 +120,14 @@ export class JsPacketCodec implements PacketCodec {
   private finish(): number {
     const { u32 } = this;
     u32[CODEC.recordCount >>> 2] = this.recordCount;
-    u32[CODEC.scratchTop >>> 2] = this.decoder.scratchTop - this.sections.scratchOffset;
+    u32[CODEC.scratchTop >>> 2] = this.decoder.scratchTop - this.scratchOffset;
     u32[CODEC.skippedParts >>> 2] = this.skippedParts;
     return this.recordCount;
   }
 
   private takeBack(firstRecord: number, firstScratch: number): void {
     const { u8, decoder } = this;
-    const { recordsOffset } = this.sections;
+    const { recordsOffset } = this;
     u8.fill(0, recordsOffset + firstRecord * RECORD.stride, recordsOffset + this.recordCount * RECORD.stride);
     u8.fill(0, firstScratch, decoder.scratchTop);
     this.recordCount = firstRecord;
@@ -154,7 +136,7 @@ export class JsPacketCodec implements PacketCodec {
 
   /** Reads one datagram: its outermost layer, then its messages. */
   private open(offset: number, length: number): number {
-    const { inboxOffset, inboxBytes } = this.sections;
+    const { inboxOffset, inboxBytes } = this;
     if (length === 0) return REJECT.empty;
     const end = offset + length;
     if (offset < inboxOffset || end > inboxOffset + inboxBytes) return REJECT.truncated;
@@ -224,7 +206,7 @@ export class JsPacketCodec implements PacketCodec {
     if (code !== REJECT.none) return code;
     if (decoder.algo !== 0) return REJECT.fieldInvalid;
     const start = decoder.scratchTop;
-    const room = u8.subarray(start, this.sections.scratchOffset + this.sections.scratchBytes);
+    const room = u8.subarray(start, this.scratchOffset + this.scratchBytes);
     const length = lzwDecompress(u8.subarray(decoder.bufOffset, decoder.bufOffset + decoder.bufLength), room);
     if (length < 0) {
       // The decoder does not say how much it wrote before it failed, so clear the most that it can have
@@ -239,7 +221,7 @@ export class JsPacketCodec implements PacketCodec {
 
   private addRecord(kind: number, at: number, end: number): number {
     if (this.recordCount === this.recordLimit) return REJECT.oversized;
-    const record = this.sections.recordsOffset + this.recordCount * RECORD.stride;
+    const record = this.recordsOffset + this.recordCount * RECORD.stride;
     this.recordCount++;
     this.u8[record + RECORD.kind] = kind;
     this.u32[(record + RECORD.packet) >>> 2] = this.packet;
@@ -248,7 +230,7 @@ export class JsPacketCodec implements PacketCodec {
 
   private addData(kind: number, at: number, end: number): number {
     if (this.recordCount === this.recordLimit) return REJECT.oversized;
-    const record = this.sections.recordsOffset + this.recordCount * RECORD.stride;
+    const record = this.recordsOffset + this.recordCount * RECORD.stride;
     this.recordCount++;
     this.u8[record + RECORD.kind] = kind;
     this.u32[(record + RECORD.packet) >>> 2] = this.packet;

@@ -33,29 +33,8 @@ export class NativeBroadcastQueue
   get requestCapacity(): number {
     return this.u32[QUEUE.requestCapacity >> 2] as number;
   }
-  get requestsOffset(): number {
-    return this.sections.requests;
-  }
-  get packetsOffset(): number {
-    return this.sections.packets;
-  }
-  get finishedOffset(): number {
-    return this.sections.finished;
-  }
-  get entriesOffset(): number {
-    return this.sections.entries;
-  }
-  get itemsOffset(): number {
-    return this.sections.items;
-  }
-  get inOffset(): number {
-    return this.sections.in;
-  }
   get inBytes(): number {
     return this.u32[QUEUE.inBytes >> 2] as number;
-  }
-  get outOffset(): number {
-    return this.sections.out;
   }
   get outBytes(): number {
     return this.u32[QUEUE.outBytes >> 2] as number;

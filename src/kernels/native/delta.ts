@@ -19,19 +19,6 @@ export class NativeDelta extends NativeKernel<DeltaHandle, DeltaSections> implem
     super('Delta', deltaSections, arena);
   }
 
-  get capacity(): number {
-    return this.sections.capacity;
-  }
-  get blockBytes(): number {
-    return this.sections.blockBytes;
-  }
-  get slotsOffset(): number {
-    return this.sections.slotsOffset;
-  }
-  get outOffset(): number {
-    return this.sections.outOffset;
-  }
-
   encode(table: MemberTable, first: number, count: number, budgetBytes: number): number {
     return this.handle.encode(nativeTable(table).handle, first, count, budgetBytes);
   }

@@ -22,31 +22,6 @@ export class NativeDigest extends NativeKernel<DigestHandle, DigestSections> imp
     super('Digest', digestSections, arena);
   }
 
-  get capacity(): number {
-    return this.sections.capacity;
-  }
-  get cellCapacity(): number {
-    return this.sections.cellCapacity;
-  }
-  get rangeCapacity(): number {
-    return this.sections.rangeCapacity;
-  }
-  get nameCapacity(): number {
-    return this.sections.nameCapacity;
-  }
-  get itemsOffset(): number {
-    return this.sections.itemsOffset;
-  }
-  get rangesOffset(): number {
-    return this.sections.rangesOffset;
-  }
-  get namesOffset(): number {
-    return this.sections.namesOffset;
-  }
-  get slotsOffset(): number {
-    return this.sections.slotsOffset;
-  }
-
   hashTable(table: MemberTable, rowsMax = 0xffffffff): number {
     return this.handle.hashTable(nativeTable(table).handle, rowsMax);
   }

@@ -34,10 +34,6 @@ export class NativeInterner extends NativeKernel<InternerHandle, InternerSection
     this.twin.rehome(arena);
   }
 
-  get capacity(): number {
-    return this.sections.capacity;
-  }
-
   intern(bytes: Uint8Array): number {
     return this.handle.intern(bytes);
   }
@@ -60,7 +56,7 @@ export class NativeInterner extends NativeKernel<InternerHandle, InternerSection
 
   /** Reads the arena directly, without a call into C++. */
   bytes(id: number): Uint8Array {
-    const { capacity, entriesOffset, heapOffset } = this.sections;
+    const { capacity, entriesOffset, heapOffset } = this;
     if (!(id >= 1 && id <= capacity)) return this.u8.subarray(0, 0);
     const entry = (entriesOffset + (id - 1) * INTERNER_ENTRY.stride) >>> 2;
     const offset = heapOffset + (this.u32[entry + (INTERNER_ENTRY.offset >>> 2)] as number);

@@ -45,25 +45,6 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     this.#rows.rehome(arena);
   }
 
-  get capacity(): number {
-    return this.sections.capacity;
-  }
-  get outOffset(): number {
-    return this.sections.outOffset;
-  }
-  get picksOffset(): number {
-    return this.sections.picksOffset;
-  }
-  get rowsOffset(): number {
-    return this.sections.rowsOffset;
-  }
-  get orderOffset(): number {
-    return this.sections.orderOffset;
-  }
-  get slotOfOffset(): number {
-    return this.sections.slotOfOffset;
-  }
-
   /** The codec may belong to either backend, because only its arena is read. */
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number {
     return this.handle.merge(nowMs, codec.u8, first, count, flags);
@@ -80,8 +61,8 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
 
   /** Reads the arena directly, without a call into C++. */
   slotOf(nameId: number): number {
-    if (!(nameId > 0 && nameId < this.sections.nameCapacity)) return -1;
-    return (this.u32[(this.sections.slotOfOffset >>> 2) + nameId] as number) - 1;
+    if (!(nameId > 0 && nameId < this.nameCapacity)) return -1;
+    return (this.u32[(this.slotOfOffset >>> 2) + nameId] as number) - 1;
   }
 
   /**
@@ -90,7 +71,7 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
    */
   nextProbe(nowMs: number, reapAfterMs: number): number {
     const { u8, u32 } = this;
-    const { orderOffset, rowsOffset } = this.sections;
+    const { orderOffset, rowsOffset } = this;
     const self = (u32[TABLE.selfSlot >>> 2] as number) - 1;
     const live = u32[HEADER.live >>> 2] as number;
     for (let index = u32[TABLE.probeIndex >>> 2] as number; index < live; index++) {

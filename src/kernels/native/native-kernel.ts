@@ -6,15 +6,13 @@ export interface KernelHandle {
   rehome(arena: Uint8Array): void;
 }
 
-/** A kernel that is implemented by an object of the addon: the arena, its views and its sections. */
-export abstract class NativeKernel<Handle extends KernelHandle, Sections> {
+class Kernel<Handle extends KernelHandle, Sections> {
   readonly backend = 'native';
   /** The object of the addon, for other native kernels. */
   readonly handle: Handle;
   arena: Arena;
   u8: Uint8Array;
   u32: Uint32Array;
-  protected sections: Sections;
   readonly #sectionsOf: (arena: Arena) => Sections;
 
   /**
@@ -22,15 +20,10 @@ export abstract class NativeKernel<Handle extends KernelHandle, Sections> {
    * ERR_BACKEND_UNAVAILABLE when there is no addon, and ERR_ARENA_INVALID (from `sectionsOf`) when the arena
    * belongs to another kernel.
    */
-  protected constructor(
-    name: string,
-    sectionsOf: (arena: Arena) => Sections,
-    arena: Arena,
-    ...others: readonly KernelHandle[]
-  ) {
+  constructor(name: string, sectionsOf: (arena: Arena) => Sections, arena: Arena, ...others: readonly KernelHandle[]) {
     const Handle = nativeClass<Handle, [Uint8Array, ...KernelHandle[]]>(name);
     this.#sectionsOf = sectionsOf;
-    this.sections = sectionsOf(arena);
+    Object.assign(this, sectionsOf(arena));
     this.arena = arena;
     this.u8 = lend(arena);
     this.u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
@@ -41,9 +34,16 @@ export abstract class NativeKernel<Handle extends KernelHandle, Sections> {
     const sections = this.#sectionsOf(arena);
     const u8 = lend(arena);
     this.handle.rehome(u8);
-    this.sections = sections;
+    Object.assign(this, sections);
     this.arena = arena;
     this.u8 = u8;
     this.u32 = new Uint32Array(arena, 0, arena.byteLength >>> 2);
   }
 }
+
+/**
+ * A kernel that is implemented by an object of the addon: the arena, its views, and its sections as fields.
+ */
+export const NativeKernel = Kernel as new <Handle extends KernelHandle, Sections>(
+  ...args: ConstructorParameters<typeof Kernel<Handle, Sections>>
+) => Kernel<Handle, Sections> & Readonly<Sections>;

@@ -20,33 +20,14 @@ export class NativePacketCodec extends NativeKernel<PacketCodecHandle, PacketCod
     super('PacketCodec', packetCodecSections, arena);
   }
 
-  get packetCapacity(): number {
-    return this.sections.packetCapacity;
-  }
-  get recordCapacity(): number {
-    return this.sections.recordCapacity;
-  }
-  get inboxOffset(): number {
-    return this.sections.inboxOffset;
-  }
-  get inboxBytes(): number {
-    return this.sections.inboxBytes;
-  }
-  get packetsOffset(): number {
-    return this.sections.packetsOffset;
-  }
-  get recordsOffset(): number {
-    return this.sections.recordsOffset;
-  }
-
   index(count: number, first = 0): number {
-    checkCount('count', count, 0, this.sections.packetCapacity);
+    checkCount('count', count, 0, this.packetCapacity);
     checkCount('first', first, 0, count);
     return this.handle.index(count, first);
   }
 
   indexState(from: number, nodes: number): number {
-    checkCount('from', from, 0, this.sections.inboxBytes);
+    checkCount('from', from, 0, this.inboxBytes);
     checkCount('nodes', nodes, 0, 0xffffffff);
     return this.handle.indexState(from, nodes);
   }
