@@ -1,5 +1,5 @@
 import { HearsayError } from '../util/errors.ts';
-import { MESSAGE, REJECT } from './constants.ts';
+import { MESSAGE } from './constants.ts';
 
 /**
  * Several messages in one (protocol §6.1):
@@ -10,13 +10,6 @@ import { MESSAGE, REJECT } from './constants.ts';
 /** The limit of the format. hearsay sends at most COMPOUND_PARTS_MAX. */
 export const COMPOUND_COUNT_MAX = 255;
 export const COMPOUND_PART_BYTES_MAX = 65535;
-
-export interface Compound {
-  /** Views of the input. */
-  readonly parts: Uint8Array[];
-  /** Number of parts at the end that were cut off and are lost. */
-  readonly truncated: number;
-}
 
 /**
  * Writes a compound into `out` from `at`; returns the end offset, or -(bytes needed in all) when `out` is too
@@ -41,28 +34,6 @@ export function encodeCompound(out: Uint8Array, at: number, parts: readonly Uint
     partAt += part.length;
   }
   return end;
-}
-
-/**
- * Reads the compound at `bytes[start, end)`, type byte included. A part that is cut off is lost with all
- * later ones; the earlier ones count. Bytes after the last part are ignored. Returns -REJECT.truncated when
- * not even the table of lengths is complete.
- */
-export function decodeCompound(bytes: Uint8Array, start = 0, end = bytes.length): Compound | number {
-  if (end - start < 2) return -REJECT.truncated;
-  if (bytes[start] !== MESSAGE.compound) return -REJECT.unknownType;
-  const count = bytes[start + 1] as number;
-  const tableAt = start + 2;
-  let at = tableAt + 2 * count;
-  if (at > end) return -REJECT.truncated;
-  const parts: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) {
-    const length = ((bytes[tableAt + 2 * i] as number) << 8) | (bytes[tableAt + 2 * i + 1] as number);
-    if (length > end - at) return { parts, truncated: count - i };
-    parts.push(bytes.subarray(at, at + length));
-    at += length;
-  }
-  return { parts, truncated: 0 };
 }
 
 function tooLarge(what: string): HearsayError {

@@ -81,18 +81,6 @@ export class MsgpackWriter {
     return this.#wide(0xd3, value);
   }
 
-  /** For a field that Go declares as unsigned with 64 bits. */
-  uint64(value: bigint): this {
-    if (value <= BigInt(Number.MAX_SAFE_INTEGER)) return this.uint(Number(value));
-    return this.#split(0xcf, value);
-  }
-
-  /** For a field that Go declares as signed with 64 bits. */
-  int64(value: bigint): this {
-    const small = Number(value);
-    return Number.isSafeInteger(small) ? this.int(small) : this.#split(0xd3, value);
-  }
-
   float64(value: number): this {
     this.byte(0xcb);
     if (this.#room(8)) new DataView(this.bytes.buffer, this.bytes.byteOffset + this.pos, 8).setFloat64(0, value);
@@ -111,11 +99,6 @@ export class MsgpackWriter {
     if (this.#room(length)) for (let i = 0; i < length; i++) this.bytes[this.pos + i] = bytes[start + i] as number;
     this.pos += length;
     return this;
-  }
-
-  /** A byte field. An empty one is written as nil, which is how memberlist sends "none" (§3.1). */
-  rawOrNil(bytes: Uint8Array): this {
-    return bytes.length === 0 ? this.nil() : this.raw(bytes);
   }
 
   rawHeader(length: number): this {
@@ -142,11 +125,6 @@ export class MsgpackWriter {
   #wide(head: number, value: number): this {
     const high = Math.floor(value / TWO_32);
     return this.#big(head, high >>> 0, 4).#word((value - high * TWO_32) >>> 0);
-  }
-
-  #split(head: number, value: bigint): this {
-    const bits = BigInt.asUintN(64, value);
-    return this.#big(head, Number(bits >> 32n), 4).#word(Number(bits & 0xffffffffn));
   }
 
   #word(value: number): this {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { lan } from '../../src/protocol/base/config.ts';
 import { fromHex } from '../../src/util/bytes.ts';
-import { decodeCompound } from '../../src/wire/compound.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
 import { encodeAck, encodeIndirectPing } from '../../src/wire/messages.ts';
 import { Group, type LinkRule, pair, type TestNode, text } from '../helpers/pair.ts';
+import { decodeCompound } from '../wire/decode-compound.ts';
 import { encodePing } from '../wire/encode.ts';
 
 const PLAIN = { compression: false, extensions: false } as const;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bytesEqual, bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
-import { COMPOUND_COUNT_MAX, decodeCompound, encodeCompound } from '../../src/wire/compound.ts';
+import { COMPOUND_COUNT_MAX, encodeCompound } from '../../src/wire/compound.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import {
   decrypt,
@@ -14,6 +14,7 @@ import {
 } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { checkLabel, labelBytes, labelHeader, labelHeaderBytes } from '../../src/wire/label.ts';
+import { decodeCompound } from './decode-compound.ts';
 import { encoded } from './encode.ts';
 import { fixedNonce } from './seal-options.ts';
 import { vectors } from './vectors.ts';

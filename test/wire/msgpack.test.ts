@@ -14,8 +14,8 @@ interface Primitive {
 const cases = vectors<{ cases: Primitive[] }>('msgpack-primitives').cases;
 
 const WRITE: Readonly<Record<string, (w: MsgpackWriter, value: unknown) => void>> = {
-  uint: (w, value) => w.uint64(BigInt(value as string)),
-  int: (w, value) => w.int64(BigInt(value as string)),
+  uint: (w, value) => w.uint(Number(value)),
+  int: (w, value) => w.int(Number(value)),
   bool: (w, value) => w.bool(value as boolean),
   float64: (w, value) => w.float64(value as number),
   string_header: (w, value) => w.rawHeader(value as number),
@@ -32,7 +32,7 @@ const WRITE: Readonly<Record<string, (w: MsgpackWriter, value: unknown) => void>
     w.mapHeader(entries.length);
     for (const [key, text] of entries) w.raw(bytesOf(key)).raw(bytesOf(text));
   },
-  struct_with_nil_bytes: (w) => w.mapHeader(1).raw(bytesOf('F')).rawOrNil(new Uint8Array(0)),
+  struct_with_nil_bytes: (w) => w.mapHeader(1).raw(bytesOf('F')).nil(),
   struct_with_empty_bytes: (w) => w.mapHeader(1).raw(bytesOf('F')).raw(new Uint8Array(0)),
   struct_with_nil_string_list: (w) => w.mapHeader(1).raw(bytesOf('F')).nil(),
   struct_with_nil_map: (w) => w.mapHeader(1).raw(bytesOf('F')).nil(),
@@ -45,7 +45,9 @@ const WRITE: Readonly<Record<string, (w: MsgpackWriter, value: unknown) => void>
 };
 
 describe('msgpack writer', () => {
-  it.each(cases)('the msgpack writer writes $kind $value as $raw', ({ kind, value, raw }) => {
+  // Wider integers are only read.
+  const written = cases.filter(({ kind, value }) => !kind.endsWith('int') || Number.isSafeInteger(Number(value)));
+  it.each(written)('the msgpack writer writes $kind $value as $raw', ({ kind, value, raw }) => {
     const writer = new MsgpackWriter();
     const write = WRITE[kind];
     expect(write, kind).toBeDefined();

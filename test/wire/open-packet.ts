@@ -1,9 +1,9 @@
-import { decodeCompound } from '../../src/wire/compound.ts';
 import { MESSAGE, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
 import { crc32 } from '../../src/wire/crc.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
 import { lzwDecompress } from '../../src/wire/lzw.ts';
 import type { PacketSeal } from '../../src/wire/packet.ts';
+import { decodeCompound } from './decode-compound.ts';
 
 /** The parts of a packet as objects, for tests. The codec kernel does the same in an arena. */
 export interface OpenedPacket {
