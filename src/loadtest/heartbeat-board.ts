@@ -120,7 +120,7 @@ export class HeartbeatBoard {
 
   /** True when the member of this row expects this packet. Then there is nothing else to do for it. */
   take(row: number, nowMs: number, { fromIp, fromPort, bytes, offset, length }: RawPacket): boolean {
-    if (this.#dueMs[row] === NEVER) return false;
+    if ((this.#dueMs[row] ?? NEVER) === NEVER) return false;
     const at = row * ROW.stride;
     const i32 = this.#i32;
     if (i32[(at + ROW.length) >>> 2] !== length || i32[(at + ROW.fromIp) >>> 2] !== fromIp) return false;

@@ -22,11 +22,11 @@ import { STATUS } from '../wire/constants.ts';
 import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { Faults } from './faults.ts';
+import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { type ShardWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
-import { ShardHeartbeats } from './shard-heartbeats.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample, ShardInput } from './types.ts';
@@ -44,7 +44,11 @@ export class Shard {
   /** By index among the nodes of all shards. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
-  readonly #beats: ShardHeartbeats;
+  readonly #beats: HeartbeatBoard;
+  readonly #beatWork: HeartbeatWork = {
+    send: (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
+    onSilence: (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
+  };
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
   readonly #streams = new TcpEndpoint(
@@ -78,11 +82,7 @@ export class Shard {
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
-    this.#beats = new ShardHeartbeats(
-      input,
-      (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
-      (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
-    );
+    this.#beats = new HeartbeatBoard(input.nodes);
     this.#backend = chooseBackend(input.backend);
     this.#luck = new Prng(input.seed ^ (input.index * 7919));
     this.#delay.enable();
@@ -360,8 +360,9 @@ export class Shard {
   #handlers(index: number | undefined): PacketHandlers {
     return {
       take: (packet) => {
-        if (this.#isLost(indexOfWord(packet.fromIp), indexOfWord(packet.localIp))) return true;
-        const isHeartbeat = this.#beats.take(this.#arrivalMs(), packet);
+        const to = indexOfWord(packet.localIp);
+        if (this.#isLost(indexOfWord(packet.fromIp), to)) return true;
+        const isHeartbeat = this.#beats.take(to, this.#arrivalMs(), packet);
         if (isHeartbeat) this.#received++;
         return isHeartbeat;
       },
@@ -481,7 +482,7 @@ export class Shard {
     this.#received = 0;
     if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
     this.#deferrals = 0;
-    this.#beats.tend(now);
+    this.#beats.tend(now, this.#beatWork);
     return this.#scheduler.run(now);
   }
 

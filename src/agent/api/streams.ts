@@ -7,6 +7,7 @@ import type { Route } from '../http/port.ts';
 import { choiceOf, isOn } from '../http/query.ts';
 import type { LogLevel, LogLine } from '../log.ts';
 import { LOG_LEVELS, readableLine } from '../log.ts';
+import { EVENT_KINDS } from '../view/events.ts';
 import type { LiveEventKind } from '../view/messages.ts';
 import { instanceText } from '../view/text.ts';
 import { type StateName, stateOf } from './state.ts';
@@ -31,19 +32,6 @@ export interface EventLine {
 
 /** The log tells of zones, and programs of their layers. */
 type ToldEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
-
-const KINDS: Readonly<Record<ToldEvent['type'], LiveEventKind>> = {
-  join: 'joined',
-  update: 'updated',
-  suspect: 'suspected',
-  alive: 'answered',
-  dead: 'failed',
-  leave: 'left',
-  stall: 'blocked',
-  resume: 'unblocked',
-  message: 'message',
-  conflict: 'conflict',
-};
 
 /** Answers that go on until the client goes: one JSON on each line. */
 export function streamRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
@@ -86,7 +74,7 @@ async function* eventLines(
   const followMembers = async (): Promise<void> => {
     for await (const event of cluster.events({ signal })) {
       if (event.type !== 'layer' && !('zone' in event))
-        lines.push({ at: Date.now(), kind: KINDS[event.type], ...detailsOf(event) });
+        lines.push({ at: Date.now(), kind: EVENT_KINDS[event.type], ...detailsOf(event) });
     }
   };
   const end = (): void => {

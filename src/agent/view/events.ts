@@ -8,3 +8,17 @@ export function latestEvents<T extends { readonly kind: LiveEventKind }>(events:
   let surplus = events.filter(({ kind }) => kind === 'message').length - MESSAGES_MAX;
   return events.filter(({ kind }) => kind !== 'message' || surplus-- <= 0).slice(-max);
 }
+
+/** What operators are shown for the events of a cluster. */
+export const EVENT_KINDS = {
+  join: 'joined',
+  update: 'updated',
+  suspect: 'suspected',
+  alive: 'answered',
+  dead: 'failed',
+  leave: 'left',
+  stall: 'blocked',
+  resume: 'unblocked',
+  message: 'message',
+  conflict: 'conflict',
+} as const;

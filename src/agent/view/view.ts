@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { ClusterEvent, Member, SuspicionReport } from '../../index.ts';
+import type { Member, SuspicionReport } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { saidTags } from '../api/member-shape.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel, HttpServer, Viewer } from '../http/port.ts';
 import { Columns } from './columns.ts';
-import { latestEvents } from './events.ts';
+import { EVENT_KINDS, latestEvents } from './events.ts';
 import { EVENTS_MAX, History } from './history.ts';
 import { Inquiries } from './inquiries.ts';
 import type {
@@ -35,17 +35,6 @@ const SNAPSHOT_MS = 1000;
 const RECENT_MAX = 64;
 /** Members that do not agree, and services that are down, of which viewers hear the names. */
 const NAMED_MAX = 16;
-
-const KINDS: Readonly<Partial<Record<ClusterEvent['type'], LiveEventKind>>> = {
-  join: 'joined',
-  update: 'updated',
-  suspect: 'suspected',
-  alive: 'answered',
-  dead: 'failed',
-  leave: 'left',
-  stall: 'blocked',
-  resume: 'unblocked',
-};
 
 const ABOUT_SUSPICIONS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
 
@@ -204,7 +193,7 @@ export class View implements Channel {
         this.#add({ at, kind: 'conflict', name: event.conflict.member.name, text: event.conflict.other });
       } else {
         this.#since.set(event.member.name, at);
-        this.#add({ at, kind: KINDS[event.type] as LiveEventKind, name: event.member.name });
+        this.#add({ at, kind: EVENT_KINDS[event.type], name: event.member.name });
       }
     }
     this.#cancelTimer?.();

@@ -1,7 +1,6 @@
 import { PICK } from '../../kernels/contract.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
-import { encodeIndirectPing } from '../../wire/messages.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { ringDistance, ringPosition } from '../base/ring.ts';
 import type { Sequences } from '../base/sequences.ts';
@@ -13,7 +12,7 @@ import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { ProbePace } from '../probe/probe-pace.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
-import { PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
+import { askToPing, PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { Heartbeats } from './heartbeats.ts';
@@ -317,13 +316,12 @@ export class RingProber {
     const probe = this.#probes.get(timer.subject);
     if (probe === undefined) return;
     this.#pace.disturb(nowMs);
-    const { config, kernels, members, scope, self } = this.#context;
+    const { config, kernels, members, scope } = this.#context;
     if (!this.#isSame(probe)) return;
     if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
     this.#ping(probe.slot, probe.seqNo);
     if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
     if (probe.nacks >= WITNESSES) return;
-    const target = members.address(probe.slot);
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
@@ -332,18 +330,7 @@ export class RingProber {
       // Only members of the fast profile send their nacks in time.
       const isFast = (members.ext(slot) & EXT.fast) !== 0;
       if (isFast) probe.relaysAsked++;
-      this.#outbox.reserve(PING_BYTES_MAX);
-      const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
-        seqNo: probe.seqNo,
-        target: target.ip,
-        port: target.port,
-        node: members.nameBytes(probe.slot),
-        nack: isFast,
-        sourceAddr: self.address.ip,
-        sourcePort: self.address.port,
-        sourceNode: self.name,
-      });
-      this.#outbox.commit(end, members.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
+      askToPing(this.#context, this.#outbox, slot, probe, isFast);
     }
   }
 

@@ -446,7 +446,7 @@ export class Prober {
 
   #askOthers(nowMs: number, probe: Probe): void {
     probe.stage = STAGE.indirect;
-    const { config, kernels, members, scope, self, unverified } = this.#context;
+    const { config, kernels, members, scope, unverified } = this.#context;
     if (!this.#isSameMember(probe)) return;
     // A member that probably does not exist gets two packets and no more, because its address may belong to
     // somebody else.
@@ -461,18 +461,7 @@ export class Prober {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
       const nack = members.protocolMax(slot) >= NACK_VERSION;
       if (nack) probe.nacksExpected++;
-      this.#outbox.reserve(PING_BYTES_MAX);
-      const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
-        seqNo: probe.seqNo,
-        target: target.ip,
-        port: target.port,
-        node: members.nameBytes(probe.slot),
-        nack,
-        sourceAddr: self.address.ip,
-        sourcePort: self.address.port,
-        sourceNode: self.name,
-      });
-      this.#outbox.commit(end, members.address(slot), SEND.piggyback | (this.#outbox.flagsOf(slot) & SEND.extended));
+      askToPing(this.#context, this.#outbox, slot, probe, nack);
     }
     if (config.disableTcpPings || members.protocolMax(probe.slot) < STREAM_PING_VERSION) return;
     const ping = this.#scratch.slice(0, this.#encodePing(this.#scratch, 0, probe));
@@ -503,4 +492,20 @@ export class Prober {
   #isSameMember(probe: Probe): boolean {
     return this.#context.members.generation(probe.slot) === probe.generation;
   }
+}
+
+/** Asks the member in the slot `relay` to ping the member of a probe (protocol §5.5). */
+export function askToPing(
+  { members, self }: Context,
+  outbox: Outbox,
+  relay: number,
+  probe: Pick<Probe, 'slot' | 'seqNo'>,
+  nack: boolean,
+): void {
+  const { ip: target, port } = members.address(probe.slot);
+  const source = { sourceAddr: self.address.ip, sourcePort: self.address.port, sourceNode: self.name };
+  const ping = { seqNo: probe.seqNo, target, port, node: members.nameBytes(probe.slot), nack, ...source };
+  outbox.reserve(PING_BYTES_MAX);
+  const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
+  outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));
 }
