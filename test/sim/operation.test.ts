@@ -51,6 +51,15 @@ describe('a member is a name and one life of its process', () => {
     expect(seed.member('a').startedAt).toBeGreaterThan(startedAt);
   });
 
+  it('after acquaint(), the first member is not taken for the one that had its slot', async () => {
+    const sim = new Simulation();
+    for (const name of ['a', 'b']) sim.addNode(name, { zone: 'rome' });
+    sim.acquaint();
+    const [map] = ['a', 'b'].map((name) => sim.cluster(name).map('m'));
+    await sim.runAsync(2000);
+    expect((await map.exchange('b')).problem).toBeUndefined();
+  });
+
   it('a restart at another address is no name conflict', async () => {
     const sim = await formed(['seed', 'a', 'b']);
     const stories = ['seed', 'b'].map((name) => recorded(sim.cluster(name), 'conflict'));

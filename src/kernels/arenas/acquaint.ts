@@ -101,6 +101,8 @@ function install({ table, names, rows, order, slotOf }: Installation, slot: numb
   const { u8, u32, rowsOffset, orderOffset, slotOfOffset } = table;
   u8.set(rows, rowsOffset);
   u8[rowsOffset + slot * ROW.stride + ROW.flags] = ROW_FLAG.self;
+  // Slot 0 was that of the own member. What is cached by slot and generation must not match its new one.
+  if (slot > 0) u8[rowsOffset + ROW.generation] = (u8[rowsOffset + ROW.generation] as number) + 1;
   u32.set(order, orderOffset >>> 2);
   u32.set(slotOf, slotOfOffset >>> 2);
   u32[HEADER.live >>> 2] = count;
