@@ -121,7 +121,12 @@ export class ChecksumFirstConversation implements Conversation {
     if (turn.reply !== undefined || !turn.isDone) return { ...turn, isDone: turn.isDone && !isVersions };
     if (isVersions && this.#kept === undefined)
       return { reply: this.#checksums(FLAG.afterVersions), isDone: false, refused: undefined };
-    if (isVersions && this.#stage(versions).needsFull) return this.#resume(nowMs, this.#kept as Uint8Array);
+    if (isVersions) {
+      const { needsFull, stats } = this.#stage(versions);
+      // When the versions show no difference, it lies among the writes that both sides cover.
+      if (needsFull || stats.entriesSent + stats.entriesApplied === 0)
+        return this.#resume(nowMs, this.#kept as Uint8Array);
+    }
     this.#isOver = true;
     return turn;
   }

@@ -27,7 +27,7 @@ export class Restamper {
   #pending: { readonly byMs: number; readonly trusted: ReadonlyMap<string, number> | undefined } | undefined;
   /** A snapshot had records from the future. A vote has to show whether they or our time are wrong. */
   #hasRestoredAhead = false;
-  /** By slot, the oldest first: what defend() has put off. Other members do not send it again. */
+  /** By slot, the oldest first: what defend() has put off. Other members may not send it again. */
   readonly #deferred = new Map<number, { readonly entry: StateEntry; readonly dueMs: number }>();
 
   constructor(store: OwnRecords, writers: OwnWriters) {

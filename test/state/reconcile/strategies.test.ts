@@ -349,6 +349,14 @@ describe('many writers', () => {
     }
   });
 
+  test('records that differ are found although both sides cover the same writes', () => {
+    const { a, b } = pairOf(0);
+    for (let slot = 0; slot < 1500; slot++) if (a.has(slot)) a.drop(slot);
+    expect(a.log.sum).toEqual(b.log.sum);
+    converse(CHECKSUM_FIRST, a, b, { salt: 1 });
+    expect(a.dump()).toEqual(b.dump());
+  });
+
   test('a tombstone that one side has deleted is found after versions were compared', () => {
     const states = pairOf(1500);
     const { a, b } = states;
