@@ -15,7 +15,7 @@ import { ChangeView } from '../table/change-view.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
-import { growTable } from '../table/table-growth.ts';
+import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
@@ -94,9 +94,13 @@ export class Membership {
     return this.#suspicions.get(slot);
   }
 
-  /** A list with so many node states will be merged. Prepares the queue for the updates about new members. */
+  /**
+   * A list with so many node states will be merged. Makes room for new members, and for the updates about
+   * them.
+   */
   expect(nodes: number, source: number): void {
     const unknown = nodes - this.#context.members.count;
+    reserveTable(this.#context, nodes);
     if (source !== SOURCE.bulk && unknown > 0) this.#queue.expect(unknown);
   }
 

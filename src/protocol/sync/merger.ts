@@ -29,6 +29,8 @@ const OWN_TURN_POINTS = 5000;
 const NODE_POINTS = 0.5;
 /** Cost of the consequences of a change: an event, and updates to pass on. */
 const CHANGE_POINTS = 6;
+/** Cost of a join that needs only its event. The program's thread works on these during the next turn. */
+const LISTED_POINTS = 4;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;
 const APPLY_NODES = 160;
@@ -224,7 +226,8 @@ export class Merger {
   #apply(nowMs: number, { left, source }: Job, nodes: number): number {
     const { stateCodec } = this.#context.kernels;
     this.#gate.filter(stateCodec, 0, nodes);
-    return nodes * NODE_POINTS + this.#membership.merge(nowMs, stateCodec, 0, nodes, 0, source, left) * CHANGE_POINTS;
+    const changes = this.#membership.merge(nowMs, stateCodec, 0, nodes, 0, source, left);
+    return nodes * NODE_POINTS + changes * CHANGE_POINTS + this.#membership.listed.length * LISTED_POINTS;
   }
 
   #check(job: Job, versions: VersionCheck, nodes: number): void {

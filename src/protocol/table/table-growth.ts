@@ -1,5 +1,5 @@
 import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../../kernels/arenas/interner.ts';
-import { grownMemberTableArena } from '../../kernels/arenas/member-table.ts';
+import { grownMemberTableArena, raiseHome } from '../../kernels/arenas/member-table.ts';
 import { type Interner, NEED } from '../../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../../kernels/layout.ts';
 import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
@@ -13,6 +13,32 @@ import type { Context } from './context.ts';
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** From which size they count as large. The sizes differ, so that they are not copied in the same turn. */
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
+
+/** Room in an interner for the name or the profile of a usual member, bytes. */
+const USUAL_BYTES = 64;
+
+/**
+ * Makes room for the members of a long list at once. Doubling would copy everything several times, and other
+ * threads keep each outgrown arena until their next garbage collection.
+ */
+export function reserveTable({ config, kernels, unverified }: Context, members: number): void {
+  const { table, names, profiles } = kernels;
+  const capacity = Math.min(
+    unverified.membersMax(config.membersMax),
+    LARGE.ids,
+    2 ** Math.ceil(Math.log2(members + 1)),
+  );
+  if (capacity <= 2 * table.capacity) return;
+  for (const interner of [names, profiles]) {
+    if (interner.capacity >= capacity) continue;
+    const heapBytes = Math.max(interner.u32[INTERNER.heapBytes >>> 2] as number, capacity * USUAL_BYTES);
+    interner.rehome(grownInternerArena(interner.arena, { capacity, heapBytes }));
+  }
+  const nameCapacity = Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
+  const before = table.u32;
+  table.rehome(grownMemberTableArena(table.arena, { capacity, nameCapacity }));
+  raiseHome(before, table.u32);
+}
 
 /** Enlarges what a merge needs (NEED). Returns false when the limit of members is reached. */
 export function growTable({ config, kernels, unverified }: Context, need: number): boolean {
