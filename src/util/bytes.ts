@@ -18,13 +18,9 @@ export function textOf(bytes: Uint8Array): string {
 const SHORT_BYTES = 48;
 
 function asciiOf(bytes: Uint8Array): string | undefined {
-  let text = '';
-  for (let i = 0; i < bytes.length; i++) {
-    const byte = bytes[i] as number;
-    if (byte > 127) return undefined;
-    text += String.fromCharCode(byte);
-  }
-  return text;
+  let bits = 0;
+  for (let i = 0; i < bytes.length; i++) bits |= bytes[i] as number;
+  return bits < 128 ? latin1(bytes) : undefined;
 }
 
 /** Encodes a text as UTF-8. */
@@ -39,11 +35,16 @@ export function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
+/** Most arguments of one call. */
+const LATIN1_CHUNK = 8192;
+
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */
 export function latin1(bytes: Uint8Array, start = 0, end = bytes.length): string {
-  let text = '';
-  for (let i = start; i < end; i++) text += String.fromCharCode(bytes[i] as number);
-  return text;
+  // Appending single characters would make a rope, which is flattened at its first use as a key.
+  const codes = new Array<number>(Math.max(0, Math.min(end - start, LATIN1_CHUNK)));
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[start + i] as number;
+  const text = String.fromCharCode(...codes);
+  return end - start > LATIN1_CHUNK ? text + latin1(bytes, start + LATIN1_CHUNK, end) : text;
 }
 
 /** True when both hold the same bytes. */

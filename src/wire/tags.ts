@@ -6,7 +6,6 @@ export type Tags = Readonly<Record<string, string>>;
 
 /** First byte of metadata that contains tags. No UTF-8 text begins with it. */
 const TAGS = 255;
-const NO_TAGS: Tags = Object.freeze({});
 /** Serf reads metadata without tags as the value of the tag "role". */
 const NO_ROLE: Tags = Object.freeze({ role: '' });
 
@@ -25,14 +24,18 @@ export function encodeTags(tags: Tags): Uint8Array {
 export function decodeTags(meta: Uint8Array): Tags {
   if (meta.length === 0) return NO_ROLE;
   if (meta[0] !== TAGS) return Object.freeze({ role: textOf(meta) });
-  const reader = new MsgpackReader(meta, 1);
-  if (!reader.openStruct() || reader.structKind !== STRUCT.map) return NO_TAGS;
   const pairs: [string, string][] = [];
-  for (let i = 0; i < reader.entries; i++) {
-    if (!reader.readText()) break;
-    const name = textOf(reader.content());
-    if (!reader.readText()) break;
-    pairs.push([name, textOf(reader.content())]);
-  }
+  visitTags(meta, (name, value) => pairs.push([textOf(name), textOf(value)]));
   return Object.freeze(Object.fromEntries(pairs));
+}
+
+/** Calls `visit` with views of each tag's name and value, if the metadata is in the form of tags. */
+export function visitTags(meta: Uint8Array, visit: (name: Uint8Array, value: Uint8Array) => void): void {
+  const reader = new MsgpackReader(meta, 1);
+  if (meta[0] !== TAGS || !reader.openStruct() || reader.structKind !== STRUCT.map) return;
+  for (let i = 0; i < reader.entries && reader.readText(); i++) {
+    const name = reader.content();
+    if (!reader.readText()) return;
+    visit(name, reader.content());
+  }
 }

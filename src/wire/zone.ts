@@ -1,9 +1,12 @@
-import { decodeTags, type Tags } from './tags.ts';
+import { bytesEqual, bytesOf, textOf } from '../util/bytes.ts';
+import { type Tags, visitTags } from './tags.ts';
 
 /** The tag with the name of a member's zone. */
 export const ZONE_TAG = 'zone';
 /** The tag that says when the member's process started, in s since 1970. */
 export const STARTED_TAG = 'started';
+const ZONE_BYTES = bytesOf(ZONE_TAG);
+const STARTED_BYTES = bytesOf(STARTED_TAG);
 const ZONE_NAME = /^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$/u;
 const LETTER_Z = 0x7a;
 const SECONDS = /^\d{1,12}$/;
@@ -30,9 +33,12 @@ export function zoneTags(name: string, startedS: number): Tags {
 export function zoneOf(meta: Uint8Array): ZoneTags | undefined {
   // Most members have no zone, and decoding their tags takes a hundred times as long.
   if (!meta.includes(LETTER_Z)) return undefined;
-  const tags = decodeTags(meta);
-  const name = tags[ZONE_TAG];
-  const started = tags[STARTED_TAG];
+  let name: string | undefined;
+  let started: string | undefined;
+  visitTags(meta, (tag, value) => {
+    if (bytesEqual(tag, ZONE_BYTES)) name = textOf(value);
+    else if (bytesEqual(tag, STARTED_BYTES)) started = textOf(value);
+  });
   if (name === undefined || !isZoneName(name) || started === undefined || !SECONDS.test(started)) return undefined;
   return { name, startedS: Number(started) };
 }
