@@ -2,7 +2,7 @@ import { assert } from '../../util/assert.ts';
 import type { HashIndexView, RangeSum } from './port.ts';
 
 /** Slots per page. The index grows by a page, without copying. */
-const PAGE_BITS = 14;
+const PAGE_BITS = 10;
 const PAGE_MASK = (1 << PAGE_BITS) - 1;
 /** Words of a slot: position, fingerprint (low, high), and the next slot of its bucket plus one. */
 const SLOT_WORDS = 4;

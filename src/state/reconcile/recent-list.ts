@@ -1,4 +1,4 @@
-const PAGE_BITS = 14;
+const PAGE_BITS = 10;
 const PAGE_MASK = (1 << PAGE_BITS) - 1;
 const CAPACITY_MIN = 64;
 

@@ -2,21 +2,19 @@
 const BLOCK_MAX = 256;
 /** Two neighbouring blocks with no more records than this are merged. */
 const MERGE_MAX = 128;
-const BLOCK_MIN = 8;
 
 interface Block {
-  sequences: Float64Array;
-  slots: Uint32Array;
-  length: number;
+  readonly sequences: number[];
+  readonly slots: number[];
 }
 
 /**
- * Slots in the order of their sequences: a B-tree of two levels in typed arrays. Appending costs O(1), and
+ * Slots in the order of their sequences: a B-tree of two levels. Appending costs O(1), and
  * this is what a writer does. Inserting or removing elsewhere costs a binary search and moves at most 256
- * records. Memory: 12 bytes per record; large lists use at least half of it.
+ * records.
  */
 export class SequenceList {
-  readonly #blocks: Block[] = [];
+  #blocks: Block[] = [];
   #length = 0;
 
   get length(): number {
@@ -25,39 +23,37 @@ export class SequenceList {
 
   /** Adds a sequence, or changes its slot. */
   set(sequence: number, slot: number): void {
-    if (this.#blocks.length === 0) this.#blocks.push(newBlock(BLOCK_MIN));
+    if (this.#length === 0) {
+      // Literals have no spare capacity, and most writers of a registry have one record.
+      this.#blocks = [{ sequences: [sequence], slots: [slot] }];
+      this.#length = 1;
+      return;
+    }
     const index = Math.min(this.#blockOf(sequence), this.#blocks.length - 1);
     let block = this.#blocks[index] as Block;
     let at = placeIn(block, sequence);
-    if (at < block.length && block.sequences[at] === sequence) {
+    if (at < block.slots.length && block.sequences[at] === sequence) {
       block.slots[at] = slot;
       return;
     }
-    if (block.length === BLOCK_MAX) {
+    if (block.slots.length === BLOCK_MAX) {
       // A writer usually appends. Then keep the full block and begin a new one, instead of splitting it into
       // two halves.
       const keep = at === BLOCK_MAX && index === this.#blocks.length - 1 ? BLOCK_MAX : BLOCK_MAX >> 1;
-      const rest = newBlock(BLOCK_MAX);
-      move(block, keep, rest, 0, BLOCK_MAX - keep);
-      rest.length = BLOCK_MAX - keep;
-      block.length = keep;
+      const rest = { sequences: block.sequences.splice(keep), slots: block.slots.splice(keep) };
       this.#blocks.splice(index + 1, 0, rest);
       if (at >= keep) {
         block = rest;
         at -= keep;
       }
-    } else if (block.length === block.sequences.length) {
-      const larger = newBlock(2 * block.length);
-      move(block, 0, larger, 0, block.length);
-      larger.length = block.length;
-      this.#blocks[index] = larger;
-      block = larger;
     }
-    block.sequences.copyWithin(at + 1, at, block.length);
-    block.slots.copyWithin(at + 1, at, block.length);
-    block.sequences[at] = sequence;
-    block.slots[at] = slot;
-    block.length++;
+    if (at === block.slots.length) {
+      block.sequences.push(sequence);
+      block.slots.push(slot);
+    } else {
+      block.sequences.splice(at, 0, sequence);
+      block.slots.splice(at, 0, slot);
+    }
     this.#length++;
   }
 
@@ -67,12 +63,11 @@ export class SequenceList {
     const block = this.#blocks[index];
     if (!block) return false;
     const at = placeIn(block, sequence);
-    if (at >= block.length || block.sequences[at] !== sequence) return false;
-    block.sequences.copyWithin(at, at + 1, block.length);
-    block.slots.copyWithin(at, at + 1, block.length);
-    block.length--;
+    if (at >= block.slots.length || block.sequences[at] !== sequence) return false;
+    block.sequences.splice(at, 1);
+    block.slots.splice(at, 1);
     this.#length--;
-    if (block.length === 0) this.#blocks.splice(index, 1);
+    if (block.slots.length === 0) this.#blocks.splice(index, 1);
     else if (!this.#merge(index) && index > 0) this.#merge(index - 1);
     return true;
   }
@@ -82,15 +77,15 @@ export class SequenceList {
     const block = this.#blocks[this.#blockOf(sequence)];
     if (!block) return -1;
     const at = placeIn(block, sequence);
-    return at < block.length && block.sequences[at] === sequence ? (block.slots[at] as number) : -1;
+    return at < block.slots.length && block.sequences[at] === sequence ? (block.slots[at] as number) : -1;
   }
 
   countAfter(after: number): number {
     let index = this.#blockOf(after + 1);
     const first = this.#blocks[index];
     if (!first) return 0;
-    let count = first.length - placeIn(first, after + 1);
-    for (index++; index < this.#blocks.length; index++) count += (this.#blocks[index] as Block).length;
+    let count = first.slots.length - placeIn(first, after + 1);
+    for (index++; index < this.#blocks.length; index++) count += (this.#blocks[index] as Block).slots.length;
     return count;
   }
 
@@ -98,7 +93,7 @@ export class SequenceList {
   visitAfter(after: number, visit: (sequence: number, slot: number) => boolean): void {
     for (let index = this.#blockOf(after + 1); index < this.#blocks.length; index++) {
       const block = this.#blocks[index] as Block;
-      for (let i = placeIn(block, after + 1); i < block.length; i++) {
+      for (let i = placeIn(block, after + 1); i < block.slots.length; i++) {
         if (!visit(block.sequences[i] as number, block.slots[i] as number)) return;
       }
     }
@@ -111,7 +106,7 @@ export class SequenceList {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const block = this.#blocks[middle] as Block;
-      if ((block.sequences[block.length - 1] as number) < sequence) low = middle + 1;
+      if ((block.sequences[block.slots.length - 1] as number) < sequence) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -120,29 +115,18 @@ export class SequenceList {
   #merge(index: number): boolean {
     const left = this.#blocks[index];
     const right = this.#blocks[index + 1];
-    if (!left || !right || left.length + right.length > MERGE_MAX) return false;
-    const merged = newBlock(BLOCK_MAX);
-    move(left, 0, merged, 0, left.length);
-    move(right, 0, merged, left.length, right.length);
-    merged.length = left.length + right.length;
-    this.#blocks.splice(index, 2, merged);
+    if (!left || !right || left.slots.length + right.slots.length > MERGE_MAX) return false;
+    left.sequences.push(...right.sequences);
+    left.slots.push(...right.slots);
+    this.#blocks.splice(index + 1, 1);
     return true;
   }
-}
-
-function newBlock(capacity: number): Block {
-  return { sequences: new Float64Array(capacity), slots: new Uint32Array(capacity), length: 0 };
-}
-
-function move(source: Block, from: number, target: Block, at: number, count: number): void {
-  target.sequences.set(source.sequences.subarray(from, from + count), at);
-  target.slots.set(source.slots.subarray(from, from + count), at);
 }
 
 /** Index of the first sequence that is not below this one. */
 function placeIn(block: Block, sequence: number): number {
   let low = 0;
-  let high = block.length;
+  let high = block.slots.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((block.sequences[middle] as number) < sequence) low = middle + 1;

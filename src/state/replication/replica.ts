@@ -29,6 +29,11 @@ const SOON_MS = 1000;
  */
 const RETRANSMIT_MULT = 4;
 const TOLD_ALL_MAX = 8;
+/**
+ * With more waiting records than this, those of others are passed on only λ times. That misses e^-λ, 2 %, of
+ * the members, and an exchange finds so many records for less than further copies cost.
+ */
+const BURST_RECORDS = 128;
 /** How often a new record is sent to each other zone, to another member each time. */
 const REMOTE_COPIES = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
@@ -205,14 +210,14 @@ export class Replica {
   /** A record was accepted here and should be sent to others. */
   spread(slot: number): void {
     const n = this.#near.length + 1;
-    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
+    const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
     // The node that writes a record tells the other zones. Then it travels once over each line, and again if
     // that is lost.
-    if (this.#abroad.size > 0 && nodeOf(this.store.read(slot).writer) === this.store.node)
-      for (const { rumors } of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
-    if (n < 2 || this.rumors.add(slot, times)) return;
-    // There are more updates than rumors can carry. Then comparing is cheaper.
-    this.#exchangeSoon();
+    if (isOurs) for (const { rumors } of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
+    if (n < 2) return;
+    const isBurst = !isOurs && this.rumors.waiting > BURST_RECORDS && n > TOLD_ALL_MAX + 1;
+    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
+    if (!this.rumors.add(slot, isBurst ? RETRANSMIT_MULT : times) || isBurst) this.#exchangeSoon();
   }
 
   /** The members have changed. */
@@ -461,14 +466,9 @@ export class Replica {
   }
 
   #tell(rumors: Rumors, peers: readonly string[]): void {
-    for (const peer of peers) {
-      const told = new Set<number>();
-      for (let i = 0; i < PACKETS_MAX; i++) {
-        const packet = rumors.packet(this.#options.packetBytes, told);
-        if (!packet) break;
+    for (const peer of peers)
+      for (const packet of rumors.packets(this.#options.packetBytes, PACKETS_MAX))
         this.#say(peer, BODY.rumors, packet, false, 0);
-      }
-    }
     rumors.sort();
   }
 
@@ -503,11 +503,13 @@ export class Replica {
       this.stats.messagesRefused++;
       return;
     }
-    const { applied } = this.store.apply(nowMs, rumors.entries, []);
-    this.stats.entriesByRumor += applied;
+    const { log } = this.store.table;
+    // Most are copies of records that we hold.
+    const news = rumors.entries.filter(({ writer, sequence }) => log.slotOf(writer, sequence) < 0);
+    this.store.stats.stale += rumors.entries.length - news.length;
+    if (news.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, news, []).applied;
     const wanted = rumors.names.filter(
-      ({ writer, sequence }) =>
-        !this.store.table.log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
+      ({ writer, sequence }) => !log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
     );
     if (wanted.length === 0) return;
     const out = new MessageWriter();

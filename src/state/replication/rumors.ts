@@ -61,51 +61,79 @@ export class Rumors {
     return true;
   }
 
-  /**
-   * Makes one packet for one member, with the records that were sent least often; undefined when none are
-   * waiting. `skip` contains the records of this tick's earlier packets to the same member.
-   */
-  packet(room: number, skip: Set<number>): Uint8Array | undefined {
-    const out = new MessageWriter(room);
-    const body = new MessageWriter(room);
-    const writer = new EntryWriter(body);
-    const names: RecordName[] = [];
-    let entries = 0;
-    let used = 8;
+  /** Makes up to `most` packets for one member, with the records that were sent least often. */
+  packets(room: number, most: number): Uint8Array[] {
+    const packets: Uint8Array[] = [];
+    let draft = new Draft(room);
     for (const hot of this.#hot) {
-      if (this.#slots.get(hot.slot) !== hot || skip.has(hot.slot)) continue;
+      if (this.#slots.get(hot.slot) !== hot) continue;
       if (this.#store.table.sequence(hot.slot) !== hot.sequence) {
         this.#slots.delete(hot.slot);
         continue;
       }
       const entry = this.#store.read(hot.slot);
-      const bytes = entryBytesMax(entry) + entry.writer.length;
-      if (bytes > room * LARGE_SHARE) {
-        const nameBytes = NAME_BYTES + entry.writer.length;
-        if (used + nameBytes > room) continue;
-        names.push({ writer: entry.writer, sequence: entry.sequence });
-        used += nameBytes;
-      } else {
-        if (used + bytes > room) break;
-        writer.entry(entry);
-        entries++;
-        used += bytes;
+      if (!draft.add(entry)) {
+        if (packets.push(draft.finish()) === most) return packets;
+        draft = new Draft(room);
+        draft.add(entry);
       }
-      skip.add(hot.slot);
       this.sent++;
       if (--hot.left <= 0) this.#slots.delete(hot.slot);
     }
-    if (entries + names.length === 0) return undefined;
-    out.varint(entries);
-    out.bytes(body.toBytes());
-    writeNames(out, names);
-    return out.toBytes();
+    return draft.isEmpty ? packets : [...packets, draft.finish()];
   }
 
   /** Sorts the records, those that were sent least often first. Call it once per tick. */
   sort(): void {
     if (this.#hot.length === 0) return;
     this.#hot = [...this.#slots.values()].sort((a, b) => b.left - a.left);
+  }
+}
+
+/** All drafts of a thread use these, each during one call. */
+const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
+
+/** One packet of rumors. */
+class Draft {
+  readonly #room: number;
+  readonly #writer = new EntryWriter(draftBody);
+  readonly #names: RecordName[] = [];
+  #entries = 0;
+  /** Bytes beside the entries: the counts and the names. */
+  #otherBytes = 8;
+
+  constructor(room: number) {
+    this.#room = room;
+    draftBody.length = 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.#entries + this.#names.length === 0;
+  }
+
+  /** Adds a record, or its name when it is large. Returns false when the packet is full. */
+  add(entry: StateEntry): boolean {
+    const { writer, sequence } = entry;
+    const bytes = entryBytesMax(entry) + writer.length;
+    const isLarge = bytes > this.#room * LARGE_SHARE;
+    const needed = isLarge ? NAME_BYTES + writer.length : bytes;
+    if (!this.isEmpty && draftBody.length + this.#otherBytes + needed > this.#room) return false;
+    if (isLarge) {
+      this.#names.push({ writer, sequence });
+      this.#otherBytes += needed;
+    } else {
+      this.#writer.entry(entry);
+      this.#entries++;
+    }
+    return true;
+  }
+
+  finish(): Uint8Array {
+    draftPacket.length = 0;
+    draftPacket.varint(this.#entries);
+    draftPacket.bytes(draftBody.written);
+    writeNames(draftPacket, this.#names);
+    return draftPacket.toBytes();
   }
 }
 

@@ -1,3 +1,5 @@
+/** Pages double from the first size to the second, because most stores are small. */
+const FIRST_PAGE_BYTES = 1 << 16;
 const PAGE_BYTES = 1 << 20;
 /** Block sizes are multiples of this. */
 const STEP = 16;
@@ -17,7 +19,8 @@ export class ByteHeap {
   /** Free blocks by class, as page * PAGE_BYTES + offset. */
   readonly #free: number[][] = [];
   #openPage = -1;
-  #top = PAGE_BYTES;
+  #openBytes = 0;
+  #top = 0;
   /** The result of the last allocate(). */
   page = 0;
   at = 0;
@@ -36,8 +39,9 @@ export class ByteHeap {
       this.at = block % PAGE_BYTES;
       return;
     }
-    if (this.#top + size > PAGE_BYTES) {
-      this.#openPage = this.#newPage(new Uint8Array(PAGE_BYTES));
+    if (this.#top + size > this.#openBytes) {
+      this.#openBytes = Math.min(PAGE_BYTES, 2 * this.#openBytes || FIRST_PAGE_BYTES);
+      this.#openPage = this.#newPage(new Uint8Array(this.#openBytes));
       this.#top = 0;
     }
     this.page = this.#openPage;

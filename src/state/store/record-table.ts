@@ -8,7 +8,7 @@ import { ByteHeap } from './byte-heap.ts';
 /** Kinds of records, the values of StateEntry.kind. Append only. */
 export const KIND = { value: 0, tombstone: 1 } as const;
 
-const PAGE_BITS = 14;
+const PAGE_BITS = 10;
 const PAGE = 1 << PAGE_BITS;
 const MASK = PAGE - 1;
 
@@ -109,6 +109,10 @@ export class RecordTable {
 
   sequence(slot: number): number {
     return this.#columns[slot >>> PAGE_BITS]?.sequence[slot & MASK] ?? 0;
+  }
+
+  writer(slot: number): string {
+    return this.#writers[this.#columns[slot >>> PAGE_BITS]?.writer[slot & MASK] ?? -1] ?? '';
   }
 
   timeMs(slot: number): number {
