@@ -27,8 +27,12 @@ membership: build ## Watch membership through the API: join, metadata, leave, cr
 anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
 	@node dist/cli/main.js anti-entropy $(ARGS)
 
-services: build ## Processes of three services find each other by name while they crash, drain and are replaced
-	@node examples/services/main.mjs $(ARGS)
+services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 300")
+ifdef ARGS
+	@node --import ./test/helpers/typescript.mjs bench/services/founding-sockets.ts $(ARGS)
+else
+	@node examples/services/main.mjs
+endif
 
 shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: promises beside results
 	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
