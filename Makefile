@@ -62,14 +62,7 @@ quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of wh
 	@node scripts/quick.mjs
 
 test: build check ## Build, check, and run all tests but interop and heavy fuzzing
-ifdef ARGS
 	@node_modules/.bin/vitest run $(ARGS)
-else
-# The tests in virtual time take the CPU that the others leave while they wait for sockets and processes.
-	@nice -n 10 node_modules/.bin/vitest run --project pure >out/pure.log 2>&1 & status=0; \
-	node_modules/.bin/vitest run --project system || status=$$?; \
-	wait $$! || status=$$?; cat out/pure.log; exit $$status
-endif
 
 test-all-nodes: build ## Run the tests on Node 20, 22 and 24
 	@node scripts/test-all-nodes.mjs $(ARGS)

@@ -28,7 +28,7 @@ export default defineConfig({
       {
         extends: true,
         // How long these really take says only how busy the machine is.
-        test: { name: 'pure', include: [PURE], isolate: false, testTimeout: 3_600_000, hookTimeout: 3_600_000 },
+        test: { name: 'pure', include: [PURE], isolate: false, testTimeout: 3_600_000 },
       },
       {
         extends: true,

@@ -1,5 +1,5 @@
-// One process of founding-sockets.ts: several full members, which do what the parent says. Each command is answered
-// when it holds at all of them.
+// One process of founding-sockets.ts: several full members, which do what the parent says. Each command is
+// answered when it holds at all of them.
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, type Registry } from 'hearsay';
 
