@@ -77,11 +77,13 @@ const results = [];
 const expectAtMost = (what, limit, unit, measured) => results.push({ what, limit, unit, measured });
 
 try {
-  for (const service of SERVICES) for (let i = 1; i <= INSTANCES; i++) start(service, `${service}-${i}`);
-  const ready = SERVICES.map((service) =>
-    registry.ready(service, { atLeast: INSTANCES, signal: AbortSignal.timeout(START_MS) }),
-  );
-  await Promise.all(ready);
+  // One after the other: members that starve each other at their start get more time to answer afterwards.
+  for (const service of SERVICES) {
+    for (let i = 1; i <= INSTANCES; i++) {
+      start(service, `${service}-${i}`);
+      await until(service, `${service}-${i}`, true);
+    }
+  }
   say(`${SERVICES.length * INSTANCES} processes run ${SERVICES.join(', ')}; ${CALLS_PER_SECOND} calls a second begin`);
   const calling = callForEver();
   await sleep(1000);
