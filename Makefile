@@ -27,7 +27,7 @@ membership: build ## Watch membership through the API: join, metadata, leave, cr
 anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
 	@node dist/cli/main.js anti-entropy $(ARGS)
 
-services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 300")
+services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
 ifdef ARGS
 	@node --import ./test/helpers/typescript.mjs bench/services/founding-sockets.ts $(ARGS)
 else

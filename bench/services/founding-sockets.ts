@@ -1,6 +1,6 @@
 // The founding scenario on real sockets: members in three zones, one instance each, all register at once.
 //
-//   make services ARGS="--instances 300"      --write puts the result into docs/performance.md
+//   make services ARGS="--instances 100"      --write puts the result into docs/performance.md
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
