@@ -18,6 +18,7 @@
 #include "binding/digest.hpp"
 #include "binding/handle.hpp"
 #include "binding/interner.hpp"
+#include "binding/map_records.hpp"
 #include "binding/member_table.hpp"
 #include "binding/packet_codec.hpp"
 #include "kernels/layout.hpp"
@@ -39,6 +40,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     binding::register_broadcast_queue(env, data_, exports);
     binding::register_digest(env, data_, exports);
     binding::register_delta(env, data_, exports);
+    binding::register_map_records(env, exports);
 #ifdef __linux__
     binding::register_udp(env, data_, exports);
     binding::register_notify(env, exports);

@@ -13,7 +13,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildDashboard } from './build-dashboard.mjs';
-import { keptConstants } from './constants.mjs';
+import { exportsOf, keptConstants } from './constants.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
@@ -30,6 +30,7 @@ function newest(path) {
 const inputs = [
   'src',
   'package.json',
+  'scripts/lazy-builtins.ts',
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
@@ -43,6 +44,7 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 });
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
+const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
 const esm = { format: 'esm' };
 const cjs = {
   format: 'cjs',
@@ -99,7 +101,7 @@ const sharedClasses = {
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 const bundles = [
-  { ...esm, entryPoints: { 'esm/index': 'src/index.ts' } },
+  { ...esm, entryPoints: { 'esm/index': 'src/index.ts' }, plugins: [lazyBuiltins] },
   {
     ...esm,
     entryPoints: {
@@ -115,7 +117,7 @@ const bundles = [
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     plugins: [importedBuiltins, sharedClasses],
   },
-  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' } },
+  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins] },
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' } },
@@ -127,7 +129,7 @@ const bundles = [
   {
     ...cjs,
     entryPoints: { 'cjs/worker': 'scripts/worker.mjs' },
-    plugins: [piscinaInOneFile],
+    plugins: [piscinaInOneFile, lazyBuiltins],
     external: ['@napi-rs/nice'],
   },
 ];

@@ -12,7 +12,8 @@ const TABLE_FILES = ['kernels/layout.ts', 'kernels/contract.ts', 'wire/constants
 );
 const exportsByFile = new Map(await Promise.all(TABLE_FILES.map(async (file) => [file, await exportsOf(file)])));
 
-async function exportsOf(file) {
+/** Imports a file of TypeScript. */
+export async function exportsOf(file) {
   const { outputFiles } = await build({ entryPoints: [file], bundle: true, format: 'esm', write: false });
   return import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 }

@@ -1,15 +1,17 @@
 // The source of dist/cjs/worker.cjs, the file from which all threads of hearsay start. It imports only Node's
 // own modules, so that it can be copied next to an application that was bundled into one file.
 import { workerData } from 'node:worker_threads';
-import { Piscina } from 'piscina';
 // With import() esbuild would turn all constants of the engine into variables (scripts/constants.mjs).
 import { runEngineThread } from '../src/cluster/host/worker.ts';
 import { providePiscina } from '../src/pool/piscina.ts';
+import { runInPool } from '../src/pool/worker.ts';
 
-export { work } from '../src/pool/worker.ts';
-export { Piscina };
+/** Most members never need the pool, so its code runs at the first use. */
+export const loadPiscina = () => require('piscina').Piscina;
+/** Piscina calls it. */
+export const work = (input) => runInPool(input, loadPiscina());
 
-providePiscina(Piscina);
+providePiscina(loadPiscina);
 // A program can also load this file only for piscina. Then neither thread is meant.
 if (workerData?.hearsay === 'engine') runEngineThread();
 else if (workerData?.hearsay === 'pool') void import('../node_modules/piscina/dist/worker.js');

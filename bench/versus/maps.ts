@@ -37,7 +37,7 @@ export class MapPair implements VersusSubject {
   constructor(backend: Backend, differences: number) {
     this.#differences = differences;
     this.#codec = backend.createPacketCodec({ packetCapacity: 1, recordCapacity: 1, inboxBytes: 64, scratchBytes: 64 });
-    this.#stores = ['a', 'b'].map((node) => makeStore(node, () => this.#nowMs));
+    this.#stores = ['a', 'b'].map((node) => makeStore(node, backend, () => this.#nowMs));
     this.#sides = this.#stores.map((store, side) => this.#exchangesOf(store, side));
     for (let key = 0; key < KEYS; key++) {
       const entry = this.#write(key);
@@ -130,12 +130,13 @@ function valueText(key: number, writes: number): string {
   return [0, 1, 2, 3].map((i) => word(i).toString(16).padStart(8, '0')).join('');
 }
 
-function makeStore(node: string, wallMs: () => number): MapStore {
+function makeStore(node: string, { mapRecords }: Backend, wallMs: () => number): MapStore {
   return new MapStore({
     node,
     generation: 1,
     wallMs,
     hashKey: Uint32Array.of(1, 2, 3, 4),
+    kernel: mapRecords,
     limits: { keyBytes: 1024, valueBytes: 65_536, records: 1_000_000, ownRecords: 1_000_000, totalBytes: 2 ** 28 },
     driftMaxMs: 60_000,
     dormantMax: 0,

@@ -42,16 +42,12 @@ class Args {
 
   /// The memory of a Uint8Array (over an ArrayBuffer or a SharedArrayBuffer). Valid during this call only.
   std::span<uint8_t> bytes(size_t index, const char* name) {
-    if (failed_) return {};
-    napi_typedarray_type type = napi_int8_array;
-    size_t length = 0;
-    void* data = nullptr;
-    if (napi_get_typedarray_info(info_.Env(), info_[index], &type, &length, &data, nullptr, nullptr) != napi_ok ||
-        type != napi_uint8_array) {
-      reject(name, "a Uint8Array");
-      return {};
-    }
-    return {static_cast<uint8_t*>(data), data == nullptr ? 0 : length};
+    return array<uint8_t>(index, name, napi_uint8_array, "a Uint8Array");
+  }
+
+  /// The same for an Int32Array.
+  std::span<uint32_t> words(size_t index, const char* name) {
+    return array<uint32_t>(index, name, napi_int32_array, "an Int32Array");
   }
 
   /// Throws a TypeError "<name>: expected <what>", unless an exception is pending already.
@@ -64,6 +60,20 @@ class Args {
   }
 
  private:
+  template <typename Element>
+  std::span<Element> array(size_t index, const char* name, napi_typedarray_type wanted, const char* what) {
+    if (failed_) return {};
+    napi_typedarray_type type = napi_int8_array;
+    size_t length = 0;
+    void* data = nullptr;
+    if (napi_get_typedarray_info(info_.Env(), info_[index], &type, &length, &data, nullptr, nullptr) != napi_ok ||
+        type != wanted) {
+      reject(name, what);
+      return {};
+    }
+    return {static_cast<Element*>(data), data == nullptr ? 0 : length};
+  }
+
   bool number(size_t index, double& value) {
     return !failed_ && napi_get_value_double(info_.Env(), info_[index], &value) == napi_ok;
   }

@@ -3,6 +3,7 @@
 #include <napi.h>
 
 #include "../kernels/member_table.hpp"
+#include "../kernels/row_copier.hpp"
 #include "handle.hpp"
 #include "interner.hpp"
 
@@ -90,6 +91,18 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return number(info, static_cast<double>(end));
   }
 
+  /// (type: u32, slots: Int32Array, out: Int32Array, at: u32) -> end index, or -(length that `out` must
+  /// have).
+  Napi::Value copy_rows(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const uint32_t type = args.u32(0, "type");
+    const auto slots = args.words(1, "slots");
+    const auto out = args.words(2, "out");
+    const uint32_t at = args.u32(3, "at");
+    if (args.failed()) return {};
+    return number(info, static_cast<double>(kernels::copy_rows(kernel_, type, slots, out, at)));
+  }
+
  private:
   HandleRef<Interner> names_;
   HandleRef<Interner> profiles_;
@@ -101,7 +114,7 @@ inline void register_member_table(Napi::Env env, AddonData& data, Napi::Object e
       {MemberTable::method<&MemberTable::rehome>("rehome"), MemberTable::method<&MemberTable::merge>("merge"),
        MemberTable::method<&MemberTable::accuse>("accuse"), MemberTable::method<&MemberTable::next_probe>("nextProbe"),
        MemberTable::method<&MemberTable::set_own_ext>("setOwnExt"),
-       MemberTable::method<&MemberTable::note_ext>("noteExt"),
+       MemberTable::method<&MemberTable::note_ext>("noteExt"), MemberTable::method<&MemberTable::copy_rows>("copyRows"),
        MemberTable::method<&MemberTable::encode_state>("encodeState")});
 }
 

@@ -33,6 +33,17 @@ class PacketCodec : public KernelHandle<PacketCodec, kernels::PacketCodec> {
     return number(info, kernel_.index_state(from, nodes));
   }
 
+  /// (source: Uint8Array, count: u32, bytesMax: u32) -> structs skipped * 2^32 + their bytes.
+  Napi::Value skip_structs(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const auto source = args.bytes(0, "source");
+    const uint32_t count = args.u32(1, "count");
+    const uint32_t bytes_max = args.u32(2, "bytesMax");
+    if (!args.failed() && count > (1u << 20)) args.reject("count", "at most 2^20");
+    if (args.failed()) return {};
+    return number(info, static_cast<double>(kernel_.skip_structs(source.data(), source.size(), count, bytes_max)));
+  }
+
   /// (source: Uint8Array, out: Uint8Array) -> length, or -REJECT.
   Napi::Value decompress(const Napi::CallbackInfo& info) {
     Args args(info);
@@ -57,6 +68,7 @@ inline void register_packet_codec(Napi::Env env, AddonData& data, Napi::Object e
       env, data, exports, "PacketCodec",
       {PacketCodec::method<&PacketCodec::rehome>("rehome"), PacketCodec::method<&PacketCodec::index>("index"),
        PacketCodec::method<&PacketCodec::index_state>("indexState"),
+       PacketCodec::method<&PacketCodec::skip_structs>("skipStructs"),
        PacketCodec::method<&PacketCodec::decompress>("decompress"),
        PacketCodec::method<&PacketCodec::compress>("compress")});
 }

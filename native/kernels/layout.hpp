@@ -72,6 +72,18 @@
 #define HEARSAY_ROW_FLAG(X) \
   X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8)
 
+#define HEARSAY_ROW_COPY(X) \
+  X(type, 0) X(slot, 1) X(changeCount, 2) X(profileHash, 3) X(status, 4) X(incarnation, 5) X(ext, 6) X(sinceLow, 7)   \
+  X(sinceHigh, 8) X(nameBytes, 9) X(profileBytes, 10) X(words, 11)
+
+#define HEARSAY_MAP_RECORD(X) \
+  X(writer, 0) X(writerAt, 1) X(writerBytes, 2) X(keyAt, 3) X(keyBytes, 4) X(valueAt, 5) X(valueBytes, 6)             \
+  X(sequenceLow, 7) X(sequenceHigh, 8) X(timeLow, 9) X(timeHigh, 10) X(counter, 11) X(kind, 12) X(position, 13)       \
+  X(low, 14) X(high, 15) X(words, 16)
+
+#define HEARSAY_MAP_LIMIT(X) \
+  X(records, 1024) X(keyBytes, 4096) X(writerBytes, 512) X(valueBytes, 1048576) X(counter, 65535)
+
 #define HEARSAY_QUEUE(X) \
   X(nextId, 64) X(heapBytes, 72) X(heapTop, 76) X(freeEntry, 80) X(entryTop, 84) X(laneCount0, 88)                    \
   X(laneCount1, 92) X(indexBuckets, 96) X(requestCapacity, 100) X(finishedCapacity, 104) X(finishedCount, 108)        \
@@ -163,7 +175,7 @@
   X(QUEUE_PACKET, queue_packet) X(QUEUE_ENTRY, queue_entry) X(QUEUE_ITEM, queue_item) X(DIGEST, digest)               \
   X(DIGEST_ITEM, digest_item) X(DIGEST_CELL, digest_cell) X(DELTA, delta) X(DELTA_ENTRY, delta_entry)                 \
   X(DELTA_COLUMN, delta_column) X(DELTA_FLAG, delta_flag)                                                             \
-  X(STATUS, status)                                                                                                   \
+  X(STATUS, status) X(ROW_COPY, row_copy) X(MAP_RECORD, map_record) X(MAP_LIMIT, map_limit)                              \
   X(MESSAGE, message) X(EXT, ext) X(REJECT, reject) X(PROFILE, profile) X(NEED, need) X(CHANGE_KIND, change_kind)     \
   X(CHANGE_FLAG, change_flag) X(MERGE_FLAG, merge_flag) X(LANE, lane) X(PICK, pick)
 

@@ -15,6 +15,11 @@ inline uint32_t load_be32(const uint8_t* at) {
   return (uint32_t{at[0]} << 24) | (uint32_t{at[1]} << 16) | (uint32_t{at[2]} << 8) | at[3];
 }
 
+/// True for the first byte of a map, a list or nil.
+inline bool is_struct(uint8_t head) {
+  return (head >= 0x80 && head <= 0x9f) || head == 0xc0 || (head >= 0xdc && head <= 0xdf);
+}
+
 enum class StructKind : uint8_t { nil, map, list };
 
 /// Reads values from [pos, end) of a buffer. A method that cannot read its value sets `status` (a REJECT

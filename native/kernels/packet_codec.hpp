@@ -103,6 +103,20 @@ class PacketCodec {
     return code == reject::none ? static_cast<int32_t>(at - inbox_) : -static_cast<int32_t>(code);
   }
 
+  /// Skips up to `count` whole structs of at most `bytes_max` bytes each. Returns how many, times 2^32, plus
+  /// their bytes.
+  static uint64_t skip_structs(const uint8_t* source, std::size_t length, uint32_t count, uint32_t bytes_max) {
+    const auto end = static_cast<uint32_t>(std::min(length, kOutputMax));
+    uint32_t at = 0;
+    uint32_t done = 0;
+    for (; done < count && at < end && msgpack::is_struct(source[at]); done++) {
+      msgpack::Reader reader(source, at, at + std::min(end - at, bytes_max));
+      if (!reader.skip()) break;
+      at = reader.pos();
+    }
+    return (uint64_t{done} << 32) | at;
+  }
+
   /// LZW-decodes; returns the length, or -REJECT.
   int64_t decompress(const uint8_t* source, std::size_t length, uint8_t* out, std::size_t capacity) {
     std::size_t written = 0;

@@ -6,6 +6,7 @@
 
 #include "../kernels/member_table.hpp"
 #include "../kernels/packet_codec.hpp"
+#include "../kernels/row_copier.hpp"
 #include "fuzz.hpp"
 
 namespace hearsay::fuzz {
@@ -163,6 +164,7 @@ class Members {
       }
       case 4:
         encode_state();
+        copy_rows(input.u8() % (kCapacity + 2), input.u8());
         break;
       case 5:
         if ((input.u8() & 1) != 0) {
@@ -311,6 +313,12 @@ class Members {
     }
     merge(count, (input.u8() & 7) == 0 ? merge_flag::bootstrap : 0);
     codec.memory.reset();
+  }
+
+  void copy_rows(uint32_t slot, uint32_t room) {
+    const uint32_t slots[] = {slot, 0, slot};
+    std::vector<uint32_t> out(room);
+    require(kernels::copy_rows(table, 1, slots, out, 1) <= int64_t{room}, "copies beyond their room");
   }
 
   /// The codec must accept the state of an undamaged table.

@@ -35,6 +35,7 @@ function members(bytes) {
 const FORMS = {
   lzw: (bytes) => [bytes.length % 7 === 0 ? 67 : 64 + (bytes.length % 3), ...bytes],
   hash64: (bytes) => [0, 0, 0, 0, ...u16(bytes.length), ...bytes],
+  map_records: (bytes) => [1 + (bytes.length % 7), ...u16(bytes.length), ...bytes],
   member_table: (bytes) => [...members(bytes), 0, 0, ...u16(bytes.length), ...bytes, 3, 1, 4, 2, 5, 4],
   digest: (bytes) => [...members(bytes), 0, 0, 0, ...u16(bytes.length), ...bytes, 1, 0, 2, 3, 3, 4, 4, 2],
   delta: (bytes) =>

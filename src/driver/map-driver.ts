@@ -1,25 +1,21 @@
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
-import { type MemberLike, PeerTracker } from '../state/replication/peers.ts';
+import { type MemberSource, PeerTracker } from '../state/replication/peers.ts';
 import { Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
 /** Shortest timer, ms. */
 const TICK_MS_MIN = 5;
-/**
- * Taking a list of members costs time in proportion to its length, and in a large cluster it changes all the
- * time. So after a list of more than `members` the next one waits `msEach` for each, but at most `msMax`.
- */
-const READ_PAUSE = { members: 50, msEach: 1, msMax: 3000 } as const;
 
 /** What the maps of a node need from it. */
 export interface MapHost
-  extends Pick<ReplicatorOptions, 'node' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
+  extends MemberSource,
+    Pick<ReplicatorOptions, 'kernel' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
   readonly clock: Clock;
-  /** All known members. Returns the same array until something changes. */
-  members(): readonly MemberLike[];
-  /** Tells the other members that this node has maps. */
-  announce(): void;
+  /**
+   * Tells the other members that this node has maps. From `done` on, every change of a member is reported.
+   */
+  announce(done: () => void): void;
   /**
    * Sends a piece of state to a member. `sent` is called with the result; omit it when the result does not
    * matter.
@@ -34,10 +30,7 @@ export interface MapHost
 export class MapDriver {
   readonly #host: MapHost;
   readonly #replicator: Replicator;
-  readonly #peers = new PeerTracker();
-  #members: readonly MemberLike[] = [];
-  /** Is set while reads of the members pause. */
-  #forgetPause: (() => void) | undefined;
+  readonly #peers: PeerTracker;
   #forgetTimer: () => void = () => {};
   #timerAtMs = Number.POSITIVE_INFINITY;
   #isAwake = false;
@@ -52,6 +45,7 @@ export class MapDriver {
       wallMs: () => host.clock.wallMs(),
       wake: () => this.#wake(),
     });
+    this.#peers = new PeerTracker(host, this.#replicator.peers);
   }
 
   /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
@@ -61,7 +55,11 @@ export class MapDriver {
     if (!isNew) return map;
     if (!this.#isAnnounced) {
       this.#isAnnounced = true;
-      this.#host.announce();
+      this.#peers.noteAll();
+      this.#host.announce(() => {
+        this.#peers.noteAll();
+        this.#wake();
+      });
     }
     this.#updatePeers();
     this.#wake();
@@ -74,9 +72,10 @@ export class MapDriver {
     this.#wake();
   }
 
-  /** Call this when members may have changed. */
-  onMembersChanged(): void {
-    if (this.#isAnnounced) this.#wake();
+  onMemberChange(name: string): void {
+    if (!this.#isAnnounced) return;
+    this.#peers.note(name);
+    this.#wake();
   }
 
   /** Hands this node's writes to another member before it leaves. Calls `done` once, within `limitMs`. */
@@ -97,7 +96,6 @@ export class MapDriver {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#forgetTimer();
-    this.#forgetPause?.();
     this.#replicator.close(this.#now());
   }
 
@@ -148,21 +146,9 @@ export class MapDriver {
     });
   }
 
-  /** Passes the members to the Replicator if they have changed. */
   #updatePeers(): void {
-    if (this.#forgetPause !== undefined) return;
-    const members = this.#host.members();
-    if (members === this.#members) return;
-    this.#members = members;
-    if (members.length > READ_PAUSE.members) this.#pauseReads(members.length * READ_PAUSE.msEach);
     const nowMs = this.#now();
-    this.#replicator.setPeers(nowMs, this.#peers.of(nowMs, members, this.#host.node));
-  }
-
-  #pauseReads(ms: number): void {
-    this.#forgetPause = this.#host.clock.after(Math.min(READ_PAUSE.msMax, ms), () => {
-      this.#forgetPause = undefined;
-      this.#wake();
-    });
+    const changed = this.#peers.take(nowMs);
+    if (changed.length > 0) this.#replicator.setPeers(nowMs, changed);
   }
 }

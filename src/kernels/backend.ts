@@ -12,6 +12,7 @@ import type {
   Digest,
   EngineKernels,
   Interner,
+  MapRecords,
   MemberTable,
   PacketCodec,
   SyncKernels,
@@ -20,6 +21,7 @@ import { JsBroadcastQueue } from './js/broadcast-queue.ts';
 import { JsDelta } from './js/delta.ts';
 import { JsDigest } from './js/digest.ts';
 import { JsInterner } from './js/interner.ts';
+import { JS_MAP_RECORDS } from './js/map-records.ts';
 import { JsMemberTable } from './js/member-table.ts';
 import { JsPacketCodec } from './js/packet-codec.ts';
 import { NativeBroadcastQueue } from './native/broadcast-queue.ts';
@@ -28,7 +30,7 @@ import { NativeDigest } from './native/digest.ts';
 import { NativeInterner } from './native/interner.ts';
 import { NativeMemberTable } from './native/member-table.ts';
 import { NativePacketCodec } from './native/packet-codec.ts';
-import { loadNative, type NativeLoad } from './native.ts';
+import { loadNative, type NativeAddon, type NativeLoad } from './native.ts';
 
 /** `auto` uses the addon when it loads, else TypeScript. */
 export type BackendRequest = BackendName | 'auto';
@@ -38,6 +40,7 @@ export interface Backend {
   readonly name: BackendName;
   /** Why this backend was chosen, for people: shown by stats and the command line. */
   readonly reason: string;
+  readonly mapRecords: MapRecords;
   createInterner(options: InternerArenaOptions): Interner;
   createPacketCodec(options: PacketCodecOptions): PacketCodec;
   createMemberTable(options: MemberTableArenaOptions, names: Interner, profiles: Interner): MemberTable;
@@ -142,7 +145,7 @@ export function chooseBackendFrom(requested: string, load: () => NativeLoad, ask
   }
   const { addon, path, problem } = load();
   if (addon)
-    return nativeBackend(requested === 'native' ? `asked for by ${asker}, from ${path}` : `loaded from ${path}`);
+    return nativeBackend(addon, requested === 'native' ? `asked for by ${asker}, from ${path}` : `loaded from ${path}`);
   if (requested === 'auto') return jsBackend(`${problem}; the TypeScript version gives the same results`);
   throw new HearsayError(
     'ERR_BACKEND_UNAVAILABLE',
@@ -155,6 +158,7 @@ type Makers = Omit<Backend, 'name' | 'reason' | 'createEngineKernels'>;
 
 function jsBackend(reason: string): Backend {
   return withEngineKernels('js', reason, {
+    mapRecords: JS_MAP_RECORDS,
     createInterner: (options) => new JsInterner(createInternerArena(options)),
     createPacketCodec: (options) => new JsPacketCodec(createPacketCodecArena(options)),
     createMemberTable: (options, names, profiles) =>
@@ -169,8 +173,9 @@ function jsBackend(reason: string): Backend {
   });
 }
 
-function nativeBackend(reason: string): Backend {
+function nativeBackend(addon: NativeAddon, reason: string): Backend {
   return withEngineKernels('native', reason, {
+    mapRecords: addon['mapRecords'] as MapRecords,
     createInterner: (options) => new NativeInterner(createInternerArena(options)),
     createPacketCodec: (options) => new NativePacketCodec(createPacketCodecArena(options)),
     createMemberTable: (options, names, profiles) =>

@@ -152,6 +152,12 @@ export interface PacketCodec extends Kernel {
    */
   indexState(from: number, nodes: number): number;
 
+  /**
+   * Skips up to `count` (at most 2^20) msgpack structs at the start of `source`. Stops before one that is
+   * incomplete, malformed or longer than `bytesMax`. Returns their number times 2^32, plus their bytes.
+   */
+  skipStructs(source: Uint8Array, count: number, bytesMax: number): number;
+
   /** LZW-decodes `source` into `out`. Returns the length, or -REJECT (lzwCorrupt, oversized). */
   decompress(source: Uint8Array, out: Uint8Array): number;
   /**
@@ -231,6 +237,12 @@ export interface MemberTable extends Kernel {
    * Returns the end offset, or -(bytes needed in all) when `out` is too small.
    */
   encodeState(out: Uint8Array, at: number, first?: number, count?: number): number;
+
+  /**
+   * Writes a ROW_COPY of each slot into `out` from `at`. Returns the end index, or -(words needed in all)
+   * when `out` is too small; what follows `at` is then undefined.
+   */
+  copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number;
 }
 
 /**
@@ -368,6 +380,20 @@ export interface Delta extends Kernel {
    * head of the block says how much.
    */
   decode(codec: PacketCodec, from: number, length: number): number;
+}
+
+/**
+ * Reads and hashes the records of a replicated map's message (docs/internals/wire.md §11). It has no state,
+ * and so no arena. `fields` has a MAP_RECORD for each of `count` records, at most MAP_LIMIT.records.
+ */
+export interface MapRecords {
+  /**
+   * Decodes the records that begin at `at`; sequences and times are differences there. Returns the offset
+   * after the last one, or -REJECT (truncated, malformed); then `fields` is undefined.
+   */
+  index(message: Uint8Array, at: number, count: number, fields: Int32Array): number;
+  /** Adds the position and the fingerprint of each record. `key` has the four words of the map's hash key. */
+  hash(message: Uint8Array, key: Int32Array, count: number, fields: Int32Array): void;
 }
 
 /** The kernels of delta push-pull. */

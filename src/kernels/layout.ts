@@ -216,6 +216,24 @@ export const ROW_FLAG = {
   disputed: 8,
 } as const;
 /**
+ * A row with its name and profile, which stays valid when the table changes (MemberTable.copyRows). These are
+ * indexes of 32-bit words. The name and then the profile follow, each padded with zeros to whole words.
+ */
+export const ROW_COPY = {
+  type: 0, // given by the caller
+  slot: 1,
+  changeCount: 2, // of the table, when the row was copied
+  profileHash: 3, // interned ids are reused; the hash shows whether one still means the same profile
+  status: 4, // status and generation as in the row, without the flags
+  incarnation: 5,
+  ext: 6,
+  sinceLow: 7, // the halves of statusSinceMs
+  sinceHigh: 8,
+  nameBytes: 9,
+  profileBytes: 10,
+  words: 11,
+} as const;
+/**
  * order: u32 per row, the probe list with `live` members. slotOf: u32 per name id, slot + 1. picks: u32 each.
  */
 
@@ -373,3 +391,32 @@ export const DELTA_ROW_BYTES_MAX = 1152;
 export function align8(bytes: number): number {
   return (bytes + 7) & ~7;
 }
+
+/** One record of a map's message (MapRecords). Indexes of 32-bit words; places are offsets in the message. */
+export const MAP_RECORD = {
+  writer: 0, // its number in the message, from 0 up in the order of first appearance
+  writerAt: 1,
+  writerBytes: 2,
+  keyAt: 3,
+  keyBytes: 4,
+  valueAt: 5,
+  valueBytes: 6,
+  sequenceLow: 7,
+  sequenceHigh: 8,
+  timeLow: 9,
+  timeHigh: 10,
+  counter: 11,
+  kind: 12,
+  position: 13, // this and the fingerprint are written by hash()
+  low: 14,
+  high: 15,
+  words: 16,
+} as const;
+/** The limits of such a record, and of their number in a message. */
+export const MAP_LIMIT = {
+  records: 1024,
+  keyBytes: 4096,
+  writerBytes: 512,
+  valueBytes: 1048576,
+  counter: 65535,
+} as const;

@@ -4,20 +4,20 @@ import type { Piscina } from 'piscina';
 
 type PiscinaOptions = NonNullable<ConstructorParameters<typeof Piscina>[0]>;
 
-let loaded: typeof Piscina | undefined;
+let load: (() => typeof Piscina) | undefined;
 
 /** The worker file calls this with the piscina that is bundled into it (scripts/worker.mjs). */
-export function providePiscina(piscina: typeof Piscina): void {
-  loaded = piscina;
+export function providePiscina(bundled: () => typeof Piscina): void {
+  load = bundled;
 }
 
 /**
- * Loads piscina from the worker file. Do this while a program starts, not when the first large stream
- * arrives. Returns false when the file cannot be loaded.
+ * Reads the worker file, which takes too long to wait for the first large stream. Returns false when it
+ * cannot be loaded.
  */
 export function preparePiscina(workerFile: string): boolean {
   try {
-    loadPiscina(workerFile);
+    loaderOf(workerFile);
     return true;
   } catch {
     return false;
@@ -26,14 +26,16 @@ export function preparePiscina(workerFile: string): boolean {
 
 /** Opens a pool of threads. Throws when the worker file cannot be loaded. */
 export function openPiscina(workerFile: string, options: PiscinaOptions): Piscina {
-  const Pool = loadPiscina(workerFile);
+  const Pool = loaderOf(workerFile)();
   return new Pool({ ...options, workerData: { hearsay: 'pool' }, recordTiming: false });
 }
 
-function loadPiscina(workerFile: string): typeof Piscina {
+function loaderOf(workerFile: string): () => typeof Piscina {
+  if (load) return load;
   // Not written as an import of `createRequire`: webpack understands that, and would warn that it does not
   // know the file.
   const require = nodeModule.createRequire(workerFile);
-  loaded ??= (require(fileURLToPath(workerFile)) as { Piscina: typeof Piscina }).Piscina;
-  return loaded;
+  load = (require(fileURLToPath(workerFile)) as { loadPiscina: () => typeof Piscina }).loadPiscina;
+  if (!load) throw new Error(`${workerFile} belongs to another version of hearsay`);
+  return load;
 }

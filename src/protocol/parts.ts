@@ -210,20 +210,29 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   const phi = new PhiMonitor(probing);
   const ring = new RingProber(probing, streamPing);
-  membership.onChange((nowMs, slot) => {
-    ring.onMemberChange(nowMs, slot);
-    pace.disturb(nowMs);
-    ticks.wake();
-    fast?.onMemberChange(nowMs, slot);
-    commands.onMemberChange();
-  });
-  membership.onBulkChange(() => {
+  const forgetPlaces = (): void => {
     ring.forgetNeighbours();
     fast?.leaders.forget();
+  };
+  const onChange = (nowMs: number, slot: number): void => {
+    ring.onMemberChange(nowMs, slot);
+    fast?.onMemberChange(nowMs, slot);
+  };
+  membership.watch({
+    onChange,
+    onListed: (nowMs, slots) => {
+      ring.wake(nowMs);
+      if (ring.knowsNeighbours || fast?.leaders.areKnown) for (const slot of slots) onChange(nowMs, slot);
+    },
+    afterChanges: (nowMs) => {
+      pace.disturb(nowMs);
+      ticks.wake();
+      commands.onMemberChange();
+    },
+    beforeBulkChange: forgetPlaces,
   });
   unverified.onFlood(() => {
-    ring.forgetNeighbours();
-    fast?.leaders.forget();
+    forgetPlaces();
     // Invented members may have filled the table. Ask for the real ones that we missed.
     if (unverified.isFlooded && stats.refusedByMembersMax > 0) pushPull.planRepairExchanges(timers.nowMs, MISSED_MS);
   });

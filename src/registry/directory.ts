@@ -17,19 +17,30 @@ export interface RegistryMember {
 /** Reads the name of a zone from the metadata of a member. */
 export type ZoneReader = (meta: Uint8Array) => string | undefined;
 
+/** A name that is a member, has records, or both. */
+interface Owner {
+  readonly name: string;
+  /** Set while it is live, or lost with its instances still offered. */
+  member: RegistryMember | undefined;
+  /** It is replaced and not changed, because an array that has grown keeps room for 16 more. */
+  entries: readonly Entry[];
+}
+
 interface Entry {
-  readonly owner: string;
-  readonly record: ServiceRecord;
+  readonly owner: Owner;
+  readonly key: string;
+  record: ServiceRecord;
   /** Made at the first request, and again after the member has changed. */
   instance: Instance | undefined;
 }
 
 interface Service {
-  readonly entries: Map<string, Entry>;
+  readonly entries: Set<Entry>;
   /** Results of instances(), by tag. Every change empties it. */
   readonly lists: Map<string | undefined, readonly Instance[]>;
 }
 
+const NO_ENTRIES: readonly Entry[] = [];
 const NONE: readonly Instance[] = Object.freeze([]);
 
 /**
@@ -38,9 +49,7 @@ const NONE: readonly Instance[] = Object.freeze([]);
  */
 export class Directory {
   readonly #services = new Map<string, Service>();
-  readonly #byOwner = new Map<string, Map<string, Entry>>();
-  /** Live members, and lost ones whose instances are still offered. */
-  readonly #members = new Map<string, RegistryMember>();
+  readonly #owners = new Map<string, Owner>();
   readonly #changed: (name: string) => void;
   readonly #zoneOf: ZoneReader;
   readonly #lostZones = new Set<string | undefined>();
@@ -61,54 +70,49 @@ export class Directory {
   }
 
   /** A member has written a record; undefined: it has deleted it. */
-  write(owner: string, key: string, value: Uint8Array | undefined): void {
-    const own = this.#byOwner.get(owner) ?? new Map<string, Entry>();
-    const before = own.get(key);
+  write(name: string, key: string, value: Uint8Array | undefined): void {
+    const owner = this.#owner(name);
+    const before = owner.entries.find((entry) => entry.key === key);
     const record = value && decodeRecord(key, value);
-    const isRefused = value !== undefined && (!record || (!before && own.size >= INSTANCES_MAX));
+    const isRefused = value !== undefined && (!record || (!before && owner.entries.length >= INSTANCES_MAX));
     if (isRefused) this.refused++;
-    if (!record || isRefused) {
-      if (before) this.#remove(own, owner, key, before);
-      return;
-    }
-    const entry: Entry = { owner, record, instance: undefined };
-    own.set(key, entry);
-    this.#byOwner.set(owner, own);
-    let service = this.#services.get(record.name);
-    if (!service) {
-      service = { entries: new Map(), lists: new Map() };
-      this.#services.set(record.name, service);
-    }
-    service.entries.set(`${owner}/${key}`, entry);
-    this.#touch(record.name);
+    if (record && !isRefused) this.#put(owner, key, record, before);
+    else if (before) this.#remove(before);
+    this.#forgetIfEmpty(owner);
   }
 
   /** A member has joined or changed. */
   setMember(member: RegistryMember): void {
-    this.#members.set(member.name, member);
-    this.#touchOwner(member.name);
+    const owner = this.#owner(member.name);
+    owner.member = member;
+    this.#touchOwner(owner);
   }
 
   /** A member is gone, and none of its instances is offered. */
   removeMember(name: string): void {
-    if (this.#members.delete(name)) this.#touchOwner(name);
+    const owner = this.#owners.get(name);
+    if (!owner?.member) return;
+    owner.member = undefined;
+    this.#forgetIfEmpty(owner);
+    this.#touchOwner(owner);
   }
 
   /** True while the instances of this member are offered. */
   hasMember(name: string): boolean {
-    return this.#members.has(name);
+    return this.#owners.get(name)?.member !== undefined;
   }
 
   /** A zone cannot be reached, or can be reached again. */
   setZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);
     else this.#lostZones.delete(zone);
-    for (const { name, meta } of this.#members.values()) if (this.#zoneOf(meta) === zone) this.#touchOwner(name);
+    for (const owner of this.#owners.values())
+      if (owner.member && this.#zoneOf(owner.member.meta) === zone) this.#touchOwner(owner);
   }
 
   /** Names of the services that a member has registered. */
   servicesOf(member: string): Set<string> {
-    return new Set([...(this.#byOwner.get(member)?.values() ?? [])].map(({ record }) => record.name));
+    return new Set(this.#owners.get(member)?.entries.map(({ record }) => record.name));
   }
 
   /**
@@ -131,10 +135,10 @@ export class Directory {
   /** Instances of live members, whatever their status. */
   all(name: string): Instance[] {
     const instances: Instance[] = [];
-    for (const [id, entry] of this.#services.get(name)?.entries ?? []) {
-      const member = this.#members.get(entry.owner);
+    for (const entry of this.#services.get(name)?.entries ?? []) {
+      const { member } = entry.owner;
       if (!member || isOfOtherLife(entry.record, member)) continue;
-      entry.instance ??= toInstance(id, entry.record, member, this.#isStale(member));
+      entry.instance ??= toInstance(`${member.name}/${entry.key}`, entry.record, member, this.#isStale(member));
       instances.push(entry.instance);
     }
     return instances;
@@ -144,24 +148,54 @@ export class Directory {
     return status === STATUS.dead || (this.#lostZones.size > 0 && this.#lostZones.has(this.#zoneOf(meta)));
   }
 
-  #remove(own: Map<string, Entry>, owner: string, key: string, { record }: Entry): void {
-    own.delete(key);
-    if (own.size === 0) this.#byOwner.delete(owner);
+  #owner(name: string): Owner {
+    let owner = this.#owners.get(name);
+    if (owner === undefined) {
+      owner = { name, member: undefined, entries: NO_ENTRIES };
+      this.#owners.set(name, owner);
+    }
+    return owner;
+  }
+
+  #forgetIfEmpty({ name, member, entries }: Owner): void {
+    if (member === undefined && entries.length === 0) this.#owners.delete(name);
+  }
+
+  /** The key names the service, so a record stays in its service. */
+  #put(owner: Owner, key: string, record: ServiceRecord, before: Entry | undefined): void {
+    if (before) {
+      before.record = record;
+      before.instance = undefined;
+    } else {
+      const entry: Entry = { owner, key, record, instance: undefined };
+      owner.entries = owner.entries.concat([entry]);
+      const service = this.#services.get(record.name) ?? { entries: new Set(), lists: new Map() };
+      this.#services.set(record.name, service);
+      service.entries.add(entry);
+    }
+    this.#touch(record.name);
+  }
+
+  #remove(entry: Entry): void {
+    const { owner, record } = entry;
+    owner.entries = owner.entries.filter((other) => other !== entry);
     const service = this.#services.get(record.name);
-    service?.entries.delete(`${owner}/${key}`);
+    service?.entries.delete(entry);
     if (service?.entries.size === 0) this.#services.delete(record.name);
     this.#touch(record.name);
   }
 
-  #touchOwner(owner: string): void {
-    for (const entry of this.#byOwner.get(owner)?.values() ?? []) {
+  #touchOwner({ entries }: Owner): void {
+    for (const entry of entries) {
       entry.instance = undefined;
       this.#touch(entry.record.name);
     }
   }
 
   #touch(name: string): void {
-    this.#services.get(name)?.lists.clear();
+    const lists = this.#services.get(name)?.lists;
+    // clear() allocates, even when there is nothing to clear.
+    if (lists?.size) lists.clear();
     this.#changed(name);
   }
 }
@@ -202,14 +236,15 @@ function toInstance(
  */
 function offered(all: readonly Instance[]): Instance[] {
   const accepting = all.filter(({ status }) => status !== 'critical' && status !== 'draining');
+  const addresses = accepting.map(addressOf);
   const latest = new Map<string, Instance>();
-  for (const instance of accepting) {
-    const other = latest.get(addressOf(instance));
+  accepting.forEach((instance, i) => {
+    const other = latest.get(addresses[i] as string);
     if (!other || other.since < instance.since || (other.since === instance.since && other.id < instance.id))
-      latest.set(addressOf(instance), instance);
-  }
+      latest.set(addresses[i] as string, instance);
+  });
   return accepting
-    .filter((instance) => latest.get(addressOf(instance))?.member === instance.member)
+    .filter(({ member }, i) => latest.get(addresses[i] as string)?.member === member)
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 

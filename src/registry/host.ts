@@ -14,8 +14,6 @@ export interface RegistryHost {
   members(): readonly RegistryMember[];
   /** Estimated round trips to other members, ms, by name. */
   distances(): Promise<Iterable<readonly [member: string, ms: number]>>;
-  /** Names of the living members in other zones. Empty in a cluster without zones. */
-  abroad(): ReadonlySet<string>;
   readonly zoneOf: ZoneReader;
   /** Rejects when the member does not answer. */
   ping(member: string): Promise<unknown>;
@@ -23,6 +21,12 @@ export interface RegistryHost {
   explain(member: string, key: string): Promise<string>;
   /** Warns the operators of this node about something that only they can correct. */
   warn(code: WarningCode, fields: object, message: string): void;
+}
+
+/** The same with what the registry knows itself. */
+export interface ZonedHost extends RegistryHost {
+  /** Names of the living members in other zones. Empty in a cluster without zones. */
+  abroad(): ReadonlySet<string>;
 }
 
 /** Selects instances of a service. */

@@ -21,6 +21,8 @@ const HOST_NAME = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const NAME = /^\P{Cc}{1,255}$/u;
 /** An IP address or a host name. */
 const HOST = /^[\w.:-]{0,255}$/;
+const NO_TAGS: readonly string[] = Object.freeze([]);
+const NO_META: Meta = Object.freeze({});
 
 /** What a member announces about one of its instances. */
 export interface ServiceRecord {
@@ -37,7 +39,7 @@ export interface ServiceRecord {
   readonly weight: number;
   readonly since: number;
   /** The start of the member's process that wrote it; absent in records of older releases. */
-  readonly life?: number;
+  readonly life?: number | undefined;
 }
 
 export function worse(a: ServiceStatus, b: ServiceStatus): ServiceStatus {
@@ -99,7 +101,7 @@ export function encodeRecord({ host, status, tags, meta, weight, since, life }: 
 /** Reads a record of another member; undefined when it is invalid. */
 export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | undefined {
   const [, escaped = '', digits, id = ''] = /^([^:]*):(\d{1,5})(?:\/(.+))?$/s.exec(key) ?? [];
-  const name = escaped.replace(/%25|%3A/g, decodeURIComponent);
+  const name = escaped.includes('%') ? escaped.replace(/%25|%3A/g, decodeURIComponent) : escaped;
   const port = Number(digits);
   if (!NAME.test(name) || !isIntegerWithin(port, 0, 65_535) || value.length > RECORD_BYTES_MAX) return undefined;
   let fields: unknown;
@@ -109,13 +111,13 @@ export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | un
     return undefined;
   }
   if (!isObject(fields)) return undefined;
-  const { b: since, h: host = '', s = 0, t: tags = [], m: meta = {}, w: weight = 1, l: age } = fields;
+  const { b: since, h: host = '', s = 0, t: tags = NO_TAGS, m: meta = NO_META, w: weight = 1, l: age } = fields;
   const status = isIntegerWithin(s, 0, STATUSES.length - 1) ? STATUSES[s] : undefined;
   if (!status || !isIntegerWithin(since, 0, Number.MAX_SAFE_INTEGER) || !isIntegerWithin(weight, 1, WEIGHT_MAX))
     return undefined;
   if (!isObject(meta) || !areTexts(tags) || !isHost(host)) return undefined;
-  const life = Number.isSafeInteger(age) ? { life: since - (age as number) } : {};
-  return { name, id, host, port, status, tags: Object.freeze(tags), meta: Object.freeze(meta), weight, since, ...life };
+  const life = Number.isSafeInteger(age) ? since - (age as number) : undefined;
+  return { name, id, host, port, status, tags: Object.freeze(tags), meta: Object.freeze(meta), weight, since, life };
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

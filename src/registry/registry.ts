@@ -1,13 +1,14 @@
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
+import { Abroad } from './abroad.ts';
 import { CallSignals } from './call-signals.ts';
 import { differences } from './changes.ts';
 import type { Check } from './check.ts';
 import { Directory, type RegistryMember } from './directory.ts';
 import { Distances } from './distances.ts';
 import { type Fetch, ServiceFetch } from './fetch/service-fetch.ts';
-import type { InstanceFilter, RegistryHost } from './host.ts';
+import type { InstanceFilter, RegistryHost, ZonedHost } from './host.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
@@ -44,7 +45,8 @@ const SERVICE = {
  * ```
  */
 export class Registry<S extends ServicesOf<S> = Services> {
-  readonly #host: RegistryHost;
+  readonly #host: ZonedHost;
+  readonly #abroad: Abroad;
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
@@ -65,7 +67,8 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** @internal Created by Cluster.registry(). */
   constructor(host: RegistryHost, options: RegistryOptions = {}) {
     const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
-    this.#host = host;
+    this.#abroad = new Abroad(host);
+    this.#host = { ...host, abroad: () => this.#abroad.names };
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
     this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
@@ -255,6 +258,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** @internal For the cluster: a member is new or has changed. */
   onMemberChange(member: RegistryMember): void {
     const { name, status } = member;
+    this.#abroad.onMemberChange(member);
     if (status === STATUS.alive || status === STATUS.suspect) {
       this.#directory.setMember(member);
       this.#guard?.noteLive(name, status === STATUS.suspect);

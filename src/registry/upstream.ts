@@ -5,7 +5,7 @@ import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
 import { CallSignals } from './call-signals.ts';
 import type { Distances } from './distances.ts';
-import type { InstanceFilter, RegistryHost } from './host.ts';
+import type { InstanceFilter, ZonedHost } from './host.ts';
 import type { Instance, Meta } from './types.ts';
 
 /** How long an instance is avoided after a failed call, ms. */
@@ -73,7 +73,7 @@ export class Upstream<M = Meta> {
   readonly #name: string;
   readonly #pick: NonNullable<UpstreamOptions['pick']>;
   readonly #protocol: string;
-  readonly #host: RegistryHost;
+  readonly #host: ZonedHost;
   readonly #distances: Distances;
   readonly #instances: () => readonly Instance<M>[];
   readonly #signals: CallSignals;
@@ -89,7 +89,7 @@ export class Upstream<M = Meta> {
   constructor(
     name: string,
     options: UpstreamOptions,
-    host: RegistryHost,
+    host: ZonedHost,
     distances: Distances,
     instances: () => readonly Instance<M>[],
     signals = new CallSignals(() => true),

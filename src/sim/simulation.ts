@@ -436,8 +436,9 @@ export class Simulation {
   }
 
   #onEvent(node: SimNode, event: GossipEvent): void {
-    node.addEvent(event);
     node.maps?.onEvent(event);
+    if (event.type === 'revised') return;
+    node.addEvent(event);
     node.link?.onEvent(event);
     node.rejoiner.onEvent(event);
     const { nowMs } = this;

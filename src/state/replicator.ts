@@ -1,3 +1,4 @@
+import type { MapRecords } from '../kernels/contract.ts';
 import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
@@ -7,7 +8,8 @@ import type { StateEntry } from './reconcile/port.ts';
 import { ReplicatedMap } from './replicated-map.ts';
 import { isLaterKind, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
-import { type Peer, Replica } from './replication/replica.ts';
+import type { Peer } from './replication/peers.ts';
+import { type PeerChange, Replica } from './replication/replica.ts';
 import { checkLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
 import type { StoreChange, StoreConflict } from './store/store-types.ts';
@@ -41,6 +43,8 @@ export interface ReplicatorOptions {
    * it may jump.
    */
   readonly wallMs: () => number;
+  /** Default: the TypeScript twin. */
+  readonly kernel?: MapRecords;
   /** Seed for all random choices. */
   readonly seed: number;
   /** Called when there is something to do: call poll() and work(). */
@@ -71,7 +75,7 @@ export class Replicator {
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
   #lastId = 0;
-  #peers: readonly Peer[] = [];
+  readonly #peers = new Map<string, Peer>();
   /** Messages about maps that are not open here, and unreadable ones. */
   readonly stats = { unknownMaps: 0, refused: 0 };
 
@@ -125,6 +129,7 @@ export class Replicator {
       generation: wallMs(),
       wallMs: () => this.#clock.wallMs(),
       hashKey: hashKeyOf(name, resolved.secret),
+      kernel: this.#options.kernel,
       limits: checkLimits(options.limits),
       driftMaxMs: resolved.driftMaxMs,
       dormantMax: resolved.dormantMax,
@@ -147,26 +152,49 @@ export class Replicator {
     if (this.#clock.isConfirmed) store.restamper.settle(true);
     const prng = new Prng((seed ^ hash(name)) >>> 0);
     const prefix = concatBytes([Uint8Array.of(nameBytes.length), nameBytes]);
-    replica = new Replica(nowMs, store, this.#clock, resolved, prng, (to, body, isReliable, ticket, isDense) => {
-      const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
-      const parts = isLaterKind(body) ? [Uint8Array.of(0, NOTE.map), prefix, body] : [prefix, body];
-      this.#push({ to, bytes: concatBytes(parts), isReliable, isDense, id });
-    });
+    replica = new Replica(
+      nowMs,
+      store,
+      { clock: this.#clock, peers: this.#peers },
+      resolved,
+      prng,
+      (to, kind, body, isReliable, ticket, isDense) => {
+        const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
+        const parts = [prefix, Uint8Array.of(kind), body];
+        if (isLaterKind(kind)) parts.unshift(Uint8Array.of(0, NOTE.map));
+        this.#push({ to, bytes: concatBytes(parts), isReliable, isDense, id });
+      },
+    );
     const map = new ReplicatedMap(name, store, replica, now, wake, () => this.#maps.delete(name));
     listeners.changed = (change) => map.changed(change);
     listeners.conflicted = (conflict) => map.conflicted(conflict);
     listeners.taken = (entry, isLocal) => map.observer?.(entry, isLocal);
     this.#maps.set(name, { map, replica, prefix });
-    replica.setPeers(nowMs, this.#peers);
+    replica.notePeers(
+      nowMs,
+      Array.from(this.#peers.values(), (peer) => [peer, undefined]),
+    );
     wake();
     return map;
   }
 
-  /** The members have changed. `peers` are all that announced replicated maps, and those that are gone. */
+  /** The other members that have announced maps, and those that are gone. */
+  get peers(): ReadonlyMap<string, Peer> {
+    return this.#peers;
+  }
+
+  /** These peers are new or have changed. */
   setPeers(nowMs: number, peers: readonly Peer[]): void {
-    this.#peers = peers;
-    this.#clock.setPeers(peers.flatMap(({ name, isLive }) => (isLive && name !== this.#options.node ? [name] : [])));
-    for (const { replica } of this.#maps.values()) replica.setPeers(nowMs, peers);
+    const changes: PeerChange[] = [];
+    for (const peer of peers) {
+      const { name } = peer;
+      if (name === this.#options.node) continue;
+      changes.push([peer, this.#peers.get(name)]);
+      if (peer.isAbsent) this.#peers.delete(name);
+      else this.#peers.set(name, peer);
+      this.#clock.notePeer(name, peer.isLive);
+    }
+    for (const { replica } of this.#maps.values()) replica.notePeers(nowMs, changes);
   }
 
   /** A message from a member. */

@@ -17,10 +17,11 @@ export function textOf(bytes: Uint8Array): string {
  */
 const SHORT_BYTES = 48;
 
-function asciiOf(bytes: Uint8Array): string | undefined {
+/** The text of [start, end); undefined when it is not ASCII. */
+export function asciiOf(bytes: Uint8Array, start = 0, end = bytes.length): string | undefined {
   let bits = 0;
-  for (let i = 0; i < bytes.length; i++) bits |= bytes[i] as number;
-  return bits < 128 ? latin1(bytes) : undefined;
+  for (let i = start; i < end; i++) bits |= bytes[i] as number;
+  return bits < 128 ? latin1(bytes, start, end) : undefined;
 }
 
 /** Encodes a text as UTF-8. */

@@ -13,6 +13,7 @@ import type { Keyring } from './keyring.ts';
 import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
 import { lzwCompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
+import type { skipStructs } from './stream-body.ts';
 
 /** LZW-encodes `source` into `out`; returns the length, or -1 when it does not fit. */
 export type CompressFunction = (source: Uint8Array, out: Uint8Array) => number;
@@ -39,6 +40,8 @@ export interface SealOptions {
   readonly compress?: CompressFunction;
   /** Another LZW decoder, for streams. */
   readonly decompress?: DecompressFunction;
+  /** Another way to find the end of a list of members on a stream. */
+  readonly skipStructs?: typeof skipStructs;
 }
 
 const CRC_HEADER_BYTES = 5;

@@ -62,13 +62,27 @@ const STAGE = { value: 0, pushPullHeader: 1, userHeader: 2, node: 3, raw: 4, syn
 /** A delta push-pull and the hello of a link begin with their length. */
 const LENGTH_BYTES = 4;
 
+/** PacketCodec.skipStructs() (kernels/contract.ts). */
+export function skipStructs(source: Uint8Array, count: number, bytesMax: number): number {
+  const reader = new MsgpackReader();
+  let at = 0;
+  let done = 0;
+  for (; done < count && at < source.length && isStruct(source[at] as number); done++) {
+    reader.reset(source, at, Math.min(source.length, at + bytesMax));
+    if (reader.skipSome(1) !== 0) break;
+    at = reader.pos;
+  }
+  return done * 2 ** 32 + at;
+}
+
 /**
  * Walks one message. Call `advance` as bytes arrive, each time with all bytes so far. It looks at every byte
- * about once, however small the chunks are, and allocates nothing.
+ * at most twice, however small the chunks are.
  */
 export class BodyScan {
   readonly #limits: StreamLimits;
   readonly #reader = new MsgpackReader();
+  readonly #skipStructs: typeof skipStructs;
   #stage: number;
   #pos: number;
   /** Where the value that is being skipped starts, and how many of its parts are missing. */
@@ -79,8 +93,9 @@ export class BodyScan {
   #rawLength = 0;
   #valueLimit: number;
 
-  /** `at` is the offset after the type byte. */
-  constructor(type: number, at: number, limits: StreamLimits) {
+  /** `at` is the offset after the type byte. `skip` is that of the codec kernel. */
+  constructor(type: number, at: number, limits: StreamLimits, skip = skipStructs) {
+    this.#skipStructs = skip;
     this.#limits = limits;
     this.#pos = at;
     this.#valueAt = at;
@@ -115,6 +130,8 @@ export class BodyScan {
         if (status <= 0) return status;
         continue;
       }
+      if (this.#stage === STAGE.node && this.#pos === this.#valueAt && !this.#skipWholeNodes(bytes, end))
+        return -REJECT.oversized;
       if (this.#stage === STAGE.node && this.#nodesLeft === 0) {
         this.#stage = STAGE.raw;
         continue;
@@ -127,6 +144,15 @@ export class BodyScan {
       this.#valueAt = this.#pos;
       this.#pending = 1;
     }
+  }
+
+  /** Leaves an incomplete or invalid node state to #skipValue(). Returns false when the list is too long. */
+  #skipWholeNodes(bytes: Uint8Array, end: number): boolean {
+    const skipped = this.#skipStructs(bytes.subarray(this.#pos, end), this.#nodesLeft, this.#valueLimit);
+    this.#nodesLeft -= Math.floor(skipped / 2 ** 32);
+    this.#pos += skipped % 2 ** 32;
+    this.#valueAt = this.#pos;
+    return this.#pos - this.#nodesAt <= this.#limits.statesBytes;
   }
 
   /** Skips the current value. Returns 1 when it is complete, 0 when more bytes are needed, or -REJECT. */

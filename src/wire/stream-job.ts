@@ -5,7 +5,7 @@ import { readCompress } from './decode.ts';
 import { lzwBound, lzwCompress, lzwDecompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
 import { MsgpackReader } from './msgpack.ts';
-import type { CompressFunction, DecompressFunction } from './packet.ts';
+import type { SealOptions } from './packet.ts';
 import { BodyScan, isStreamType, type StreamLimits } from './stream-body.ts';
 
 /**
@@ -45,10 +45,16 @@ export type OpenOutcome =
   | { readonly message: Uint8Array }
   | { readonly code: number; readonly text: string; readonly answered: boolean };
 
-/** The LZW functions that a job uses; by default those of lzw.ts. */
-export interface Coders {
-  readonly compress?: CompressFunction | undefined;
-  readonly decompress?: DecompressFunction | undefined;
+/** The functions that a job uses; by default those of lzw.ts and stream-body.ts. */
+export type Coders = Pick<SealOptions, 'compress' | 'decompress' | 'skipStructs'>;
+
+/** Those of a codec kernel. */
+export function codersOf(codec: Required<Coders>): Coders {
+  return {
+    compress: (source, out) => codec.compress(source, out),
+    decompress: (source, out) => codec.decompress(source, out),
+    skipStructs: (source, count, bytesMax) => codec.skipStructs(source, count, bytesMax),
+  };
 }
 
 /**
@@ -72,11 +78,11 @@ export function openIfSmall(job: OpenJob, coders: Coders): OpenOutcome | undefin
     const inner = unseal(job, job.envelope);
     return 'kind' in inner ? openIfSmall(inner, coders) : inner;
   }
-  if (!job.isCompressed) return job.data.length > LARGE_BYTES ? undefined : completed(job, job.data);
+  if (!job.isCompressed) return job.data.length > LARGE_BYTES ? undefined : completed(job, job.data, coders);
   if (job.data.length > LARGE_LZW_BYTES) return undefined;
   const plain = inflate(job.data, Math.min(LARGE_BYTES, job.limits.decompressedBytes), coders);
   if (plain === -REJECT.oversized && job.limits.decompressedBytes > LARGE_BYTES) return undefined;
-  return inflated(job, plain);
+  return inflated(job, plain, coders);
 }
 
 /** Opens a message, however long it takes. */
@@ -85,8 +91,8 @@ export function open(job: OpenJob, coders: Coders): OpenOutcome {
     const inner = unseal(job, job.envelope);
     return 'kind' in inner ? open(inner, coders) : inner;
   }
-  if (!job.isCompressed) return completed(job, job.data);
-  return inflated(job, inflate(job.data, job.limits.decompressedBytes, coders));
+  if (!job.isCompressed) return completed(job, job.data, coders);
+  return inflated(job, inflate(job.data, job.limits.decompressedBytes, coders), coders);
 }
 
 /** Makes the compress message of `message`. */
@@ -122,23 +128,23 @@ export function unwrap(job: OpenJob, bytes: Uint8Array, start: number, end: numb
   return { code: REJECT.malformed, text: `cannot decompress unknown algorithm ${algorithm}`, answered: true };
 }
 
-function inflated(job: OpenJob, plain: Uint8Array | number): OpenOutcome {
+function inflated(job: OpenJob, plain: Uint8Array | number, coders: Coders): OpenOutcome {
   if (plain === -REJECT.oversized) {
     const text = `decompressed message is larger than limit (${job.limits.decompressedBytes})`;
     return { code: REJECT.oversized, text, answered: true };
   }
   if (typeof plain === 'number') return { code: -plain, text: 'lzw: invalid code', answered: true };
   if (plain.length === 0) return { code: REJECT.empty, text: 'decompressed message is empty', answered: true };
-  return completed(job, plain);
+  return completed(job, plain, coders);
 }
 
 /** Checks a message that is complete, because an outer layer said how long it is. */
-function completed({ acceptor, isCompressed, limits }: OpenJob, bytes: Uint8Array): OpenOutcome {
+function completed({ acceptor, isCompressed, limits }: OpenJob, bytes: Uint8Array, coders: Coders): OpenOutcome {
   const type = bytes[0] as number;
   // A delta push-pull is never compressed, because its rows are packed already. 69 KB of LZW could hold five
   // million rows.
   if (!isStreamType(type, acceptor) || (isCompressed && type === MESSAGE.sync)) return unknownType(type);
-  const end = new BodyScan(type, 1, limits).advance(bytes, bytes.length);
+  const end = new BodyScan(type, 1, limits, coders.skipStructs).advance(bytes, bytes.length);
   if (end <= 0) return { code: end === 0 ? REJECT.truncated : -end, text: BODY_TEXT, answered: false };
   // Whatever follows the message must not stay in memory with it.
   return { message: 2 * end < bytes.length ? bytes.slice(0, end) : bytes.subarray(0, end) };

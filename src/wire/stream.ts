@@ -288,7 +288,7 @@ export class StreamReader {
     }
     if (type !== MESSAGE.compress && !isStreamType(type, this.#acceptor)) return this.#unknown(type);
     this.#phase = type === MESSAGE.compress ? PHASE.compressed : PHASE.body;
-    this.#scan = new BodyScan(type, this.#at + 1, this.#limits);
+    this.#scan = new BodyScan(type, this.#at + 1, this.#limits, this.#seal.options.skipStructs);
     return undefined;
   }
 

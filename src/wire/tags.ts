@@ -1,4 +1,4 @@
-import { bytesOf, textOf } from '../util/bytes.ts';
+import { asciiOf, bytesOf, textOf } from '../util/bytes.ts';
 import { MsgpackReader, MsgpackWriter, STRUCT } from './msgpack.ts';
 
 /** Pairs of texts that describe a member, such as `{ role: 'web' }`. */
@@ -25,17 +25,19 @@ export function decodeTags(meta: Uint8Array): Tags {
   if (meta.length === 0) return NO_ROLE;
   if (meta[0] !== TAGS) return Object.freeze({ role: textOf(meta) });
   const pairs: [string, string][] = [];
-  visitTags(meta, (name, value) => pairs.push([textOf(name), textOf(value)]));
+  visitTags(meta, (name, value) => pairs.push([name, value]));
   return Object.freeze(Object.fromEntries(pairs));
 }
 
-/** Calls `visit` with views of each tag's name and value, if the metadata is in the form of tags. */
-export function visitTags(meta: Uint8Array, visit: (name: Uint8Array, value: Uint8Array) => void): void {
+/** Calls `visit` with each tag's name and value, if the metadata is in the form of tags. */
+export function visitTags(meta: Uint8Array, visit: (name: string, value: string) => void): void {
   const reader = new MsgpackReader(meta, 1);
   if (meta[0] !== TAGS || !reader.openStruct() || reader.structKind !== STRUCT.map) return;
+  // A view of a short array moves it out of V8's heap, which costs more than all the rest.
+  const text = (): string => asciiOf(meta, reader.start, reader.start + reader.length) ?? textOf(reader.content());
   for (let i = 0; i < reader.entries && reader.readText(); i++) {
-    const name = reader.content();
+    const name = text();
     if (!reader.readText()) return;
-    visit(name, reader.content());
+    visit(name, text());
   }
 }

@@ -1,12 +1,9 @@
-import { bytesEqual, bytesOf, textOf } from '../util/bytes.ts';
 import { type Tags, visitTags } from './tags.ts';
 
 /** The tag with the name of a member's zone. */
 export const ZONE_TAG = 'zone';
 /** The tag that says when the member's process started, in s since 1970. */
 export const STARTED_TAG = 'started';
-const ZONE_BYTES = bytesOf(ZONE_TAG);
-const STARTED_BYTES = bytesOf(STARTED_TAG);
 const ZONE_NAME = /^[\p{L}\p{N}][\p{L}\p{N}._-]{0,63}$/u;
 const LETTER_Z = 0x7a;
 const SECONDS = /^\d{1,12}$/;
@@ -36,8 +33,8 @@ export function zoneOf(meta: Uint8Array): ZoneTags | undefined {
   let name: string | undefined;
   let started: string | undefined;
   visitTags(meta, (tag, value) => {
-    if (bytesEqual(tag, ZONE_BYTES)) name = textOf(value);
-    else if (bytesEqual(tag, STARTED_BYTES)) started = textOf(value);
+    if (tag === ZONE_TAG) name = value;
+    else if (tag === STARTED_TAG) started = value;
   });
   if (name === undefined || !isZoneName(name) || started === undefined || !SECONDS.test(started)) return undefined;
   return { name, startedS: Number(started) };

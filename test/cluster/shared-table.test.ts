@@ -4,9 +4,10 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { expandChanges } from '../../src/cluster/link/change-log.ts';
-import { RowCache } from '../../src/cluster/members/member-row.ts';
-import { RowLog, type SharedArenas } from '../../src/cluster/members/row-log.ts';
+import { RowCache } from '../../src/cluster/members/row-cache.ts';
+import type { SharedArenas } from '../../src/cluster/members/shared-arenas.ts';
 import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
+import { nextCopy, RowCopier } from '../../src/kernels/js/row-copier.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
@@ -173,8 +174,28 @@ it('events and reads of the table share one object per member, and a change repl
 it('finding a member after a change copies one row, however many there are', async () => {
   const { host, join } = await sharedHost('js');
   join(0, 400);
-  const append = vi.spyOn(RowLog.prototype, 'append');
+  const changed = vi.spyOn(RowCopier.prototype, 'changed');
   expect(new SharedTableReader(host.arenas()).find('member-399')?.address.port).toBe(7946);
-  expect(append).toHaveBeenCalledTimes(1);
-  append.mockRestore();
+  expect(changed.mock.calls.map(([slots]) => slots.length)).toEqual([1]);
+  changed.mockRestore();
+});
+
+it('rows that stay do not keep the batches that they came in', async () => {
+  const { host, join } = await sharedHost('js');
+  const cache = new RowCache();
+  const reader = new SharedTableReader(host.arenas(), cache);
+  // Each batch leaves one more member behind.
+  for (let first = 0; first < 200; first++) {
+    join(first, 200, first + 1);
+    reader.replace(host.arenas());
+    reader.read();
+  }
+  const rows = cache.rows.slice(1, 201);
+  const heldBytes = [...new Set(rows.map(({ words }) => words))].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const ownBytes = rows.reduce((sum, { at, words }) => sum + 4 * (nextCopy(words, at) - at), 0);
+  expect(heldBytes).toBeLessThan(5 * ownBytes);
+  expect(rows.map(({ name, incarnation }) => `${name} ${incarnation}`)).toEqual(
+    rows.map((_, i) => `member-${i} ${i + 1}`),
+  );
+  expect(reader.find('member-7')).toBe(rows[7]);
 });

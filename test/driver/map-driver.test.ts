@@ -1,50 +1,95 @@
 import { expect, it } from 'vitest';
 import { MapDriver } from '../../src/driver/map-driver.ts';
+import { STATUS } from '../../src/wire/constants.ts';
+import { encodeTags } from '../../src/wire/tags.ts';
+import { zoneTags } from '../../src/wire/zone.ts';
 import { TestClock } from '../agent/view/stubs.ts';
 
-/** A node with a map, whose list of this many members is new at each read. Returns a counter of the reads. */
-function nodeWithMap(count: number): { driver: MapDriver; clock: TestClock; reads: () => number } {
-  let reads = 0;
+/** The node n0 with an open map, among members that all have maps. */
+async function nodeWithMap(count, options) {
   const clock = new TestClock();
-  const member = { name: 'b', status: 0, replicates: false, unpacks: false, meta: new Uint8Array(0) };
-  const members = () => {
-    reads++;
-    return new Array(count).fill(member);
+  const table = new Map();
+  const seen = { rowsRead: 0, sentTo: [] };
+  const driver = new MapDriver({
+    node: 'n0',
+    seed: 1,
+    clock,
+    members: () => {
+      seen.rowsRead += table.size;
+      return [...table.values()];
+    },
+    member: (name) => {
+      seen.rowsRead++;
+      return table.get(name);
+    },
+    announce: (done) => done(),
+    send: ({ to }) => seen.sentTo.push(to),
+  });
+  const change = (name, { zone, ...fields } = {}) => {
+    const meta = zone ? encodeTags(zoneTags(zone, 1)) : new Uint8Array(0);
+    table.set(name, { name, status: STATUS.alive, replicates: true, unpacks: true, meta, ...fields });
+    driver.onMemberChange(name);
+    return clock.pass(1);
   };
-  const driver = new MapDriver({ node: 'a', seed: 1, clock, members, announce: () => {}, send: () => {} });
-  driver.open('work');
-  return { driver, clock, reads: () => reads };
+  for (let i = 0; i < count; i++) void change(`n${i}`);
+  const map = driver.open('work', { antiEntropyIntervalMs: 0, ...options });
+  await clock.pass(1);
+  return { change, clock, driver, map, seen, table };
 }
 
-async function changeEachMs(driver: MapDriver, clock: TestClock, ms: number): Promise<void> {
-  for (let i = 0; i < ms; i++) {
-    driver.onMembersChanged();
-    await clock.pass(1);
+it('a change of one member reads one row, however many there are', async () => {
+  const { change, map, seen } = await nodeWithMap(900);
+  expect(map.peers).toHaveLength(899);
+  seen.rowsRead = 0;
+  await change('late', { replicates: false });
+  expect(map.peers).toHaveLength(899);
+  await change('late');
+  expect(map.peers).toContain('late');
+  await change('n5', { status: STATUS.dead });
+  expect(map.peers).not.toContain('n5');
+  expect(seen.rowsRead).toBe(3);
+});
+
+it('members that open the map late get their share of rumors at once', async () => {
+  const { change, clock, map, seen } = await nodeWithMap(300);
+  map.set('first', '1');
+  await clock.pass(2000);
+  for (let i = 0; i < 300; i++) await change(`late${i}`);
+  await clock.pass(2000);
+  seen.sentTo.length = 0;
+  for (let i = 0; i < 5; i++) {
+    map.set('next', String(i));
+    await clock.pass(1000);
   }
-}
-
-it('maps read a short list of members after each change', async () => {
-  const { driver, clock, reads } = nodeWithMap(50);
-  await changeEachMs(driver, clock, 100);
-  expect(reads()).toBeGreaterThan(100);
+  const late = seen.sentTo.filter((name) => name.startsWith('late'));
+  expect(late.length / seen.sentTo.length).toBeGreaterThan(0.3);
 });
 
-it('maps pause after reading a long list of members, and then read the changes that came meanwhile', async () => {
-  const { driver, clock, reads } = nodeWithMap(900);
-  await changeEachMs(driver, clock, 800);
-  expect(reads()).toBe(1);
-  await clock.pass(200);
-  expect(reads()).toBe(2);
+it('a local map follows the zone of this node', async () => {
+  const { change, map } = await nodeWithMap(1, { isLocal: true });
+  await change('near', { zone: 'rome' });
+  await change('far', { zone: 'oslo' });
+  expect(map.peers.toSorted()).toEqual(['far', 'near']);
+  await change('n0', { zone: 'rome' });
+  expect(map.peers).toEqual(['near']);
+  await change('n0', { zone: 'oslo' });
+  expect(map.peers).toEqual(['far']);
 });
 
-it('the pause stays short however long the list is', async () => {
-  const { clock, reads } = nodeWithMap(60_000);
-  await clock.pass(3100);
-  expect(reads()).toBe(2);
+it('members that the table has forgotten are forgotten here too, without an event', async () => {
+  const { change, seen, table } = await nodeWithMap(2);
+  for (let i = 0; i < 200; i++) {
+    await change(`pod${i}`, { status: STATUS.dead });
+    table.delete(`pod${i}`);
+  }
+  await change('n1');
+  seen.rowsRead = 0;
+  await change('n1');
+  expect(seen.rowsRead).toBe(1);
 });
 
-it('stopped maps leave no timer of a pause', async () => {
-  const { driver, clock } = nodeWithMap(100);
+it('stopped maps leave no timer', async () => {
+  const { driver, clock } = await nodeWithMap(100);
   driver.stop();
   await clock.pass(1);
   expect(clock.timers).toBe(0);

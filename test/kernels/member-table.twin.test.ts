@@ -188,10 +188,14 @@ function draw(log: Log, lead: Rig): { readonly title: string; run(rig: Rig): unk
     const [length, at] = [log.one([0, 300, 4000]), prng.below(20)];
     const [first, count] = [log.one([0, 0, prng.below(20)]), log.one([40, prng.below(20)])];
     return {
-      title: `encodeState ${length} ${at} ${first} ${count}`,
+      title: `encodeState and copyRows ${length} ${at} ${first} ${count}`,
       run: (rig) => {
         const out = new Uint8Array(length);
-        return [rig.table.encodeState(out, at, first, count), Buffer.from(out).toString('base64')];
+        const words = new Int32Array(length / 4).fill(-1);
+        const slots = Int32Array.of(first, 0, count).filter((slot) => slot < rig.table.capacity);
+        const end = rig.table.copyRows(3, slots, words, at);
+        const copies = [end, ...words.subarray(0, Math.max(0, end))];
+        return [rig.table.encodeState(out, at, first, count), Buffer.from(out).toString('base64'), copies.join()];
       },
     };
   }

@@ -40,6 +40,21 @@ function pair(shape: PacketCodecOptions): [PacketCodec, PacketCodec] {
 }
 
 describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native, seed ${SEED}`, () => {
+  it('both skip the same structs, whole or damaged', () => {
+    const random = new DatagramGenerator(SEED);
+    const [twin, native] = pair(SHAPES[0]);
+    const counts = new Set();
+    for (let i = 0; i < 5000; i++) {
+      // Without its type byte, a plain message is a struct.
+      const source = Buffer.concat(Array.from({ length: 6 }, () => random.datagram().subarray(1, 400)));
+      const args = [source.subarray(0, source.length - random.below(20)), random.below(8), 20 + random.below(400)];
+      const skipped = twin.skipStructs(...args);
+      expect(native.skipStructs(...args)).toBe(skipped);
+      counts.add(Math.floor(skipped / 2 ** 32));
+    }
+    expect([...counts]).toEqual(expect.arrayContaining([0, 1, 2]));
+  });
+
   it('both packet codecs leave the same bytes after the same datagrams', () => {
     const random = new DatagramGenerator(SEED);
     const codecs = SHAPES.map(pair);

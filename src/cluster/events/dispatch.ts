@@ -6,14 +6,7 @@ import { Subscriptions, treeEventOf } from '../features/topics.ts';
 import { zoneEventOf } from '../features/zones.ts';
 import { toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
-import {
-  type ClusterEventMap,
-  type ClusterEventName,
-  type LayerEvent,
-  messageOf,
-  progressOf,
-  publishProbe,
-} from './events.ts';
+import { type ClusterEventMap, type LayerEvent, messageOf, progressOf, publishProbe } from './events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 
@@ -23,6 +16,7 @@ const SAME_ABSENCE_MS = 2000;
 /** The parts of a Cluster that get events before its program does. */
 export interface Receivers {
   member(member: MemberInfo): void;
+  revised(name: string): void;
   zone(zone: string, isLost: boolean): void;
   maps(from: string, data: Uint8Array): void;
   leaves(data: Uint8Array): void;
@@ -64,6 +58,9 @@ export class Dispatch {
       case 'layer':
         this.#deliverOfLayer(event);
         return;
+      case 'revised':
+        this.#receivers.revised(event.member.name);
+        return;
       case 'probe':
         publishProbe(name, event.member.name, event.rttMs);
         return;
@@ -83,10 +80,13 @@ export class Dispatch {
       default: {
         this.#receivers.member(event.member);
         // A process with many nodes sees each join once per node, so no object is made when nobody listens.
-        if (!this.#isWatched(event.type)) return;
+        const isRecorded = this.#logger !== silentLogger || this.streams.areRead;
+        if (!isRecorded && cluster.listenerCount(event.type) === 0) return;
         const member = toMember(event.member, name);
-        logMember(this.#logger, name, event.type, member);
-        this.streams.publish(name, { type: event.type, member });
+        if (isRecorded) {
+          logMember(this.#logger, name, event.type, member);
+          this.streams.publish(name, { type: event.type, member });
+        }
         cluster.emit(event.type, member);
       }
     }
@@ -128,9 +128,5 @@ export class Dispatch {
     this.#rejoinedMs = this.#now();
     this.#logger.warn({ cluster: cluster.name }, 'this node was declared dead, and is a member again');
     cluster.emit('rejoined');
-  }
-
-  #isWatched(type: ClusterEventName): boolean {
-    return this.#cluster.listenerCount(type) > 0 || this.streams.areRead || this.#logger !== silentLogger;
   }
 }

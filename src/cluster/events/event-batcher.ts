@@ -47,16 +47,14 @@ export class EventBatcher<T> {
   #turn(): void {
     this.#scheduled = true;
     const endMs = this.#now() + SLICE_MS;
-    let left = SLICE_EVENTS;
     try {
-      for (let batch = this.#first(); batch !== undefined && left > 0; batch = this.#first()) {
-        left--;
-        this.#deliver(batch.events[this.#at++] as T);
-        if (this.#now() >= endMs) left = 0;
+      for (let left = SLICE_EVENTS; left > 0 && this.#hasNext(); left--) {
+        this.#deliver((this.#batches[0] as Batch<T>).events[this.#at++] as T);
+        if (this.#now() >= endMs) break;
       }
     } finally {
       // Continue even when a listener has thrown, because the others still need their events.
-      if (this.#first() !== undefined) setImmediate(() => this.#turn());
+      if (this.#hasNext()) setImmediate(() => this.#turn());
       else {
         this.#scheduled = false;
         for (const resolve of this.#waiting.splice(0)) resolve();
@@ -64,14 +62,13 @@ export class EventBatcher<T> {
     }
   }
 
-  /** The first batch with an undelivered event, which is at #at. */
-  #first(): Batch<T> | undefined {
-    for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
-      if (this.#at < batch.events.length) return batch;
-      this.#batches.shift();
+  /** Removes delivered batches. The next event is then at #at in the first one. */
+  #hasNext(): boolean {
+    const batches = this.#batches;
+    while (batches.length > 0 && this.#at >= (batches[0] as Batch<T>).events.length) {
       this.#at = 0;
-      batch.taken();
+      batches.shift()?.taken();
     }
-    return undefined;
+    return batches.length > 0;
   }
 }

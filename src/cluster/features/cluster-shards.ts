@@ -79,8 +79,8 @@ export class ClusterShards {
     return this.#groups ? this.#groups.handler(service) : absentHandler(service, this.#life);
   }
 
-  onMemberChange(name: string): void {
-    this.#groups?.onMemberChange(name);
+  onMemberChange(member: { readonly name: string }): void {
+    this.#groups?.onMemberChange(member.name);
   }
 
   /** Drains everything that this member hosts. undefined when that is nothing. */

@@ -1,4 +1,5 @@
 import { MapDriver } from '../../driver/map-driver.ts';
+import { chooseBackend } from '../../kernels/backend.ts';
 import type { MapMail } from '../../layers/maps.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { WarningCode } from '../../util/errors.ts';
@@ -21,9 +22,12 @@ export function driveMaps(node: string, clock: Clock, link: () => HostLink, warn
   return new MapDriver({
     node,
     seed: Math.floor(Math.random() * 2 ** 32),
+    // A bundle may have the addon only beside the worker file.
+    kernel: chooseBackend(link().hello.backend.name === 'js' ? 'js' : 'auto').mapRecords,
     clock,
     members: () => link().members(),
-    announce: () => void link().call('replicate').catch(ignore),
+    member: (name) => link().member(name),
+    announce: (done) => void link().call('replicate').then(done, ignore),
     send: ({ to, bytes: data, isReliable, isDense }, sent = ignore) => {
       link()
         .call('layer', 'maps', 'send', { to, data, isReliable, isDense } satisfies MapMail)

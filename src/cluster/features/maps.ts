@@ -72,9 +72,8 @@ export class ClusterMaps {
     this.#driver.receive(from, bytes);
   }
 
-  /** Call this when members may have changed. */
-  onMembersChanged(): void {
-    this.#driver.onMembersChanged();
+  onMemberChange(name: string): void {
+    this.#driver.onMemberChange(name);
   }
 
   /**

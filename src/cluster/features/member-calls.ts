@@ -57,8 +57,8 @@ export class MemberCalls {
     for (const events of held) this.receive(events);
   }
 
-  onMemberChange({ name, status }: MemberInfo): void {
-    if (status > STATUS.suspect) this.#calls?.onGone(name, status === STATUS.left);
+  onMemberChange(member: MemberInfo): void {
+    if (this.#calls && member.status > STATUS.suspect) this.#calls.onGone(member.name, member.status === STATUS.left);
   }
 
   /** False when a link to this name is not worth a try. */

@@ -1,3 +1,4 @@
+import type { ZoneLine } from '../../layers/zones/index.ts';
 import type { RegistryHost } from '../../registry/host.ts';
 import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
 import { Registry, type RegistryOptions } from '../../registry/registry.ts';
@@ -11,7 +12,6 @@ import type { ClusterMap } from './map.ts';
 import { distancesTo, pairsOf } from './nearest.ts';
 import type { ClusterNode } from './node.ts';
 import type { Questions } from './questions.ts';
-import { remoteReader, type ZoneInfo } from './zones.ts';
 
 /** Name of the map that contains the registry's data. */
 export const SERVICES_MAP = 'hearsay.services';
@@ -33,7 +33,6 @@ const OPTIONS: MapOptions = {
 interface RegistryNode extends ClusterNode {
   map(name: string, options: MapOptions): ClusterMap;
   ping(member: string): Promise<number>;
-  zones(): Promise<ZoneInfo[]>;
 }
 
 /** Makes the registry of a cluster. Warns once when failures will be detected late. */
@@ -57,7 +56,6 @@ export function openRegistry(
     map: cluster.map(SERVICES_MAP, OPTIONS),
     members: () => link.members(),
     distances: async () => pairsOf(await distancesTo(link.members(), cluster)),
-    abroad: remoteReader(link, cluster.name),
     zoneOf: (meta) => zoneOf(meta)?.name,
     ping: (member) => cluster.ping(member),
     explain: (member, key) => clock.during(questions.explain(member, key)),
@@ -65,7 +63,7 @@ export function openRegistry(
   };
   const registry = new Registry(host, options);
   questions.explainer = (key) => registry.explainOwn(key);
-  if (host.abroad().size > 0) void noteLostZones(cluster, registry);
+  if (zoneOf(cluster.self.meta)) void noteLostZones(cluster, registry);
   if (profile !== 'fast' && !tuning.ringIntervalMs) {
     tell(
       'HEARSAY_SLOW_REGISTRY',
@@ -79,6 +77,6 @@ export function openRegistry(
 /** Tells a new registry of the zones that are lost already. */
 async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
   // A cluster that has stopped meanwhile does not answer.
-  const zones = await cluster.zones().catch(() => []);
-  for (const { name, isReachable } of zones) if (!isReachable) registry.onZoneChange(name, true);
+  const lines = (await cluster.callLayer('zones', 'lines').catch(() => [])) as readonly ZoneLine[];
+  for (const { zone, isReachable } of lines) if (!isReachable) registry.onZoneChange(zone, true);
 }

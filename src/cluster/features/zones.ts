@@ -1,15 +1,12 @@
 import type { ZoneLine } from '../../layers/zones/index.ts';
-import type { MemberInfo } from '../../protocol/base/types.ts';
 import { textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS } from '../../util/options.ts';
-import { STATUS } from '../../wire/constants.ts';
 import type { Tags } from '../../wire/tags.ts';
 import { isZoneName, STARTED_TAG, ZONE_TAG, zoneOf } from '../../wire/zone.ts';
 import { dataArgument, optionsArgument } from '../input/arguments.ts';
 import { isRecord } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
-import type { HostLink } from '../link/link.ts';
 import type { Member } from '../members/member.ts';
 
 /** A zone as this node sees it. */
@@ -115,28 +112,6 @@ export async function zonesOf(members: readonly Member[], askLayer: () => Promis
       traffic: line?.report && { sent, received, sentPerSecond, receivedPerSecond },
     };
   });
-}
-
-/**
- * Returns a function that gives the names of the living members in other zones. It reads the members again
- * only after a change.
- */
-export function remoteReader(link: Pick<HostLink, 'members'>, self: string): () => ReadonlySet<string> {
-  let members: readonly MemberInfo[] = [];
-  let abroad: ReadonlySet<string> = new Set();
-  return () => {
-    const present = link.members();
-    if (present === members) return abroad;
-    members = present;
-    const own = members.find(({ name }) => name === self);
-    const zone = own && zoneOf(own.meta)?.name;
-    const isRemote = ({ status, meta }: MemberInfo): boolean => {
-      const its = status <= STATUS.suspect ? zoneOf(meta)?.name : undefined;
-      return its !== undefined && its !== zone;
-    };
-    abroad = new Set(zone === undefined ? [] : members.filter(isRemote).map(({ name }) => name));
-    return abroad;
-  };
 }
 
 /** Reads an event of the layer `zones`. */

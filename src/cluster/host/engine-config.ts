@@ -1,5 +1,4 @@
 import { getRandomValues } from 'node:crypto';
-import { performance } from 'node:perf_hooks';
 import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
 import { layersOf } from '../../layers/index.ts';
 import { type EngineConfig, type EngineOptions, PROFILES, type Stopwatch } from '../../protocol/base/config.ts';
@@ -30,10 +29,27 @@ const STOPWATCH: Stopwatch = {
   },
 };
 
-/**
- * The settings of the engine: the profile, changed by the tuning, and what the host has found out (its
- * address).
- */
+/** What the options of a program say about the engine: the changes to its profile. */
+export function engineOptions(settings: HostSettings, address: Address): EngineOptions {
+  return {
+    ...settings.tuning,
+    name: settings.name,
+    address,
+    meta: settings.meta,
+    rngSeed: settings.rngSeed,
+    protocolVersion: settings.protocolVersion,
+    delegateProtocolMin: settings.delegateVersions.min,
+    delegateProtocolMax: settings.delegateVersions.max,
+    delegateProtocolVersion: settings.delegateVersions.current,
+    label: settings.label,
+    verifyIncoming: settings.verifyIncoming,
+    verifyOutgoing: settings.verifyOutgoing,
+    allowedCidrs: settings.allowedCidrs,
+    probeEvents: settings.probeEvents,
+  };
+}
+
+/** The settings of the engine, with what only its host has: its address, secrets, clocks and layers. */
 export function engineConfig(
   settings: HostSettings,
   hooks: HostHooks,
@@ -42,25 +58,12 @@ export function engineConfig(
   layers: readonly LayerSetup[] = [],
   queue?: ProgramQueue,
 ): EngineConfig {
-  const options: EngineOptions = {
-    ...settings.tuning,
-    name: settings.name,
-    address,
-    meta: settings.meta,
+  return PROFILES[settings.profile]({
+    ...engineOptions(settings, address),
     startedMs: Date.now(),
-    rngSeed: settings.rngSeed,
     syncKey: getRandomValues(new Uint32Array(4)),
-    protocolVersion: settings.protocolVersion,
-    delegateProtocolMin: settings.delegateVersions.min,
-    delegateProtocolMax: settings.delegateVersions.max,
-    delegateProtocolVersion: settings.delegateVersions.current,
-    label: settings.label,
     keyring,
     nonces: systemNonces(wallUs),
-    verifyIncoming: settings.verifyIncoming,
-    verifyOutgoing: settings.verifyOutgoing,
-    allowedCidrs: settings.allowedCidrs,
-    probeEvents: settings.probeEvents,
     layers: [
       ...layersOf({ ...settings, keyring }, settings.zone !== '', getRandomValues(new Uint8Array(32)), queue),
       ...layers,
@@ -70,6 +73,5 @@ export function engineConfig(
     mergeFilter: hooks.mergeFilter,
     localState: hooks.localState,
     mergeRemoteState: hooks.mergeRemoteState,
-  };
-  return PROFILES[settings.profile](options);
+  });
 }

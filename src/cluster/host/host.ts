@@ -9,7 +9,7 @@ import { HEADER } from '../../kernels/layout.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
 import { workerFileProblem } from '../../pool/worker-file.ts';
 import { validateConfig } from '../../protocol/base/config.ts';
-import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import type { Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
@@ -20,13 +20,13 @@ import { Keyring } from '../../wire/keyring.ts';
 import { REFUSED, SerfPool } from '../features/serf-pool.ts';
 import { loadLayers } from '../input/layer-modules.ts';
 import { stopped } from '../link/abort.ts';
-import { ChangeLog, type HostEvent } from '../link/change-log.ts';
+import { ChangeLog, type HostEvent, type Wanted } from '../link/change-log.ts';
 import { EventOutbox } from '../link/event-outbox.ts';
 import type { HostCommandName, HostCommands, HostHello, HostSink } from '../link/link.ts';
 import { StallWatch } from '../link/stall-watch.ts';
 import { type ClusterStats, statsOfEngine } from '../link/stats.ts';
 import { systemClock } from '../link/system-clock.ts';
-import { arenasOf, type SharedArenas } from '../members/row-log.ts';
+import { arenasOf, type SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { acquireKernels } from './acquire-kernels.ts';
@@ -132,7 +132,7 @@ export class ClusterHost {
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;
-      this.#changes?.attach(kernels);
+      this.#changes?.attach(kernels.table);
       this.#jobs.start(backend.name, this.#settings.workerFile);
       this.#engine = new GossipEngine({ ...config, memberLog: this.#changes }, kernels);
       this.#members = SharedTableReader.of(kernels);
@@ -283,24 +283,28 @@ export class ClusterHost {
   }
 
   #onEvent(event: GossipEvent): void {
-    if (event.type === 'logged') this.#onLogged(this.#changes as ChangeLog);
+    if (event.type === 'logged') this.#onLogged(this.#changes as ChangeLog, event.count);
     else if (!this.#pool?.takes(event)) this.#onObject(event);
   }
 
-  /** The member is decoded only when somebody on this thread needs it. */
-  #onLogged(changes: ChangeLog): void {
-    const type = changes.next();
-    const isNeeded =
-      type === 'join'
-        ? this.#pool !== undefined || this.#rejoiner?.hasFailed || this.#operatorWarnings.needsJoin(changes.isLoopback)
-        : type === 'dead' || type === 'leave';
-    if (isNeeded) {
-      const event = { type, member: changes.member() };
-      this.#pool?.takes(event);
-      this.#rejoiner?.onEvent(event);
-      this.#operatorWarnings.isNews(event);
+  #onLogged(changes: ChangeLog, count: number): void {
+    const type = changes.nextType;
+    for (let left = count; left > 0; ) {
+      left -= changes.next(left, this.#wanted(type));
+      if (changes.found) {
+        const event = { type, member: changes.found };
+        this.#pool?.takes(event);
+        this.#rejoiner?.onEvent(event);
+        this.#operatorWarnings.isNews(event);
+      }
+      if (changes.isRunFull) this.#endRun();
     }
-    if (changes.isRunFull) this.#endRun();
+  }
+
+  #wanted(type: RowEventName): Wanted {
+    if (type !== 'join') return type === 'dead' || type === 'leave' ? 'all' : 'none';
+    if (this.#pool !== undefined || this.#rejoiner?.hasFailed || this.#operatorWarnings.needsJoin(true)) return 'all';
+    return this.#operatorWarnings.needsJoin(false) ? 'remote' : 'none';
   }
 
   #endRun(): void {

@@ -15,9 +15,10 @@ import type {
   ToWorker,
   WireError,
 } from '../link/link.ts';
+import { RECEIPTS_BYTES, Receipts } from '../link/receipts.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../link/stall-watch.ts';
-import { RowCache } from '../members/member-row.ts';
-import type { SharedArenas } from '../members/row-log.ts';
+import { RowCache } from '../members/row-cache.ts';
+import type { SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { HostSettings } from '../options.ts';
 
@@ -32,6 +33,8 @@ export interface WorkerInput {
   readonly requireJoin: boolean;
   /** Shared memory for a StallWatch. */
   readonly stallWatch: SharedArrayBuffer;
+  /** Shared memory for Receipts. */
+  readonly receipts: SharedArrayBuffer;
 }
 
 /** A host in its own thread. */
@@ -40,14 +43,12 @@ export class WorkerLink implements HostLink {
   arenas: SharedArenas;
   readonly #worker: Worker;
   readonly #reader: SharedTableReader;
-  readonly #rows: RowCache;
   readonly #sink: HostSink;
   readonly #pending = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
   #nextId = 1;
   #closing = false;
 
   private constructor(worker: Worker, hello: HostHello, arenas: SharedArenas, sink: HostSink, rows: RowCache) {
-    this.#rows = rows;
     this.#worker = worker;
     this.hello = hello;
     this.arenas = arenas;
@@ -68,16 +69,18 @@ export class WorkerLink implements HostLink {
     const problem = workerFileProblem(settings.workerFile);
     if (problem) return Promise.reject(new HearsayError('ERR_WORKER_FILE_MISSING', problem));
     const stallWatch = new SharedArrayBuffer(STALL_WATCH_BYTES);
+    const receipts = new SharedArrayBuffer(RECEIPTS_BYTES);
     const rows = new RowCache();
     const answers = new Int32Array(stallWatch);
     const worker = new Worker(new URL(settings.workerFile), {
-      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch } satisfies WorkerInput,
+      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts } satisfies WorkerInput,
       name: `hearsay ${settings.name}`.slice(0, 15),
       // Do not use the application's arguments: its --input-type would prevent loading a file, and its
       // loaders are not meant for us.
       execArgv: [],
       env: workerEnv(),
     });
+    const report = reportsTo(sink, worker, new Receipts(receipts), rows);
     return new Promise((resolve, reject) => {
       let link: WorkerLink | undefined;
       const abort = (): void => void terminate(worker).then(() => reject(stopped()));
@@ -98,8 +101,7 @@ export class WorkerLink implements HostLink {
           void worker.terminate();
         } else if (message.kind === 'ask') {
           if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
-        } else if (link) link.#receive(message);
-        else deliverEarly(worker, message, sink, rows);
+        } else if (!link || !link.#receive(message)) report(message);
       });
       worker.on('error', (cause) => {
         fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread failed: ${cause.message}`, { cause }));
@@ -138,7 +140,8 @@ export class WorkerLink implements HostLink {
     this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
   }
 
-  #receive(message: FromWorker): void {
+  /** Returns false for a report. */
+  #receive(message: FromWorker): boolean {
     switch (message.kind) {
       case 'answer':
         this.#removeWaiter(message.id)?.resolve(message.value);
@@ -152,8 +155,9 @@ export class WorkerLink implements HostLink {
         this.#sink.arenas(message.arenas);
         break;
       default:
-        deliverEarly(this.#worker, message, this.#sink, this.#rows);
+        return false;
     }
+    return true;
   }
 
   #removeWaiter(id: number): { resolve: (value: unknown) => void; reject: (error: Error) => void } | undefined {
@@ -198,12 +202,18 @@ function workerEnv(): NodeJS.ProcessEnv {
   return { ...process.env, NODE_OPTIONS: options.replace(/(^|\s)--input-type[=\s]\S+/g, '') };
 }
 
-/** Handles messages that may arrive before the link exists (events of the first join). */
-function deliverEarly(worker: Worker, message: FromWorker, sink: HostSink, rows: RowCache): void {
-  if (message.kind === 'events')
-    sink.events(expand(message.events, rows), () => worker.postMessage({ kind: 'taken' } satisfies ToWorker));
-  else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
-  else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
+/** Returns the handler of reports. They may arrive before the link exists (events of the first join). */
+function reportsTo(sink: HostSink, worker: Worker, receipts: Receipts, rows: RowCache): (message: FromWorker) => void {
+  const give = (): void => receipts.give();
+  const giveAndWake = (): void => {
+    receipts.give();
+    worker.postMessage({ kind: 'taken' } satisfies ToWorker);
+  };
+  return (message) => {
+    if (message.kind === 'events') sink.events(expand(message.events, rows), message.isAwaited ? giveAndWake : give);
+    else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
+    else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
+  };
 }
 
 function expand(received: readonly HostEvent[], rows: RowCache): GossipEvent[] {

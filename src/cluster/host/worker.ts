@@ -2,6 +2,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../link/link.ts';
 import { Poster } from '../link/poster.ts';
+import { Receipts } from '../link/receipts.ts';
 import type { StallWatch } from '../link/stall-watch.ts';
 import { ClusterHost } from './host.ts';
 import type { WorkerInput } from './worker-link.ts';
@@ -10,18 +11,17 @@ import type { WorkerInput } from './worker-link.ts';
 export function runEngineThread(): void {
   const port = parentPort;
   if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
-  const { settings, requireJoin, stallWatch } = workerData as WorkerInput;
+  const { settings, requireJoin, stallWatch, receipts: taken } = workerData as WorkerInput;
   const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
   const post = (message: FromWorker): void => poster.post(message);
 
   let watch: StallWatch | undefined;
-  /** Callbacks for messages with events that are not delivered yet. Messages stay in order. */
-  const untaken: (() => void)[] = [];
+  const receipts = new Receipts(taken);
 
   const host = new ClusterHost(settings, {}, true, {
-    events: (events, taken) => {
-      untaken.push(taken);
-      post({ kind: 'events', events });
+    events: (events, done) => {
+      post({ kind: 'events', events, isAwaited: receipts.expect(events, done) });
+      receipts.collect();
     },
     peerLinks: (events) => post({ kind: 'peerLinks', events }),
     log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
@@ -30,10 +30,8 @@ export function runEngineThread(): void {
   });
 
   port.on('message', (message: ToWorker) => {
-    if (message.kind === 'taken') {
-      untaken.shift()?.();
-      return;
-    }
+    receipts.collect();
+    if (message.kind === 'taken') return;
     if (message.kind === 'peerLinks') {
       host.drivePeerLinks(message.commands);
       return;

@@ -17,11 +17,10 @@ import { unknownKeys } from '../../util/misspelling.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { converted } from '../../util/options.ts';
 import { META_BYTES_MAX, NAME_BYTES_MAX } from '../../wire/constants.ts';
-import { Keyring } from '../../wire/keyring.ts';
 import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
-import { engineConfig } from '../host/engine-config.ts';
+import { engineOptions } from '../host/engine-config.ts';
 import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from '../options.ts';
 import {
   dataProblem,
@@ -395,7 +394,7 @@ class OptionReader {
     };
     const address = { ip: Uint8Array.of(127, 0, 0, 1), port: DEFAULT_PORT };
     try {
-      validateConfig(engineConfig(sound, {}, address, Keyring.create([], new Uint8Array(0))));
+      validateConfig(PROFILES[sound.profile](engineOptions(sound, address)));
     } catch (error) {
       for (const problem of (error as Error).message.split(/; (?=\w+: expected )/)) {
         this.#problems.push(withOurNames(problem, settings.tuning, settings.profile));

@@ -1,13 +1,17 @@
-import { type EngineKernels, PROFILE } from '../../kernels/contract.ts';
+import { type MemberTable, PROFILE } from '../../kernels/contract.ts';
+import { nextCopy } from '../../kernels/js/row-copier.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberLog } from '../../protocol/base/config.ts';
-import { type GossipEvent, MEMBER_EVENTS, type MemberEvent, type MemberEventName } from '../../protocol/base/types.ts';
-import { bytesOfRecords, MemberRow, type RowCache } from '../members/member-row.ts';
-import { arenasOf, nextRecord, RECORD, RowLog } from '../members/row-log.ts';
+import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
+import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
+import type { RowCache } from '../members/row-cache.ts';
 
 /** Most changes in a run. The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
+/** Room for a run of usual members. More is freed after use. */
+const WORDS_KEPT = 64 * RUN_CHANGES;
 
-/** A run of events about members, as records of a RowLog. In this form they cross to the program's thread. */
+/** A run of events about members, as copies of rows. In this form they cross to the program's thread. */
 export interface Changes {
   readonly type: 'changes';
   readonly count: number;
@@ -16,59 +20,96 @@ export interface Changes {
 
 export type HostEvent = GossipEvent | Changes;
 
+/** The members that somebody on the engine's thread needs as objects. 'remote': those not on loopback. */
+export type Wanted = 'none' | 'remote' | 'all';
+
 /** Takes the engine's events about members as bytes, so that its thread makes no objects for them. */
 export class ChangeLog implements MemberLog {
-  #kernels!: EngineKernels;
-  #log!: RowLog;
+  #table!: MemberTable;
+  #words = new Int32Array(WORDS_KEPT);
+  #end = 0;
+  /** Slots of events of one type, which one call of the kernel will copy. */
+  readonly #noted = new Int32Array(256);
+  #notedCount = 0;
+  #notedType: RowEventName = 'join';
   /** The records [#runAt, #at) were polled from the engine, and are in no run yet. */
   #runAt = 0;
   #at = 0;
   #count = 0;
-  #lastAt = 0;
+  found: MemberRow | undefined;
 
-  attach(kernels: EngineKernels): void {
-    this.#kernels = kernels;
-    this.#log = new RowLog(arenasOf(kernels));
+  attach(table: MemberTable): void {
+    this.#table = table;
   }
 
-  append(type: MemberEventName, slot: number): void {
-    this.#log.follow(this.#kernels);
-    this.#log.append(MEMBER_EVENTS.indexOf(type), slot);
+  append(type: RowEventName, slot: number): void {
+    if (type !== this.#notedType || this.#notedCount === this.#noted.length) this.copy();
+    this.#notedType = type;
+    this.#noted[this.#notedCount++] = slot;
+  }
+
+  appendAll(type: RowEventName, slots: Int32Array): void {
+    this.copy();
+    this.#copy(type, slots);
+  }
+
+  copy(): void {
+    if (this.#notedCount > 0) this.#copy(this.#notedType, this.#noted.subarray(0, this.#notedCount));
+    this.#notedCount = 0;
+  }
+
+  #copy(type: RowEventName, slots: Int32Array): void {
+    const end = this.#table.copyRows(ROW_EVENTS.indexOf(type), slots, this.#words, this.#end);
+    if (end >= 0) {
+      this.#end = end;
+      return;
+    }
+    const words = new Int32Array(-2 * end);
+    words.set(this.#words);
+    this.#words = words;
+    this.#copy(type, slots);
   }
 
   get isRunFull(): boolean {
     return this.#count >= RUN_CHANGES;
   }
 
-  /** The engine has reported the next record. Adds it to the run and returns its type. */
-  next(): MemberEventName {
-    const { words } = this.#log;
-    this.#lastAt = this.#at;
-    this.#at = nextRecord(words, this.#at);
-    this.#count++;
-    return MEMBER_EVENTS[words[this.#lastAt + RECORD.type] as number] as MemberEventName;
+  /** The type of the record that next() takes. */
+  get nextType(): RowEventName {
+    return ROW_EVENTS[this.#words[this.#at + ROW_COPY.type] as number] as RowEventName;
   }
 
-  /** The member of that record. */
-  member(): MemberRow {
-    const { words } = this.#log;
-    return new MemberRow(words, bytesOfRecords(words), this.#lastAt);
-  }
-
-  /** True when that member has an IPv4 address of the loopback network. */
-  get isLoopback(): boolean {
-    const { words } = this.#log;
-    const profile = this.#lastAt + RECORD.words + (((words[this.#lastAt + RECORD.nameBytes] as number) + 3) >> 2);
-    // The length of the IP and its first byte, little-endian.
-    return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
+  /**
+   * Adds up to `count` records that the engine has reported to the run, and returns how many. It stops after
+   * one that is `wanted`; then `found` is its member.
+   */
+  next(count: number, wanted: Wanted): number {
+    const words = this.#words;
+    const most = Math.min(count, RUN_CHANGES - this.#count);
+    let at = this.#at;
+    let done = 0;
+    let found: MemberRow | undefined;
+    for (; done < most && found === undefined; done++) {
+      const end = nextCopy(words, at);
+      if (wanted === 'all' || (wanted === 'remote' && !isLoopback(words, at))) {
+        const copy = words.slice(at, end);
+        found = new MemberRow(copy, bytesOfCopies(copy), 0);
+      }
+      at = end;
+    }
+    this.found = found;
+    this.#at = at;
+    this.#count += done;
+    return done;
   }
 
   /** Ends the run; undefined when it is empty. */
   takeRun(): Changes | undefined {
     if (this.#count === 0) return undefined;
-    const run = { type: 'changes', count: this.#count, words: this.#log.words.slice(this.#runAt, this.#at) } as const;
-    if (this.#at === this.#log.end) {
-      this.#log.clear();
+    const run = { type: 'changes', count: this.#count, words: this.#words.slice(this.#runAt, this.#at) } as const;
+    if (this.#at === this.#end) {
+      if (this.#words.length > WORDS_KEPT) this.#words = new Int32Array(WORDS_KEPT);
+      this.#end = 0;
       this.#at = 0;
     }
     this.#runAt = this.#at;
@@ -77,11 +118,19 @@ export class ChangeLog implements MemberLog {
   }
 }
 
+/** True when the member of a record has an IPv4 address of the loopback network. */
+function isLoopback(words: Int32Array, at: number): boolean {
+  const profile = at + ROW_COPY.words + (((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2);
+  // The length of the IP and its first byte, little-endian.
+  return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
+}
+
 /** Adds the events of a run to `events`. Without a cache they are plain values, which can be cloned. */
 export function expandChanges({ words }: Changes, events: GossipEvent[], cache?: RowCache): void {
-  const bytes = bytesOfRecords(words);
-  for (let at = 0; at < words.length; at = nextRecord(words, at)) {
-    const type = MEMBER_EVENTS[words[at + RECORD.type] as number] as MemberEvent['type'];
-    events.push({ type, member: cache ? cache.of(words, bytes, at) : new MemberRow(words, bytes, at).toInfo() });
+  const bytes = bytesOfCopies(words);
+  const rows = cache?.take(words);
+  for (let at = 0, i = 0; at < words.length; at = nextCopy(words, at), i++) {
+    const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
+    events.push({ type, member: rows ? (rows[i] as MemberRow) : new MemberRow(words, bytes, at).toInfo() });
   }
 }

@@ -2,7 +2,7 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
 import type { LogLevel } from '../events/logger.ts';
-import type { SharedArenas } from '../members/row-log.ts';
+import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { HostEvent } from './change-log.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
@@ -124,7 +124,8 @@ export type FromWorker =
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
   /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
-  | { readonly kind: 'events'; readonly events: readonly HostEvent[] }
+  /** `isAwaited`: answer with 'taken' (Receipts). */
+  | { readonly kind: 'events'; readonly events: readonly HostEvent[]; readonly isAwaited: boolean }
   | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
   | {
       readonly kind: 'log';

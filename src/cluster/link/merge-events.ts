@@ -11,6 +11,8 @@ interface Story {
   hasUpdate: boolean;
   status: MemberEventName | undefined;
   work: MemberEvent | undefined;
+  /** A 'revised' counts only while nothing else is to be told. */
+  isRevised: boolean;
   last: MemberInfo;
 }
 
@@ -42,7 +44,7 @@ export class MergedEvents {
     const { name } = event.member;
     const known = this.#entries.get(name) as Story | undefined;
     const before = known === undefined ? 0 : eventsOf(known).length;
-    const story = known ?? newStory(event);
+    const story = known === undefined || eventsOf(known)[0]?.type === 'revised' ? newStory(event) : known;
     addEvent(story, event);
     const now = eventsOf(story).length;
     this.#entries.delete(name);
@@ -72,6 +74,7 @@ function newStory({ type, member }: MemberEvent): Story {
     hasUpdate: false,
     status: undefined,
     work: undefined,
+    isRevised: false,
     last: member,
   };
 }
@@ -79,7 +82,8 @@ function newStory({ type, member }: MemberEvent): Story {
 function addEvent(story: Story, event: MemberEvent): void {
   const { type, member } = event;
   story.last = member;
-  if (type === 'update') story.hasUpdate = true;
+  if (type === 'revised') story.isRevised = true;
+  else if (type === 'update') story.hasUpdate = true;
   else if (type === 'stall' || type === 'resume') story.work = event;
   else {
     story.status = type;
@@ -101,5 +105,6 @@ function eventsOf(story: Story): MemberEvent[] {
   else if (hasUpdate) told.push({ type: 'update', member });
   if (status === 'suspect' || (status === 'alive' && !hasJoin)) told.push({ type: status, member });
   if (work) told.push(work);
+  if (story.isRevised && told.length === 0) told.push({ type: 'revised', member });
   return told;
 }

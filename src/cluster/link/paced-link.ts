@@ -4,7 +4,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { Fifo } from '../../util/fifo.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
 import { STREAM_LIMITS } from '../../wire/stream-body.ts';
-import type { SharedArenas } from '../members/row-log.ts';
+import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink } from './link.ts';
 
 /** Calls that the engine gets before its timers and sockets have had a turn: a few ms of work. */

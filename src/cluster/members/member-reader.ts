@@ -2,7 +2,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { BOOLEAN, readOptions } from '../../util/options.ts';
 import type { Member } from './member.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
-import type { SharedArenas } from './row-log.ts';
+import type { SharedArenas } from './shared-arenas.ts';
 import { SharedTableReader } from './shared-table.ts';
 
 /**

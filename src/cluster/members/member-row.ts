@@ -1,138 +1,105 @@
+import { metaAt, metaEnd, startOf } from '../../kernels/arenas/profile.ts';
 import { PROFILE } from '../../kernels/contract.ts';
-import { ROW } from '../../kernels/layout.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
-import { textOfLatin1 } from '../../util/bytes.ts';
-import { EXT, START_BIT, START_BYTES, type Status } from '../../wire/constants.ts';
-import { RECORD, type RowLog, STATUS_BITS } from './row-log.ts';
+import { textOf } from '../../util/bytes.ts';
+import { EXT, type Status } from '../../wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
-const halves = new Int32Array(2);
-const double = new Float64Array(halves.buffer);
+/** The first byte of a byte order mark, which Buffer keeps and textOf() removes. */
+const BOM_BYTE = 0xef;
 
 /** Most members of a cluster have the same version bytes, so they share one array. */
-let lastVersions: { readonly text: string; readonly list: readonly number[] } = { text: '', list: [] };
+let lastVersions = { low: 0, high: -1, list: [] as readonly number[] };
 
-/** A view of records for MemberRow. Buffer makes a string several times faster than TextDecoder. */
-export function bytesOfRecords(words: Int32Array): Buffer {
+/** A view of the bytes of copied rows. Buffer makes a string several times faster than TextDecoder. */
+export function bytesOfCopies(words: Int32Array): Buffer {
   return Buffer.from(words.buffer, words.byteOffset, words.byteLength);
 }
 
 /**
- * A member at one moment, from a record of a RowLog. It keeps its profile as a string with one character per
- * byte, which costs a third of a typed array, and decodes only what is read.
+ * A member at one moment: a view of a ROW_COPY, which decodes only what is read.
+ *
+ * The fields are only declared, because a cold join would spend as long on defining as on setting them.
  */
 export class MemberRow implements MemberInfo {
-  readonly name: string;
-  readonly changeCount: number;
+  declare words: Int32Array;
+  declare bytes: Buffer;
+  declare at: number;
   /** The public form, once somebody has needed it. */
-  member: object | undefined;
-  readonly #profile: string;
-  readonly #status: number;
-  readonly #incarnation: number;
-  readonly #ext: number;
-  readonly #sinceLow: number;
-  readonly #sinceHigh: number;
-  readonly #profileHash: number;
-  #meta: Uint8Array | undefined;
+  declare member: object | undefined;
+  declare private decodedName: string | undefined;
 
-  /** `bytes` is bytesOfRecords(words). */
+  /** `bytes` is bytesOfCopies(words). */
   constructor(words: Int32Array, bytes: Buffer, at: number) {
-    const nameAt = (at + RECORD.words) * 4;
-    const nameEnd = nameAt + (words[at + RECORD.nameBytes] as number);
-    const profileAt = (nameEnd + 3) & ~3;
-    this.name = textOfLatin1(bytes.toString('latin1', nameAt, nameEnd));
-    this.changeCount = words[at + RECORD.changeCount] as number;
-    this.#profile = bytes.toString('latin1', profileAt, profileAt + (words[at + RECORD.profileBytes] as number));
-    this.#status = words[at + RECORD.status] as number;
-    this.#incarnation = words[at + RECORD.incarnation] as number;
-    this.#ext = words[at + RECORD.ext] as number;
-    this.#sinceLow = words[at + RECORD.sinceLow] as number;
-    this.#sinceHigh = words[at + RECORD.sinceHigh] as number;
-    this.#profileHash = words[at + RECORD.profileHash] as number;
+    this.words = words;
+    this.bytes = bytes;
+    this.at = at;
+    this.member = undefined;
+    this.decodedName = undefined;
   }
 
-  /** True when the record at `at` describes this very state. */
-  isRecord(words: Int32Array, at: number): boolean {
-    return (
-      this.#status === words[at + RECORD.status] &&
-      this.#incarnation === words[at + RECORD.incarnation] &&
-      this.#ext === words[at + RECORD.ext] &&
-      this.#sinceLow === words[at + RECORD.sinceLow] &&
-      this.#sinceHigh === words[at + RECORD.sinceHigh] &&
-      this.#profileHash === words[at + RECORD.profileHash]
-    );
+  get name(): string {
+    if (this.decodedName !== undefined) return this.decodedName;
+    const { at, bytes } = this;
+    const start = (at + ROW_COPY.words) << 2;
+    const end = start + (this.words[at + ROW_COPY.nameBytes] as number);
+    this.decodedName =
+      bytes[start] === BOM_BYTE ? textOf(bytes.subarray(start, end)) : bytes.toString(undefined, start, end);
+    return this.decodedName;
   }
-
-  /** The same for a row of the log's table. The generation shows when another member uses the slot. */
-  isRow(log: RowLog, slot: number): boolean {
-    const { table } = log;
-    const row = log.rowAt(slot);
-    return (
-      this.#status === ((table[row + ROW.status / 4] as number) & STATUS_BITS) &&
-      this.#incarnation === table[row + ROW.incarnation / 4] &&
-      this.#ext === table[row + ROW.ext / 4] &&
-      this.#sinceLow === table[row + ROW.statusSinceMs / 4] &&
-      this.#sinceHigh === table[row + ROW.statusSinceMs / 4 + 1] &&
-      this.#profileHash === log.profileHash(row)
-    );
-  }
-
   get status(): Status {
-    return (this.#status & 255) as Status;
+    return ((this.words[this.at + ROW_COPY.status] as number) & 255) as Status;
   }
   get incarnation(): number {
-    return this.#incarnation >>> 0;
+    return (this.words[this.at + ROW_COPY.incarnation] as number) >>> 0;
   }
   get statusSinceMs(): number {
-    halves[0] = this.#sinceLow;
-    halves[1] = this.#sinceHigh;
-    return double[0] as number;
+    return this.bytes.readDoubleLE((this.at + ROW_COPY.sinceLow) << 2);
   }
   get stalled(): boolean {
-    return (this.#ext & EXT.stalled) !== 0;
+    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.stalled) !== 0;
   }
   get extended(): boolean {
-    return (this.#ext & EXT.present) !== 0;
+    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.present) !== 0;
   }
   get replicates(): boolean {
-    return (this.#ext & EXT.state) !== 0;
+    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.state) !== 0;
   }
   get unpacks(): boolean {
-    return (this.#ext & EXT.packed) !== 0;
+    return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.packed) !== 0;
   }
-  get port(): number {
-    return (this.#profile.charCodeAt(PROFILE.port) << 8) | this.#profile.charCodeAt(PROFILE.port + 1);
+
+  /** The offset of the profile in `bytes`. */
+  get profileAt(): number {
+    return (this.at + ROW_COPY.words + (((this.words[this.at + ROW_COPY.nameBytes] as number) + 3) >> 2)) << 2;
   }
+
   get address(): Address {
-    return { ip: this.#bytes(PROFILE.ip, this.#metaAt), port: this.port };
+    const { bytes, profileAt } = this;
+    const ip = copyOf(bytes, profileAt + PROFILE.ip, metaAt(bytes, profileAt));
+    return { ip, port: bytes.readUInt16BE(profileAt + PROFILE.port) };
   }
 
-  /** The IP as text, if it has four bytes. */
-  get ipv4(): string | undefined {
-    const text = this.#profile;
-    const at = PROFILE.ip;
-    if (text.charCodeAt(PROFILE.ipLength) !== 4) return undefined;
-    return `${text.charCodeAt(at)}.${text.charCodeAt(at + 1)}.${text.charCodeAt(at + 2)}.${text.charCodeAt(at + 3)}`;
-  }
-
+  /** A new copy each time, because keeping it would double the memory of a row. */
   get meta(): Uint8Array {
-    this.#meta ??= this.#bytes(this.#metaAt, this.#metaEnd);
-    return this.#meta;
+    const { bytes, profileAt } = this;
+    const end = metaEnd(bytes, profileAt, this.words[this.at + ROW_COPY.profileBytes] as number);
+    return copyOf(bytes, metaAt(bytes, profileAt), end);
   }
 
   get startedMs(): number {
-    const text = this.#profile;
-    let ms = 0;
-    for (let at = this.#metaEnd; at < text.length; at++) ms = 256 * ms + text.charCodeAt(at);
-    return ms;
+    return startOf(this.bytes, this.profileAt, this.words[this.at + ROW_COPY.profileBytes] as number);
   }
 
   get vsn(): readonly number[] {
-    const text = this.#profile.slice(PROFILE.vsn, PROFILE.vsn + VERSION_BYTES);
-    if (text !== lastVersions.text)
-      lastVersions = { text, list: Object.freeze(Array.from(text, (byte) => byte.charCodeAt(0))) };
+    const at = this.profileAt + PROFILE.vsn;
+    const low = this.words[at >> 2] as number;
+    const high = (this.words[(at >> 2) + 1] as number) & 0xffff;
+    if (low !== lastVersions.low || high !== lastVersions.high)
+      lastVersions = { low, high, list: Object.freeze([...this.bytes.subarray(at, at + VERSION_BYTES)]) };
     return lastVersions.list;
   }
 
@@ -155,44 +122,11 @@ export class MemberRow implements MemberInfo {
       startedMs,
     };
   }
-
-  get #metaAt(): number {
-    return PROFILE.ip + this.#profile.charCodeAt(PROFILE.ipLength);
-  }
-
-  get #metaEnd(): number {
-    const hasStart = (this.#profile.charCodeAt(PROFILE.layers + 1) & (START_BIT >>> 8)) !== 0;
-    return this.#profile.length - (hasStart ? START_BYTES : 0);
-  }
-
-  #bytes(start: number, end: number): Uint8Array {
-    if (!(end > start)) return NO_META;
-    const text = this.#profile;
-    const bytes = new Uint8Array(end - start);
-    for (let at = start; at < end; at++) bytes[at - start] = text.charCodeAt(at);
-    return bytes;
-  }
 }
 
-/** The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. */
-export class RowCache {
-  readonly rows: (MemberRow | undefined)[] = [];
-
-  /** The row of an event's record, which can be older than what a read of the table has seen. */
-  of(words: Int32Array, bytes: Buffer, at: number): MemberRow {
-    const known = this.rows[words[at + RECORD.slot] as number];
-    if (known?.isRecord(words, at)) return known;
-    const isOlder = known !== undefined && (((words[at + RECORD.changeCount] as number) - known.changeCount) | 0) < 0;
-    return isOlder ? new MemberRow(words, bytes, at) : this.put(words, bytes, at);
-  }
-
-  put(words: Int32Array, bytes: Buffer, at: number): MemberRow {
-    const { rows } = this;
-    const slot = words[at + RECORD.slot] as number;
-    // V8 turns an array with a long gap into a slow dictionary.
-    while (rows.length < slot) rows.push(undefined);
-    const row = new MemberRow(words, bytes, at);
-    rows[slot] = row;
-    return row;
-  }
+function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  if (!(end > start)) return NO_META;
+  const copy = new Uint8Array(end - start);
+  for (let at = start; at < end; at++) copy[at - start] = bytes[at] as number;
+  return copy;
 }

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { PROFILE } from '../../kernels/contract.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress, socketHost } from '../../util/address.ts';
 import { STATUS, type Status } from '../../wire/constants.ts';
@@ -65,26 +66,40 @@ const TAGS: PropertyDescriptor & ThisType<Member> = {
   },
 };
 
-/** Makes console.log() show the tags, not "[Getter]". */
-const INSPECT: PropertyDescriptor & ThisType<Member> = {
-  value() {
-    return { ...this };
-  },
-};
+function withTags(this: Member): object {
+  return { ...this };
+}
+
+/**
+ * Makes console.log() show the tags, not "[Getter]". Unlike a value, a getter needs no room in the member.
+ */
+const INSPECT: PropertyDescriptor = { get: () => withTags };
 
 /** Converts a row of the engine to a public Member. A MemberRow is converted only once. */
 export function toMember(info: MemberInfo, selfName: string): Member {
-  if (!(info instanceof MemberRow)) return makeMember(info, selfName, undefined, info.address.port);
-  info.member ??= makeMember(info, selfName, info.ipv4, info.port);
+  if (!(info instanceof MemberRow)) return withAnyAddress(info, selfName);
+  if (info.member !== undefined) return info.member as Member;
+  const { bytes, profileAt: at } = info;
+  const ip = at + PROFILE.ip;
+  if (bytes[at + PROFILE.ipLength] === 4) {
+    const host = `${bytes[ip]}.${bytes[ip + 1]}.${bytes[ip + 2]}.${bytes[ip + 3]}`;
+    const port = ((bytes[at + PROFILE.port] as number) << 8) | (bytes[at + PROFILE.port + 1] as number);
+    info.member = makeMember(info, selfName, `${host}:${port}`, host, port);
+  } else info.member = withAnyAddress(info, selfName);
   return info.member as Member;
 }
 
-function makeMember(info: MemberInfo, selfName: string, ipv4: string | undefined, port: number): Member {
+function withAnyAddress(info: MemberInfo, selfName: string): Member {
+  const { address } = info;
+  return makeMember(info, selfName, formatAddress(address), socketHost(address.ip), address.port);
+}
+
+function makeMember(info: MemberInfo, selfName: string, address: string, host: string, port: number): Member {
   const { name, startedMs } = info;
   const member: Omit<Member, 'tags' | 'startedAt'> & { startedAt?: number } = {
     name,
-    address: ipv4 === undefined ? formatAddress(info.address) : `${ipv4}:${port}`,
-    host: ipv4 ?? socketHost(info.address.ip),
+    address,
+    host,
     port,
     status: STATUS_TEXT[info.status],
     incarnation: info.incarnation,

@@ -1,11 +1,13 @@
 import { memberTableSections } from '../../kernels/arenas/member-table.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
 import { JsInterner } from '../../kernels/js/interner.ts';
+import { RowCopier } from '../../kernels/js/row-copier.ts';
 import { HEADER } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { bytesOf } from '../../util/bytes.ts';
-import { bytesOfRecords, type MemberRow, RowCache } from './member-row.ts';
-import { arenasOf, nextRecord, RowLog, type SharedArenas } from './row-log.ts';
+import type { MemberRow } from './member-row.ts';
+import { RowCache } from './row-cache.ts';
+import { arenasOf, type SharedArenas } from './shared-arenas.ts';
 
 /**
  * After this many attempts a reader uses its previous snapshot. Most attempts only read the sequence word.
@@ -17,6 +19,7 @@ const WASTED_ROWS_MAX = 300_000;
 const PAUSES_MAX = 1000;
 const PAUSE_MS = 1;
 const SEQ = HEADER.seq / 4;
+const NO_WORDS = new Int32Array(0);
 
 /**
  * Reads the member table of an engine, which may run on another thread. It sends no messages and does not
@@ -29,7 +32,8 @@ const SEQ = HEADER.seq / 4;
  * but consistent data.
  */
 export class SharedTableReader {
-  readonly #log: RowLog;
+  #arenas!: SharedArenas;
+  #copier!: RowCopier;
   readonly #cache: RowCache;
   /** Set for an engine on this thread, whose arenas are followed without being told. */
   #kernels: EngineKernels | undefined;
@@ -38,8 +42,8 @@ export class SharedTableReader {
   #index: { readonly names: JsInterner; readonly slotOf: number } | undefined;
 
   constructor(arenas: SharedArenas, cache = new RowCache()) {
-    this.#log = new RowLog(arenas);
     this.#cache = cache;
+    this.replace(arenas);
   }
 
   /** A reader for an engine on this thread. */
@@ -51,20 +55,21 @@ export class SharedTableReader {
 
   /** Continues with larger arenas. */
   replace(arenas: SharedArenas): void {
-    this.#log.replace(arenas);
+    this.#arenas = arenas;
+    this.#copier = new RowCopier(arenas.table, arenas.names, arenas.profiles);
     this.#changeCount = undefined;
     this.#index = undefined;
   }
 
   /** True when the engine uses larger arenas now, so that this data no longer changes. */
   get isStale(): boolean {
-    return Atomics.load(this.#log.table, HEADER.home / 4) >>> 0 !== this.#log.arenas.home;
+    return Atomics.load(this.#copier.table, HEADER.home / 4) >>> 0 !== this.#arenas.home;
   }
 
   /** All rows in the order of the probe list, with dead and left members. The same array until a change. */
   read(): readonly MemberInfo[] {
     this.#follow();
-    const { table } = this.#log;
+    const { table } = this.#copier;
     for (let pauses = 0; !this.#update() && this.#members.length === 0 && pauses < PAUSES_MAX; pauses++) {
       // The system has stopped the engine's thread while it writes, and there is no older list.
       Atomics.wait(table, SEQ, Atomics.load(table, SEQ), PAUSE_MS);
@@ -75,49 +80,45 @@ export class SharedTableReader {
   /** One row, by the engine's own index of names. */
   find(name: string): MemberInfo | undefined {
     this.#follow();
-    const log = this.#log;
+    const { table } = this.#copier;
     this.#index ??= {
-      names: new JsInterner(log.arenas.names),
-      slotOf: memberTableSections(log.arenas.table).slotOfOffset / 4,
+      names: new JsInterner(this.#arenas.names),
+      slotOf: memberTableSections(this.#arenas.table).slotOfOffset / 4,
     };
     const bytes = bytesOf(name);
     // A name that is not valid UTF-8 has other bytes in the table.
     for (let attempt = name.includes('\ufffd') ? ATTEMPTS_MAX : 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const before = Atomics.load(log.table, SEQ);
+      const before = Atomics.load(table, SEQ);
       if (before & 1) continue;
       const id = this.#index.names.lookup(bytes);
-      const slot = id === 0 ? -1 : (log.table[this.#index.slotOf + id] ?? 0) - 1;
-      log.end = 0;
-      if (slot >= 0) this.#copyIfChanged(slot);
-      if (!this.#isUnchanged(before)) continue;
-      this.#decode();
+      const slot = id === 0 ? -1 : (table[this.#index.slotOf + id] ?? 0) - 1;
+      if (!this.#refresh(slot < 0 ? [] : [slot], before)) continue;
       return slot < 0 ? undefined : this.#cache.rows[slot];
     }
     return this.read().find((member) => member.name === name);
   }
 
   #follow(): void {
-    if (this.#kernels && this.#log.follow(this.#kernels)) this.#index = undefined;
+    const kernels = this.#kernels;
+    if (kernels && !this.#copier.reads(kernels.table.arena, kernels.names.arena, kernels.profiles.arena))
+      this.replace(arenasOf(kernels));
   }
 
   /** Returns false when the engine was writing all the time. */
   #update(): boolean {
-    const log = this.#log;
-    const { table } = log;
+    const { table } = this.#copier;
     for (let attempt = 0, wasted = 0; attempt < ATTEMPTS_MAX && wasted < WASTED_ROWS_MAX; attempt++) {
       const before = Atomics.load(table, SEQ);
       if (before & 1) continue;
       const changeCount = Atomics.load(table, HEADER.changeCount / 4);
       if (changeCount === this.#changeCount) return true;
-      const first = log.arenas.orderOffset / 4;
+      const first = this.#arenas.orderOffset / 4;
       const order = table.slice(first, first + (table[HEADER.live / 4] as number));
-      log.end = 0;
-      for (let i = 0; i < order.length; i++) this.#copyIfChanged(order[i] as number);
       wasted += order.length;
-      if (!this.#isUnchanged(before)) continue;
-      this.#decode();
+      if (!this.#refresh(order, before)) continue;
+      const { rows } = this.#cache;
       const members = new Array<MemberInfo>(order.length);
-      for (let i = 0; i < order.length; i++) members[i] = this.#cache.rows[order[i] as number] as MemberRow;
+      for (let i = 0; i < order.length; i++) members[i] = rows[order[i] as number] as MemberRow;
       this.#members = members;
       this.#changeCount = changeCount;
       return true;
@@ -125,8 +126,14 @@ export class SharedTableReader {
     return false;
   }
 
-  #copyIfChanged(slot: number): void {
-    if (this.#cache.rows[slot]?.isRow(this.#log, slot) !== true) this.#log.append(0, slot);
+  /** Copies the changed ones of these rows. Returns false when the sequence word is no longer `before`. */
+  #refresh(slots: ArrayLike<number>, before: number): boolean {
+    const changed = this.#copier.changed(slots, this.#cache.rows);
+    const words = changed.length === 0 ? NO_WORDS : new Int32Array(-this.#copier.copy(0, changed, NO_WORDS, 0) | 0);
+    this.#copier.copy(0, changed, words, 0);
+    if (!this.#isUnchanged(before)) return false;
+    if (changed.length > 0) this.#cache.take(words);
+    return true;
   }
 
   /**
@@ -136,14 +143,6 @@ export class SharedTableReader {
    * the owner's count.
    */
   #isUnchanged(before: number): boolean {
-    return Atomics.add(this.#log.table, SEQ, 0) === before;
-  }
-
-  #decode(): void {
-    const { end, words } = this.#log;
-    if (end === 0) return;
-    const bytes = bytesOfRecords(words);
-    for (let at = 0; at < end; at = nextRecord(words, at)) this.#cache.put(words, bytes, at);
-    this.#log.clear();
+    return Atomics.add(this.#copier.table, SEQ, 0) === before;
   }
 }

@@ -46,6 +46,7 @@ import {
   sameBytes,
   startIn,
 } from './profile-draft.ts';
+import { RowCopier } from './row-copier.ts';
 
 /** More than the keys and numbers of a message need. */
 const NEWS_FIXED_BYTES = 128;
@@ -56,6 +57,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   readonly names: JsInterner;
   readonly profiles: JsInterner;
   readonly #rows: MemberRows;
+  #copier: RowCopier | undefined;
   readonly #order: MemberOrder;
   /** The profile in the current alive record. */
   readonly #draft: ProfileDraft;
@@ -205,6 +207,12 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       if (rows.isUsed(slot)) to = writeNodeState(rows, this.names, this.profiles, slot, out, to);
     }
     return to;
+  }
+
+  copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number {
+    const arenas = [this.arena, this.names.arena, this.profiles.arena] as const;
+    if (!this.#copier?.reads(...arenas)) this.#copier = new RowCopier(...arenas);
+    return this.#copier.copy(type, slots, out, at);
   }
 
   /**

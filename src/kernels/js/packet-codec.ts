@@ -1,6 +1,7 @@
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../wire/constants.ts';
 import { crc32 } from '../../wire/crc.ts';
 import { lzwCompress, lzwDecompress } from '../../wire/lzw.ts';
+import { skipStructs } from '../../wire/stream-body.ts';
 import { checkCount } from '../arenas/header.ts';
 import { type PacketCodecSections, packetCodecSections } from '../arenas/packet-codec.ts';
 import { WithSections } from '../arenas/sections.ts';
@@ -93,6 +94,10 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     if (code !== REJECT.none) this.takeBack(0, scratchOffset);
     this.finish();
     return code === REJECT.none ? at - inboxOffset : -code;
+  }
+
+  skipStructs(source: Uint8Array, count: number, bytesMax: number): number {
+    return skipStructs(source, count, bytesMax);
   }
 
   decompress(source: Uint8Array, out: Uint8Array): number {

@@ -15,6 +15,7 @@ export interface MemberTableHandle extends KernelHandle {
   setOwnExt(ext: number): void;
   noteExt(slot: number, ext: number): number;
   encodeState(out: Uint8Array, at: number, first: number, count: number): number;
+  copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number;
 }
 
 /** The member table in C++: native/kernels/member_table.hpp. */
@@ -98,6 +99,10 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
 
   encodeState(out: Uint8Array, at: number, first = 0, count = this.capacity): number {
     return this.handle.encodeState(out, at, first, count);
+  }
+
+  copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number {
+    return this.handle.copyRows(type, slots, out, at);
   }
 }
 

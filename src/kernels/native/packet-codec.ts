@@ -6,6 +6,7 @@ import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 interface PacketCodecHandle extends KernelHandle {
   index(count: number, first: number): number;
   indexState(from: number, nodes: number): number;
+  skipStructs(source: Uint8Array, count: number, bytesMax: number): number;
   decompress(source: Uint8Array, out: Uint8Array): number;
   compress(source: Uint8Array, out: Uint8Array): number;
 }
@@ -30,6 +31,10 @@ export class NativePacketCodec extends NativeKernel<PacketCodecHandle, PacketCod
     checkCount('from', from, 0, this.inboxBytes);
     checkCount('nodes', nodes, 0, 0xffffffff);
     return this.handle.indexState(from, nodes);
+  }
+
+  skipStructs(source: Uint8Array, count: number, bytesMax: number): number {
+    return this.handle.skipStructs(source, count, bytesMax);
   }
 
   decompress(source: Uint8Array, out: Uint8Array): number {

@@ -9,7 +9,7 @@ import { parseCidr } from './cidr.ts';
 import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
-import { MEMBER_EVENTS, type MemberEventName } from './types.ts';
+import { MEMBER_EVENTS, type MemberEventName, type RowEventName } from './types.ts';
 
 export type { ProfileName };
 
@@ -107,13 +107,16 @@ export interface EngineConfig extends TuningValues {
   readonly sharesProcess: boolean;
   /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
   readonly beats: HeartbeatKeeper | undefined;
-  /** Takes the events about members in place of objects. The engine emits 'logged' for each. Default none. */
+  /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }
 
 export interface MemberLog {
-  /** Copies the row in this slot of the member table, as it is now. */
-  append(type: MemberEventName, slot: number): void;
+  /** Notes an event about the row in this slot of the member table. */
+  append(type: RowEventName, slot: number): void;
+  appendAll(type: RowEventName, slots: Int32Array): void;
+  /** Copies the noted rows. It is called before the table changes again. */
+  copy(): void;
 }
 
 /**

@@ -3,6 +3,7 @@ import { bytesOf } from '../../util/bytes.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { labelBytes } from '../../wire/label.ts';
 import type { SealOptions } from '../../wire/packet.ts';
+import { codersOf } from '../../wire/stream-job.ts';
 import type { EngineConfig } from './config.ts';
 
 /**
@@ -26,7 +27,6 @@ export function sealOptionsOf(config: EngineConfig, { codec }: EngineKernels): S
     compression: config.compression,
     skipInboundLabelCheck: config.skipInboundLabelCheck,
     nonces: config.nonces ?? systemNonces(),
-    compress: (source, out) => codec.compress(source, out),
-    decompress: (source, out) => codec.decompress(source, out),
+    ...codersOf(codec),
   };
 }

@@ -1,6 +1,6 @@
-import { type GossipEvent, MEMBER_EVENTS, type MemberEvent } from './types.ts';
+import { type GossipEvent, type MemberEvent, ROW_EVENTS } from './types.ts';
 
-const NAMES: ReadonlySet<string> = new Set(MEMBER_EVENTS);
+const NAMES: ReadonlySet<string> = new Set(ROW_EVENTS);
 
 /** Events about members, which a program must not lose. */
 export function isMemberEvent(event: GossipEvent): event is MemberEvent {

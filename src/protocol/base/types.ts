@@ -31,8 +31,8 @@ export type ReachabilityState = 'reachable' | 'tcpOnly' | 'unreachable';
 
 export type GossipEvent =
   | MemberEvent
-  /** Stands for the next event in `config.memberLog`. */
-  | { readonly type: 'logged' }
+  /** Stands for the next `count` events in `config.memberLog`, which have one type. */
+  | { readonly type: 'logged'; readonly count: number }
   | { readonly type: 'conflict'; readonly member: MemberInfo; readonly other: Address }
   | {
       readonly type: 'message';
@@ -138,7 +138,15 @@ export const MEMBER_EVENTS = ['join', 'update', 'alive', 'suspect', 'dead', 'lea
 
 export type MemberEventName = (typeof MEMBER_EVENTS)[number];
 
+/**
+ * The same with 'revised', which only maps get: the row of a member with maps has changed without another
+ * event. So they learn that it has opened its first map.
+ */
+export const ROW_EVENTS = [...MEMBER_EVENTS, 'revised'] as const;
+
+export type RowEventName = (typeof ROW_EVENTS)[number];
+
 export interface MemberEvent {
-  readonly type: MemberEventName;
+  readonly type: RowEventName;
   readonly member: MemberInfo;
 }

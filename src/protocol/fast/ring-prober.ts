@@ -157,6 +157,10 @@ export class RingProber {
     this.start(nowMs);
   }
 
+  get knowsNeighbours(): boolean {
+    return !this.#isStale;
+  }
+
   /** The member that watches us, -1 = unknown. */
   get predecessor(): number {
     return this.#predecessor.slot;

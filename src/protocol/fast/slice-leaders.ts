@@ -65,6 +65,11 @@ export class SliceLeaders {
     this.#all = undefined;
   }
 
+  /** False after forget(), until they are needed again. */
+  get areKnown(): boolean {
+    return this.#all !== undefined || this.#leader.slot >= 0;
+  }
+
   /** The leader of the next slice that has members, -1 = none. */
   nextLeader(): number {
     const all = this.#allLeaders();

@@ -1,10 +1,10 @@
 import { CHANGE_FLAG } from '../../kernels/contract.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
-import { MEMBER_EVENTS, type MemberEventName } from '../base/types.ts';
+import { MEMBER_EVENTS, type MemberEventName, type RowEventName } from '../base/types.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 
-const LOGGED = { type: 'logged' } as const;
+const LOGGED = { type: 'logged', count: 1 } as const;
 
 /**
  * Reports changes of members: to the driver, the layers, the statistics and the memory of recent updates.
@@ -36,15 +36,24 @@ export class MemberEvents {
         this.#emit('alive', slot, this.#wanted.alive);
       }
       if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0, isOneOfMany);
+      else this.#revise(slot);
     }
-    this.onExtension(slot, flags);
+    this.#noteStall(slot, flags);
   }
 
-  /** One of many members that a list has brought. */
-  onListed(nowMs: number, slot: number): void {
-    this.#context.stats.memberEvents.join++;
-    this.#emit('join', slot, this.#wanted.join);
-    this.#context.updateMemory.noteOneOfMany(nowMs, 1);
+  /** Members that a list has brought. */
+  onListed(nowMs: number, slots: Int32Array): void {
+    const { config, emit, noteMemberChange, stats, updateMemory } = this.#context;
+    const log = this.#wanted.join ? config.memberLog : undefined;
+    stats.memberEvents.join += slots.length;
+    updateMemory.noteOneOfMany(nowMs, slots.length);
+    if (log === undefined) {
+      for (const slot of slots) this.#emit('join', slot, this.#wanted.join);
+      return;
+    }
+    for (let i = 0; i < slots.length; i++) noteMemberChange(slots[i] as number, 'join');
+    log.appendAll('join', slots);
+    emit({ type: 'logged', count: slots.length });
   }
 
   onSuspect(slot: number): void {
@@ -63,8 +72,18 @@ export class MemberEvents {
     this.#context.updateMemory.noteChange(nowMs, 'dead', name, -1);
   }
 
-  /** The extension word of a member may have changed. */
+  /** The extension word of a member has changed. */
   onExtension(slot: number, flags: number): void {
+    this.#revise(slot);
+    this.#noteStall(slot, flags);
+  }
+
+  #revise(slot: number): void {
+    const { members, self } = this.#context;
+    if (self.replicates && (members.ext(slot) & EXT.state) !== 0) this.#report('revised', slot);
+  }
+
+  #noteStall(slot: number, flags: number): void {
     if ((flags & CHANGE_FLAG.stallChanged) === 0) return;
     const { members, stats } = this.#context;
     const type = (members.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
@@ -74,9 +93,12 @@ export class MemberEvents {
 
   /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
   #emit(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
-    const { config, emit, members, noteMemberChange } = this.#context;
-    noteMemberChange(slot, type);
-    if (!isWanted) return;
+    this.#context.noteMemberChange(slot, type);
+    if (isWanted) this.#report(type, slot);
+  }
+
+  #report(type: RowEventName, slot: number): void {
+    const { config, emit, members } = this.#context;
     config.memberLog?.append(type, slot);
     emit(config.memberLog ? LOGGED : { type, member: members.info(slot) });
   }

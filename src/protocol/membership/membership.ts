@@ -24,6 +24,17 @@ import { Suspicions } from './suspicions.ts';
 
 const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
 
+/** The parts of the engine that follow the member table. */
+export interface TableWatcher {
+  onChange(nowMs: number, slot: number): void;
+  /** The same for members that a list has brought. */
+  onListed(nowMs: number, slots: Int32Array): void;
+  /** Is called once after one or more changes. */
+  afterChanges(nowMs: number): void;
+  /** So many rows will change that it is cheaper to search all members afterwards. */
+  beforeBulkChange(): void;
+}
+
 /**
  * Passes records to the member table and acts on the changes: events, updates to pass on, suspicions, our own
  * refutations (protocol §9). The table alone decides how a record changes a row. This class alone decides
@@ -46,10 +57,9 @@ export class Membership {
   readonly #events: MemberEvents;
   readonly #afterDeath = (nowMs: number, slot: number, packet: number): void => {
     this.#onDeathReceived?.(slot, packet);
-    this.#watch(nowMs, slot);
+    this.#watcher.onChange(nowMs, slot);
   };
-  #watch: (nowMs: number, slot: number) => void = () => {};
-  #onBulkChange: () => void = () => {};
+  #watcher!: TableWatcher;
   #onDeathReceived: ((slot: number, packet: number) => void) | undefined;
   /** True between endEarlierLife() and reappear(). */
   #isReturning = false;
@@ -72,14 +82,8 @@ export class Membership {
     this.#updates = updates;
   }
 
-  /** `watch` is called for every change of a row. */
-  onChange(watch: (nowMs: number, slot: number) => void): void {
-    this.#watch = watch;
-  }
-
-  /** `report` is called before so many rows change that it is cheaper to search all members afterwards. */
-  onBulkChange(report: () => void): void {
-    this.#onBulkChange = report;
+  watch(watcher: TableWatcher): void {
+    this.#watcher = watcher;
   }
 
   /**
@@ -269,7 +273,8 @@ export class Membership {
     // Its join was not passed on, because it looked like one of the invented members. So do it now.
     if (wasLikelyFake && members.status(slot) === STATUS.alive) {
       this.#updates.announceMember(slot);
-      this.#watch(timers.nowMs, slot);
+      this.#watcher.onChange(timers.nowMs, slot);
+      this.#watcher.afterChanges(timers.nowMs);
     }
   }
 
@@ -322,7 +327,7 @@ export class Membership {
     this.#queue.beginChanges(codec);
     const isBulk = following >= UPDATES_KEPT;
     const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - UPDATES_KEPT;
-    if (isBulk && following > this.#context.members.count) this.#onBulkChange();
+    if (isBulk && following > this.#context.members.count) this.#watcher.beforeBulkChange();
     let listed = 0;
     for (let i = 0; i < count; i++) {
       if (i < listedEnd) {
@@ -340,8 +345,10 @@ export class Membership {
       scope.onMemberChange(slot);
       const record = codec !== undefined && change.record >= 0 ? this.#records.of(codec, change.record) : undefined;
       this.#applyChange(nowMs, cause, record, change, count - i > UPDATES_KEPT || isBulk);
-      this.#watch(nowMs, slot);
+      this.#watcher.onChange(nowMs, slot);
     }
+    this.#context.config.memberLog?.copy();
+    if (count > 0) this.#watcher.afterChanges(nowMs);
     this.#queue.relay();
     this.nameConflicts.flush(nowMs);
     return count - listed;
@@ -354,20 +361,23 @@ export class Membership {
   #applyListed(nowMs: number, first: number, end: number): number {
     const { kernels, scope } = this.#context;
     const { outOffset, u8, u32 } = kernels.table;
-    let at = first;
-    for (; at < end; at++) {
-      const change = outOffset + at * CHANGE.stride;
+    const room = new Int32Array(end - first);
+    let count = 0;
+    for (let change = outOffset + first * CHANGE.stride; count < room.length; change += CHANGE.stride) {
       if (u8[change + CHANGE.kind] !== CHANGE_KIND.alive || (u8[change + CHANGE.prevStatus] as number) < STATUS.dead)
         break;
       if (((u8[change + CHANGE.flags] as number) & MORE_THAN_JOIN) !== 0) break;
       const slot = u32[(change + CHANGE.slot) >>> 2] as number;
-      scope.onMemberChange(slot);
-      this.#events.onListed(nowMs, slot);
-      this.#watch(nowMs, slot);
+      room[count++] = slot;
       this.listed.push(slot);
+      scope.onMemberChange(slot);
     }
-    if (at > first) this.#urgent.noteJoins(nowMs, at - first);
-    return at;
+    if (count === 0) return first;
+    const slots = room.subarray(0, count);
+    this.#events.onListed(nowMs, slots);
+    this.#watcher.onListed(nowMs, slots);
+    this.#urgent.noteJoins(nowMs, count);
+    return first + count;
   }
 
   /**

@@ -11,7 +11,7 @@ import type { MergeFilter } from '../base/types.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Gate } from '../packets/gate.ts';
 import type { Context } from '../table/context.ts';
-import { RecordView } from '../table/record-view.ts';
+import { nextNamed, RecordView } from '../table/record-view.ts';
 import { VersionCheck } from './versions.ts';
 
 /**
@@ -232,20 +232,24 @@ export class Merger {
 
   #check(job: Job, versions: VersionCheck, nodes: number): void {
     const { stateCodec: codec } = this.#context.kernels;
-    const { vsn } = this.#context.self;
-    for (let i = 0; i < nodes; i++) {
+    this.isSeen ||= this.#listsUs(nodes);
+    // Only a merge filter needs more than one member that understands us.
+    for (let i = 0; i < nodes && (job.members || !versions.isAccepted); i++) {
       const record = this.#record.of(codec, i);
       const { status } = record;
-      const isLikeUs = status === STATUS.alive && record.hasVsn(vsn);
-      const isUnderstood = isLikeUs ? versions.addLikeUs() : versions.add(status, record.vsn);
-      this.isSeen ||= status === STATUS.alive && this.#isSelf(record);
-      if (status !== STATUS_UNKNOWN && isUnderstood) job.members?.push(memberOf(record));
+      if (versions.add(status, record.vsn) && status !== STATUS_UNKNOWN) job.members?.push(memberOf(record));
     }
   }
 
-  #isSelf(record: RecordView): boolean {
-    const { config, self } = this.#context;
-    return record.isNamed(self.name) && sameEndpoint(record.address(config.address.port), self.address);
+  #listsUs(nodes: number): boolean {
+    const { config, kernels, self } = this.#context;
+    const codec = kernels.stateCodec;
+    for (let i = nextNamed(codec, 0, nodes, self.name); i < nodes; i = nextNamed(codec, i + 1, nodes, self.name)) {
+      const record = this.#record.of(codec, i);
+      if (record.status === STATUS.alive && sameEndpoint(record.address(config.address.port), self.address))
+        return true;
+    }
+    return false;
   }
 
   #verdict(job: Job, versions: VersionCheck): string | undefined {

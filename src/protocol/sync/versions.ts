@@ -10,28 +10,20 @@ const VSN_BYTES = 6;
  */
 export class VersionCheck {
   readonly #own: Uint8Array;
-  readonly #isOwnUnderstood: boolean;
-  #understood = 0;
+  /** True once a living member can talk to us. */
+  isAccepted = false;
   #stranger: string | undefined;
 
   /** `own` are our six version bytes. */
   constructor(own: Uint8Array) {
     this.#own = own;
-    this.#isOwnUnderstood = understandEachOther(own, own);
-  }
-
-  /** Adds a living member that has our own versions. Returns false when it cannot talk to us. */
-  addLikeUs(): boolean {
-    if (!this.#isOwnUnderstood) return this.add(STATUS.alive, this.#own);
-    this.#understood++;
-    return true;
   }
 
   /** Adds a member with its version bytes. Returns false when it is alive and cannot talk to us. */
   add(status: number, theirs: Uint8Array): boolean {
     if (status !== STATUS.alive) return true;
     if (theirs.length >= VSN_BYTES && understandEachOther(this.#own, theirs)) {
-      this.#understood++;
+      this.isAccepted = true;
       return true;
     }
     this.#stranger ??= `its members speak ${describe(theirs)}, this node ${describe(this.#own)}${advice(theirs)}`;
@@ -40,7 +32,7 @@ export class VersionCheck {
 
   /** Why the list is refused; undefined when it is accepted. */
   verdict(): string | undefined {
-    return this.#understood > 0 ? undefined : this.#stranger;
+    return this.isAccepted ? undefined : this.#stranger;
   }
 }
 

@@ -140,9 +140,9 @@ export class Profiles {
   }
 }
 
-/** Writes into an array without a gap. V8 turns an array with a long gap into a slow table. */
+/** V8 turns an array into a slow table when an index is far behind its end, but not when its length grows. */
 function keep<T>(known: (T | undefined)[], id: number, value: T | undefined): void {
-  while (known.length < id) known.push(undefined);
+  if (id > known.length) known.length = id;
   known[id] = value;
 }
 

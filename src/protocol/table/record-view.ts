@@ -95,12 +95,6 @@ export class RecordView implements AliveParts {
   get vsn(): Uint8Array {
     return this.#u8.subarray(this.vsnAt, this.vsnAt + this.vsnLength);
   }
-  /** True when `vsn` has the same six bytes. Faster than comparing it, because it makes no view. */
-  hasVsn(bytes: Uint8Array): boolean {
-    if ((this.#u8[this.#at + RECORD.vsnLength] as number) < bytes.length) return false;
-    for (let i = 0; i < bytes.length; i++) if (this.#u8[this.#at + RECORD.vsn + i] !== bytes[i]) return false;
-    return true;
-  }
   get wantsNack(): boolean {
     return this.#u8[this.#at + RECORD.nack] !== 0;
   }
@@ -212,6 +206,21 @@ export class RecordView implements AliveParts {
 }
 
 const RECORDS = new RecordView();
+
+/**
+ * The first of the records [first, end) with this name, or `end`. For long lists: few records cost a call.
+ */
+export function nextNamed(codec: PacketCodec, first: number, end: number, name: Uint8Array): number {
+  const { recordsOffset, u8, u32 } = codec;
+  const { length } = name;
+  const last = name[length - 1];
+  for (let i = first; i < end; i++) {
+    const word = (recordsOffset + i * RECORD.stride + RECORD.nameOffset) >>> 2;
+    if (u32[word + 1] !== length || u8[(u32[word] as number) + length - 1] !== last) continue;
+    if (RECORDS.of(codec, i).isNamed(name)) return i;
+  }
+  return end;
+}
 
 /** Without extensions we pass on only what memberlist would: no extension words and no layers. */
 export function forgetExtensions(codec: PacketCodec, first: number, count: number): void {

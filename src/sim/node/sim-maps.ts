@@ -1,5 +1,7 @@
 import { MapDriver } from '../../driver/map-driver.ts';
+import { chooseBackend } from '../../kernels/backend.ts';
 import type { MapMail } from '../../layers/maps.ts';
+import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { SimNode } from './sim-node.ts';
@@ -17,13 +19,16 @@ export class SimMaps {
     this.#clock = clock;
     this.driver = new MapDriver({
       node: node.name,
+      kernel: chooseBackend(node.backend.name).mapRecords,
       seed,
       clock,
       members: () => table.read(),
-      announce: () =>
+      member: (name) => table.find(name),
+      announce: (done) =>
         turn((nowMs) => {
           engine.setReplicates(nowMs, true);
           engine.commandLayer(nowMs, 'maps', 'open');
+          done();
         }),
       send: ({ to, bytes: data, isReliable, isDense }, sent) => {
         if (engine.member(to) === undefined) {
@@ -46,6 +51,6 @@ export class SimMaps {
     else if (event.type === 'done') {
       this.#requests.get(event.request)?.(event.ok);
       this.#requests.delete(event.request);
-    } else this.driver.onMembersChanged();
+    } else if (isMemberEvent(event)) this.driver.onMemberChange(event.member.name);
   }
 }

@@ -1,7 +1,12 @@
-import { bytesOf, textOf } from '../../util/bytes.ts';
+import type { MapRecords } from '../../kernels/contract.ts';
+import { JS_MAP_RECORDS, numberAt } from '../../kernels/js/map-records.ts';
+import { MAP_LIMIT, MAP_RECORD } from '../../kernels/layout.ts';
+import { asciiOf, bytesOf, textOf } from '../../util/bytes.ts';
+import { REJECT } from '../../wire/constants.ts';
+import { HashedEntry } from './hashes.ts';
 import {
   type Cover,
-  KEY_BYTES_MAX,
+  type MessageHash,
   type RangeSum,
   REFUSED,
   type Refused,
@@ -20,11 +25,8 @@ export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
  * this much in a few milliseconds. Senders stay well below.
  */
 const REST_BYTES_MAX = 1 << 18;
-const ENTRIES_READ_MAX = 1024;
 /** Most runs of one writer in a digest. */
 const RUNS_READ_MAX = 1024;
-const COUNTER_MAX = 0xffff;
-const TIME_MAX = 2 ** 48 - 1;
 
 /** Appends to a buffer that grows. It cannot fail. */
 export class MessageWriter {
@@ -63,6 +65,24 @@ export class MessageWriter {
     this.#room(bytes.length);
     this.#bytes.set(bytes, this.length);
     this.length += bytes.length;
+  }
+
+  /** The length of a text in UTF-8, and its bytes. */
+  text(text: string): void {
+    const start = this.length;
+    this.varint(text.length);
+    this.#room(text.length);
+    let bits = 0;
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i);
+      this.#bytes[this.length++] = code;
+      bits |= code;
+    }
+    if (bits < 128) return;
+    const bytes = bytesOf(text);
+    this.length = start;
+    this.varint(bytes.length);
+    this.bytes(bytes);
   }
 
   /** The written bytes, as a view that is valid until more is written. */
@@ -146,6 +166,14 @@ export class MessageReader {
     if (!this.#has(length)) return EMPTY;
     this.#at += length;
     return this.#bytes.subarray(this.#at - length, this.#at);
+  }
+
+  /** Has a kernel read records into `fields`. Returns the message, to which their offsets refer. */
+  index(kernel: MapRecords, count: number, fields: Int32Array): Uint8Array {
+    const end = this.refused === undefined ? kernel.index(this.#bytes, this.#at, count, fields) : this.#at;
+    if (end >= 0) this.#at = end;
+    else this.fail(end === -REJECT.truncated ? REFUSED.truncated : REFUSED.malformed);
+    return this.#bytes;
   }
 
   /**
@@ -263,10 +291,8 @@ export class EntryWriter {
       this.#out.varint(known.number);
       return known;
     }
-    const bytes = bytesOf(name);
     this.#out.varint(0);
-    this.#out.varint(bytes.length);
-    this.#out.bytes(bytes);
+    this.#out.text(name);
     const added = { number: this.#writers.size + 1, sequence: 0 };
     this.#writers.set(name, added);
     return added;
@@ -278,26 +304,48 @@ export const ENTRY_BYTES_MIN = 8;
 const VERSION_BYTES_MIN = 4;
 const COVER_BYTES_MIN = 3;
 
+/** All readers of a thread use this, each during one call. */
+const FIELDS = new Int32Array(MAP_LIMIT.records * MAP_RECORD.words);
+
+interface Writer {
+  readonly name: string;
+  /**
+   * Other names may not encode to the bytes that they came in, so the kernel's hash of them does not count.
+   */
+  readonly isAscii?: boolean;
+  sequence: number;
+}
+
 /** Reads what EntryWriter has written. Keys and values are views of the message. */
 export class EntryReader {
   readonly #in: MessageReader;
-  readonly #writers: { readonly name: string; sequence: number }[] = [];
-  #timeMs = 0;
+  readonly #writers: Writer[] = [];
 
   constructor(input: MessageReader) {
     this.#in = input;
   }
 
-  entries(): StateEntry[] {
-    const entries: StateEntry[] = [];
-    const count = this.#in.count(ENTRY_BYTES_MIN);
-    if (count > ENTRIES_READ_MAX) this.#in.fail(REFUSED.oversized);
-    for (let left = count; left > 0 && this.#in.refused === undefined; left--) {
-      const entry = this.#entry();
-      if (entry) entries.push(entry);
+  /** They come first in a message. Those that are not `isWanted` cost neither hashes nor objects. */
+  entries(hash?: MessageHash, isWanted?: (writer: string, sequence: number) => boolean): StateEntry[] {
+    const input = this.#in;
+    const count = input.count(ENTRY_BYTES_MIN);
+    if (count > MAP_LIMIT.records) input.fail(REFUSED.oversized);
+    const message = count > 0 ? input.index(hash?.kernel ?? JS_MAP_RECORDS, count, FIELDS) : undefined;
+    if (input.left > REST_BYTES_MAX) input.fail(REFUSED.oversized);
+    if (message === undefined || input.refused !== undefined) return [];
+    const writers: Writer[] = [];
+    for (let at = 0; at < count * MAP_RECORD.words; at += MAP_RECORD.words) {
+      const writer = this.#writers[FIELDS[at + MAP_RECORD.writer] as number] ?? this.#addWriter(message, at);
+      writer.sequence = numberAt(FIELDS, at + MAP_RECORD.sequenceLow);
+      if (isWanted?.(writer.name, writer.sequence) === false) continue;
+      const to = (writers.push(writer) - 1) * MAP_RECORD.words;
+      if (to < at) FIELDS.copyWithin(to, at, at + MAP_RECORD.words);
     }
-    if (this.#in.left > REST_BYTES_MAX) this.#in.fail(REFUSED.oversized);
-    return entries;
+    if (writers.length > 0) hash?.ofMessage(message, writers.length, FIELDS);
+    return writers.map(
+      ({ name, isAscii }, i) =>
+        new HashedEntry(message, FIELDS, i * MAP_RECORD.words, name, isAscii ? hash : undefined),
+    );
   }
 
   versions(): WriterVersion[] {
@@ -347,22 +395,13 @@ export class EntryReader {
     return { name: '', sequence: 0 };
   }
 
-  #entry(): StateEntry | undefined {
-    const input = this.#in;
-    const known = this.writer();
-    const sequence = known.sequence + input.signed();
-    const timeMs = this.#timeMs + input.signed();
-    const counter = input.varint(COUNTER_MAX);
-    const kind = input.byte();
-    const key = input.bytes(input.varint(KEY_BYTES_MAX));
-    const value = input.bytes(input.varint(VALUE_BYTES_MAX));
-    if (key.length === 0 || !Number.isSafeInteger(sequence) || sequence < 1 || timeMs < 0 || timeMs > TIME_MAX) {
-      input.fail(REFUSED.malformed);
-      return undefined;
-    }
-    known.sequence = sequence;
-    this.#timeMs = timeMs;
-    return { key, writer: known.name, sequence, timeMs, counter, kind, value };
+  #addWriter(message: Uint8Array, at: number): Writer {
+    const start = FIELDS[at + MAP_RECORD.writerAt] as number;
+    const end = start + (FIELDS[at + MAP_RECORD.writerBytes] as number);
+    const ascii = asciiOf(message, start, end);
+    const writer = { name: ascii ?? textOf(message.subarray(start, end)), isAscii: ascii !== undefined, sequence: 0 };
+    this.#writers.push(writer);
+    return writer;
   }
 }
 

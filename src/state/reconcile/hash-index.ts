@@ -13,7 +13,7 @@ const SLOT_WORDS = 4;
 const PART_BITS = 8;
 const PARTS = 1 << PART_BITS;
 /** A part with more records per bucket than this doubles its buckets. */
-const LOAD_MAX = 16;
+const LOAD_MAX = 4;
 /** Words of a node: count, sum (low, high). */
 const NODE_WORDS = 3;
 /** Most buckets of a part, as a power of two. Positions have 32 bits. */
@@ -38,10 +38,10 @@ interface Part {
  * So they are evenly spread whoever chooses the keys, and the tree needs no balancing. (Therefore this is no
  * B-tree.)
  *
- *   top tree, depth 0 to 8 ──> 256 parts ──> each a binary tree over its buckets ──> chains of about 16 slots
+ *   top tree, depth 0 to 8 ──> 256 parts ──> each a binary tree over its buckets ──> chains of 2 to 4 slots
  *
- * A write changes one node per level: 16 additions for a million records. Down to the buckets, the sum of a
- * range is read from one node. Memory: 16 bytes per slot and 28 bytes per bucket, so 18 to 20 bytes per
+ * A write changes one node per level: 18 additions for a million records. Down to the buckets, the sum of a
+ * range is read from one node. Memory: 16 bytes per slot and 28 bytes per bucket, so 23 to 30 bytes per
  * record. When a part doubles its buckets, 1/256 of all records are moved (4,000 of a million). This is the
  * longest time that a single write takes.
  */

@@ -1,16 +1,51 @@
+import type { MapRecords } from '../../kernels/contract.ts';
 import { Hash64 } from '../../kernels/js/hash64.ts';
+import { FINGERPRINT, JS_MAP_RECORDS, numberAt, setNumber } from '../../kernels/js/map-records.ts';
+import { MAP_RECORD } from '../../kernels/layout.ts';
 import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
-import type { StateEntry } from './port.ts';
+import type { MessageHash, StateEntry } from './port.ts';
 
 /** Most writers whose hashes are kept. A store has about as many writers as the cluster has had nodes. */
 const WRITERS_MAX = 65_536;
-/** Hash of the key, hash of the writer, sequence, milliseconds, counter, kind, hash of the value. */
-const RECORD_WORDS = 12;
 
+/** Signed, because V8 stores those in the object itself. */
 interface Halves {
   readonly low: number;
   readonly high: number;
+}
+
+/** A record of a message, with its hashes as signed words. A changed copy of it is a plain object. */
+export class HashedEntry implements StateEntry {
+  declare readonly key: Uint8Array;
+  declare readonly writer: string;
+  declare readonly sequence: number;
+  declare readonly timeMs: number;
+  declare readonly counter: number;
+  declare readonly kind: number;
+  declare readonly value: Uint8Array;
+  declare readonly position: number;
+  declare readonly low: number;
+  declare readonly high: number;
+  /** Who has calculated the hashes; undefined when nobody has. */
+  declare readonly hashedBy: MessageHash | undefined;
+
+  /** `at` is the index of its MAP_RECORD in `fields`. */
+  constructor(message: Uint8Array, fields: Int32Array, at: number, writer: string, hashedBy: MessageHash | undefined) {
+    const keyAt = fields[at + MAP_RECORD.keyAt] as number;
+    const valueAt = fields[at + MAP_RECORD.valueAt] as number;
+    this.key = message.subarray(keyAt, keyAt + (fields[at + MAP_RECORD.keyBytes] as number));
+    this.writer = writer;
+    this.sequence = numberAt(fields, at + MAP_RECORD.sequenceLow);
+    this.timeMs = numberAt(fields, at + MAP_RECORD.timeLow);
+    this.counter = fields[at + MAP_RECORD.counter] as number;
+    this.kind = fields[at + MAP_RECORD.kind] as number;
+    this.value = message.subarray(valueAt, valueAt + (fields[at + MAP_RECORD.valueBytes] as number));
+    this.position = fields[at + MAP_RECORD.position] as number;
+    this.low = fields[at + MAP_RECORD.low] as number;
+    this.high = fields[at + MAP_RECORD.high] as number;
+    this.hashedBy = hashedBy;
+  }
 }
 
 /**
@@ -22,7 +57,7 @@ interface Halves {
  *
  * Results are left in fields, so that hashing allocates nothing.
  */
-export class StateHash {
+export class StateHash implements MessageHash {
   /** Position of the key: the upper half of its hash. */
   position = 0;
   /** Fingerprint of the last hashed record or version. */
@@ -34,19 +69,35 @@ export class StateHash {
   #keyHigh = 0;
   /** Shows whether another map uses the same key, without revealing it, u32. */
   readonly keyId: number;
+  /** For the records of a message, which it hashes at once. */
+  readonly kernel: MapRecords;
   readonly #key: Uint32Array;
+  readonly #keyWords: Int32Array;
   readonly #hash = new Hash64();
-  readonly #words = new Uint32Array(RECORD_WORDS);
+  readonly #words = new Int32Array(FINGERPRINT.words);
   readonly #bytes = new Uint8Array(this.#words.buffer);
   readonly #writers = new Map<string, Halves>();
 
   /** `key` has four u32 words. Every node of a cluster must use the same one. It is never sent. */
-  constructor(key: Uint32Array) {
+  constructor(key: Uint32Array, kernel = JS_MAP_RECORDS) {
     assert(key.length === 4, `the key of a map's hashes has four words, got ${key.length}`);
+    this.kernel = kernel;
     this.#key = key.slice();
+    this.#keyWords = new Int32Array(this.#key.buffer);
     const label = bytesOf('hearsay state key id');
     this.#hash.siphash24(label, 0, label.length, this.#key);
     this.keyId = this.#hash.high;
+  }
+
+  /** Adds the hashes to the first MAP_RECORD fields of a message. */
+  ofMessage(message: Uint8Array, count: number, fields: Int32Array): void {
+    this.kernel.hash(message, this.#keyWords, count, fields);
+  }
+
+  /** Calculates `position` for the key of a record. */
+  ofKeyOf(entry: StateEntry): void {
+    if (this.#hasHashed(entry)) this.position = entry.position >>> 0;
+    else this.ofKey(entry.key);
   }
 
   /** Calculates `position` for a key. */
@@ -65,24 +116,30 @@ export class StateHash {
    * with the same bytes.
    */
   ofRecord(entry: StateEntry): void {
+    if (this.#hasHashed(entry)) {
+      this.position = entry.position >>> 0;
+      this.low = entry.low >>> 0;
+      this.high = entry.high >>> 0;
+      return;
+    }
     const words = this.#words;
     // A record is usually stored right after a search for its key.
     if (entry.key !== this.#hashed) this.ofKey(entry.key);
     this.#hashed = undefined;
-    words[0] = this.#keyLow;
-    words[1] = this.#keyHigh;
+    words[FINGERPRINT.key] = this.#keyLow;
+    words[FINGERPRINT.key + 1] = this.#keyHigh;
     this.position = this.#keyHigh;
     const writer = this.#ofWriter(entry.writer);
-    words[2] = writer.low;
-    words[3] = writer.high;
-    this.#number(4, entry.sequence);
-    this.#number(6, entry.timeMs);
-    words[8] = entry.counter;
-    words[9] = entry.kind;
+    words[FINGERPRINT.writer] = writer.low;
+    words[FINGERPRINT.writer + 1] = writer.high;
+    setNumber(words, FINGERPRINT.sequence, entry.sequence);
+    setNumber(words, FINGERPRINT.time, entry.timeMs);
+    words[FINGERPRINT.counter] = entry.counter;
+    words[FINGERPRINT.kind] = entry.kind;
     this.#hash.xxh3(entry.value, 0, entry.value.length, this.#key[0] as number, this.#key[1] as number);
-    words[10] = this.#hash.low;
-    words[11] = this.#hash.high;
-    this.#finish(RECORD_WORDS);
+    words[FINGERPRINT.value] = this.#hash.low;
+    words[FINGERPRINT.value + 1] = this.#hash.high;
+    this.#finish(FINGERPRINT.words);
   }
 
   /** Calculates `low` and `high` for a writer's version. */
@@ -90,14 +147,13 @@ export class StateHash {
     const writer = this.#ofWriter(name);
     this.#words[0] = writer.low;
     this.#words[1] = writer.high;
-    this.#number(2, max);
-    this.#number(4, gc);
+    setNumber(this.#words, 2, max);
+    setNumber(this.#words, 4, gc);
     this.#finish(6);
   }
 
-  #number(at: number, value: number): void {
-    this.#words[at] = value >>> 0;
-    this.#words[at + 1] = Math.floor(value / 4294967296);
+  #hasHashed(entry: StateEntry): entry is HashedEntry {
+    return entry instanceof HashedEntry && entry.hashedBy === this;
   }
 
   #finish(words: number): void {
@@ -111,7 +167,7 @@ export class StateHash {
     if (known) return known;
     const bytes = bytesOf(name);
     this.#hash.siphash24(bytes, 0, bytes.length, this.#key);
-    const halves = { low: this.#hash.low, high: this.#hash.high };
+    const halves = { low: this.#hash.low | 0, high: this.#hash.high | 0 };
     if (this.#writers.size >= WRITERS_MAX) this.#writers.clear();
     this.#writers.set(name, halves);
     return halves;

@@ -80,7 +80,7 @@ export class PeelBackConversation implements Conversation {
   }
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
-    const message = decode(this.#id, bytes);
+    const message = decode(this.#id, bytes, this.#store);
     if (typeof message === 'string') return this.#turns.refuse(message);
     const isForeign = message.keyId !== this.#store.index.keyId;
     const refused = isForeign ? REFUSED.keyMismatch : this.#turns.problemOf(message.step);
@@ -140,11 +140,11 @@ export class PeelBackConversation implements Conversation {
   }
 }
 
-function decode(id: number, bytes: Uint8Array): Message | Refused {
+function decode(id: number, bytes: Uint8Array, { hash }: ReconcileStore): Message | Refused {
   const { input, flags } = openMessage(id, bytes, FLAGS_ALL);
   const step = input.varint();
   const keyId = input.word();
   const records = readSum(input);
-  const entries = new EntryReader(input).entries();
+  const entries = new EntryReader(input).entries(hash);
   return input.isWhole() ? { flags, step, keyId, records, entries } : (input.refused as Refused);
 }

@@ -12,6 +12,9 @@
  * Both cost O(log n) per write and lie in typed arrays: a million records do not need a million objects.
  */
 
+import type { MapRecords } from '../../kernels/contract.ts';
+import { MAP_LIMIT } from '../../kernels/layout.ts';
+
 /**
  * A record in the form in which it is exchanged. Its byte strings are views that are valid until the store
  * changes, so copy them to keep them.
@@ -42,9 +45,9 @@ export interface StateEntry {
 }
 
 /** Limits of the decoders, in bytes. A store may have lower limits of its own. */
-export const KEY_BYTES_MAX = 4096;
-export const WRITER_BYTES_MAX = 512;
-export const VALUE_BYTES_MAX = 1 << 20;
+export const KEY_BYTES_MAX: number = MAP_LIMIT.keyBytes;
+export const WRITER_BYTES_MAX: number = MAP_LIMIT.writerBytes;
+export const VALUE_BYTES_MAX: number = MAP_LIMIT.valueBytes;
 
 /**
  * What is known of one writer. Sequences up to `max` are *covered*: for each of them, this store has accepted
@@ -106,8 +109,16 @@ export interface ApplyResult {
   readonly obsolete: readonly number[];
 }
 
+/** Decodes and hashes all records of a message at once (StateHash). */
+export interface MessageHash {
+  readonly kernel: MapRecords;
+  ofMessage(message: Uint8Array, count: number, fields: Int32Array): void;
+}
+
 /** What a strategy needs from a store. */
 export interface ReconcileStore {
+  /** With it, records arrive with their hashes. */
+  readonly hash?: MessageHash;
   readonly index: HashIndexView;
   readonly log: WriterLogView;
   /** Records in the order in which they were new here. Needed by peel-back and checksum-first. */
@@ -146,7 +157,7 @@ export interface HashIndexView {
   /** Shows whether two stores use the same hash key, u32. Otherwise their sums cannot be compared. */
   readonly keyId: number;
   /**
-   * Writes the sum of a range to `out`. Takes constant time down to the buckets (about 16 records); smaller
+   * Writes the sum of a range to `out`. Takes constant time down to the buckets (2 to 4 records); smaller
    * ranges cost the length of a bucket.
    */
   sum(prefix: number, depth: number, out: RangeSum): void;

@@ -134,7 +134,7 @@ export class RangeConversation implements Conversation {
   }
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
-    const message = decodeRange(this.#plan.id, bytes, this.#plan);
+    const message = decodeRange(this.#plan.id, bytes, this.#plan, this.#store.hash);
     if (typeof message === 'string') return this.#turns.refuse(message);
     const refused = this.#problemOf(message);
     if (refused !== undefined) return this.#turns.refuse(refused);

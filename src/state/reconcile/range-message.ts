@@ -11,6 +11,7 @@ import {
 } from './codec.ts';
 import {
   KEY_BYTES_MAX,
+  type MessageHash,
   type RangeSum,
   REFUSED,
   type Refused,
@@ -214,13 +215,14 @@ export function decodeRange(
   strategy: number,
   bytes: Uint8Array,
   { sumWords, idWords }: Widths,
+  hash?: MessageHash,
 ): RangeMessage | Refused {
   const { input, flags } = openMessage(strategy, bytes, FLAGS_ALL);
   const step = input.varint();
   const keyId = input.word();
   const roots = (flags & RANGE_FLAG.root) !== 0 ? { records: readSum(input), versions: readSum(input) } : undefined;
   const reader = new EntryReader(input);
-  const entries = reader.entries();
+  const entries = reader.entries(hash);
   const versions = reader.versions();
   const obsolete: WriteName[] = [];
   for (let left = input.count(4); left > 0 && input.refused === undefined; left--) {

@@ -124,7 +124,7 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
-    const message = decode(this.#id, bytes);
+    const message = decode(this.#id, bytes, this.#store);
     if (typeof message === 'string') return this.#turns.refuse(message);
     const refused = this.#turns.problemOf(message.step);
     if (refused !== undefined) return this.#turns.refuse(refused);
@@ -333,11 +333,11 @@ function bytesOfAll(versions: readonly WriterVersion[]): number {
   return versions.reduce((sum, version) => sum + versionBytes(version, RUNS_MAX), 0);
 }
 
-function decode(id: number, bytes: Uint8Array): Message | Refused {
+function decode(id: number, bytes: Uint8Array, { hash }: ReconcileStore): Message | Refused {
   const { input, flags } = openMessage(id, bytes, FLAGS_ALL);
   const step = input.varint();
   const reader = new EntryReader(input);
-  const entries = reader.entries();
+  const entries = reader.entries(hash);
   const covers = reader.covers();
   const digest = reader.versions();
   return input.isWhole() ? { flags, step, entries, covers, digest } : (input.refused as Refused);

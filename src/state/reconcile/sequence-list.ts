@@ -8,13 +8,18 @@ interface Block {
   readonly slots: number[];
 }
 
+const NO_BLOCKS: Block[] = [];
+
 /**
- * Slots in the order of their sequences: a B-tree of two levels. Appending costs O(1), and
+ * Slots in the order of their sequences, from 1 up: a B-tree of two levels. Appending costs O(1), and
  * this is what a writer does. Inserting or removing elsewhere costs a binary search and moves at most 256
  * records.
  */
 export class SequenceList {
-  #blocks: Block[] = [];
+  /** Empty while there is one record at most, as with most writers of a registry. */
+  #blocks = NO_BLOCKS;
+  #onlySequence = 0;
+  #onlySlot = -1;
   #length = 0;
 
   get length(): number {
@@ -23,11 +28,15 @@ export class SequenceList {
 
   /** Adds a sequence, or changes its slot. */
   set(sequence: number, slot: number): void {
-    if (this.#length === 0) {
-      // Literals have no spare capacity, and most writers of a registry have one record.
-      this.#blocks = [{ sequences: [sequence], slots: [slot] }];
+    if (this.#length === 0 || this.#onlySequence === sequence) {
+      this.#onlySequence = sequence;
+      this.#onlySlot = slot;
       this.#length = 1;
       return;
+    }
+    if (this.#onlySequence !== 0) {
+      this.#blocks = [{ sequences: [this.#onlySequence], slots: [this.#onlySlot] }];
+      this.#onlySequence = 0;
     }
     const index = Math.min(this.#blockOf(sequence), this.#blocks.length - 1);
     let block = this.#blocks[index] as Block;
@@ -59,6 +68,11 @@ export class SequenceList {
 
   /** Returns false when the sequence is not in the list. */
   delete(sequence: number): boolean {
+    if (this.#isOnly(sequence)) {
+      this.#onlySequence = 0;
+      this.#length = 0;
+      return true;
+    }
     const index = this.#blockOf(sequence);
     const block = this.#blocks[index];
     if (!block) return false;
@@ -74,6 +88,7 @@ export class SequenceList {
 
   /** The slot of a sequence, -1 when there is none. */
   get(sequence: number): number {
+    if (this.#isOnly(sequence)) return this.#onlySlot;
     const block = this.#blocks[this.#blockOf(sequence)];
     if (!block) return -1;
     const at = placeIn(block, sequence);
@@ -81,6 +96,7 @@ export class SequenceList {
   }
 
   countAfter(after: number): number {
+    if (this.#onlySequence > after) return 1;
     let index = this.#blockOf(after + 1);
     const first = this.#blocks[index];
     if (!first) return 0;
@@ -91,12 +107,17 @@ export class SequenceList {
 
   /** In ascending order, until `visit` returns false. Do not change the list in the meantime. */
   visitAfter(after: number, visit: (sequence: number, slot: number) => boolean): void {
+    if (this.#onlySequence > after) visit(this.#onlySequence, this.#onlySlot);
     for (let index = this.#blockOf(after + 1); index < this.#blocks.length; index++) {
       const block = this.#blocks[index] as Block;
       for (let i = placeIn(block, after + 1); i < block.slots.length; i++) {
         if (!visit(block.sequences[i] as number, block.slots[i] as number)) return;
       }
     }
+  }
+
+  #isOnly(sequence: number): boolean {
+    return sequence !== 0 && sequence === this.#onlySequence;
   }
 
   /** The first block whose last sequence is not below this one; the number of blocks when there is none. */

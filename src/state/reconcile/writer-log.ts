@@ -16,19 +16,16 @@ const WRITERS_MAX = 65_536;
  */
 export const GAPS_MAX = 200;
 
-interface Halves {
-  readonly low: number;
-  readonly high: number;
-}
-const UNCOUNTED: Halves = { low: 0, high: 0 };
+const NO_RUNS: number[] = [];
 
 interface Writer {
   readonly list: SequenceList;
   version: WriterVersion;
   /** The value of version.ahead. */
-  readonly ahead: number[];
-  /** The hash of this writer's version in the sum; 0, 0 when it does not count. */
-  counted: Halves;
+  ahead: number[];
+  /** The hash of this writer's version in the sum, as signed words; 0, 0 when it does not count. */
+  low: number;
+  high: number;
   isDirty: boolean;
 }
 
@@ -47,6 +44,8 @@ export class WriterLog implements WriterLogView {
   readonly #hash: StateHash;
   readonly #writers = new Map<string, Writer>();
   readonly #gappy = new Set<string>();
+  #lastName: string | undefined;
+  #last: Writer | undefined;
 
   constructor(hash: StateHash) {
     this.#hash = hash;
@@ -59,12 +58,13 @@ export class WriterLog implements WriterLogView {
   get sum(): RangeSum {
     for (const writer of this.#dirty) {
       const { max, gc, writer: name } = writer.version;
-      this.#count(writer.counted, -1);
+      this.#count(writer, -1);
       // A writer with an empty version does not count.
       const isEmpty = max + gc === 0;
       if (!isEmpty) this.#hash.ofVersion(name, max, gc);
-      writer.counted = isEmpty ? UNCOUNTED : { low: this.#hash.low, high: this.#hash.high };
-      this.#count(writer.counted, 1);
+      writer.low = isEmpty ? 0 : this.#hash.low | 0;
+      writer.high = isEmpty ? 0 : this.#hash.high | 0;
+      this.#count(writer, 1);
       writer.isDirty = false;
     }
     this.#dirty.length = 0;
@@ -76,7 +76,7 @@ export class WriterLog implements WriterLogView {
   }
 
   version(writer: string): WriterVersion | undefined {
-    return this.#writers.get(writer)?.version;
+    return this.#find(writer)?.version;
   }
 
   *versions(): IterableIterator<WriterVersion> {
@@ -84,16 +84,16 @@ export class WriterLog implements WriterLogView {
   }
 
   countAfter(writer: string, after: number): number {
-    return this.#writers.get(writer)?.list.countAfter(after) ?? 0;
+    return this.#find(writer)?.list.countAfter(after) ?? 0;
   }
 
   visitAfter(writer: string, after: number, visit: (sequence: number, slot: number) => boolean): void {
-    this.#writers.get(writer)?.list.visitAfter(after, visit);
+    this.#find(writer)?.list.visitAfter(after, visit);
   }
 
   /** The slot of a write; -1 when the store does not have it. */
   slotOf(writer: string, sequence: number): number {
-    return this.#writers.get(writer)?.list.get(sequence) ?? -1;
+    return this.#find(writer)?.list.get(sequence) ?? -1;
   }
 
   /** Adds a stored record. This does not change coverage. */
@@ -106,13 +106,13 @@ export class WriterLog implements WriterLogView {
    * taken its name: a member that lies or has lost its memory uses one name twice.
    */
   remove(writer: string, sequence: number, slot: number): boolean {
-    const list = this.#writers.get(writer)?.list;
+    const list = this.#find(writer)?.list;
     return list?.get(sequence) === slot && list.delete(sequence);
   }
 
   /** True when this write, or one that replaces it, was accepted here. */
   isCovered(writer: string, sequence: number): boolean {
-    const known = this.#writers.get(writer);
+    const known = this.#find(writer);
     if (!known) return false;
     if (sequence <= known.version.max) return true;
     return sequence >= (known.ahead[runAt(known.ahead, sequence)] ?? Infinity);
@@ -125,12 +125,17 @@ export class WriterLog implements WriterLogView {
   cover(name: string, from: number, to: number): void {
     if (this.#writers.size >= WRITERS_MAX && !this.#writers.has(name)) return;
     const writer = this.#writer(name);
-    const { ahead, version } = writer;
+    const { version } = writer;
     if (to <= version.max || to <= from) return;
-    if (ahead.length === 0 && from <= version.max) {
+    if (writer.ahead.length === 0 && from <= version.max) {
       this.#become(writer, to, version.gc);
       return;
     }
+    if (writer.ahead === NO_RUNS) {
+      writer.ahead = [];
+      writer.version = { ...version, ahead: writer.ahead };
+    }
+    const { ahead } = writer;
     let first = from + 1;
     let last = to;
     // Runs that end before this one stay. Runs that touch it are merged with it.
@@ -171,22 +176,33 @@ export class WriterLog implements WriterLogView {
     if (!writer || writer.list.length > 0) return false;
     this.#become(writer, 0, 0);
     this.#writers.delete(name);
+    this.#lastName = undefined;
     this.#gappy.delete(name);
     return true;
   }
 
+  /** A record is looked up several times in a row, and a writer's records come together. */
+  #find(name: string): Writer | undefined {
+    if (name !== this.#lastName) {
+      this.#lastName = name;
+      this.#last = this.#writers.get(name);
+    }
+    return this.#last;
+  }
+
   #writer(name: string): Writer {
-    const known = this.#writers.get(name);
+    const known = this.#find(name);
     if (known) return known;
-    const ahead: number[] = [];
     const writer: Writer = {
       list: new SequenceList(),
-      version: { writer: name, max: 0, gc: 0, ahead },
-      ahead,
-      counted: UNCOUNTED,
+      version: { writer: name, max: 0, gc: 0, ahead: NO_RUNS },
+      ahead: NO_RUNS,
+      low: 0,
+      high: 0,
       isDirty: false,
     };
     this.#writers.set(name, writer);
+    this.#last = writer;
     return writer;
   }
 
@@ -197,10 +213,10 @@ export class WriterLog implements WriterLogView {
     this.#dirty.push(writer);
   }
 
-  #count({ low, high }: Halves, sign: 1 | -1): void {
+  #count({ low, high }: Writer, sign: 1 | -1): void {
     if (low === 0 && high === 0) return;
     const sum = this.#sum;
-    const added = sum.low + sign * low;
+    const added = sum.low + sign * (low >>> 0);
     sum.count += sign;
     sum.high = (sum.high + sign * high + Math.floor(added / 4294967296)) >>> 0;
     sum.low = added >>> 0;

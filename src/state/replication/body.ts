@@ -12,6 +12,6 @@ export function unknownMap(message: Uint8Array): Uint8Array | undefined {
 export const UNKNOWN_MAP = Uint8Array.of(BODY.unknown);
 
 /** True for a message that the first versions would count as unreadable. */
-export function isLaterKind(message: Uint8Array): boolean {
-  return (message[0] ?? 0) > BODY.unknown;
+export function isLaterKind(kind: number): boolean {
+  return kind > BODY.unknown;
 }

@@ -61,9 +61,9 @@ interface Vote {
 export class ClusterClock {
   readonly #port: ClusterClockPort;
   readonly #prng: Prng;
-  #peers: readonly string[] = [];
+  readonly #peers = new Set<string>();
   /** Live members that have answered a question, so their version has this protocol. */
-  #answered = new Set<string>();
+  readonly #answered = new Set<string>();
   /** The machine's clock minus the monotonic one, at the last reading. */
   #machineMs: number;
   /** What is added to the machine's clock. */
@@ -101,14 +101,17 @@ export class ClusterClock {
 
   /** True while a vote runs, or is needed and about to begin. */
   get isVoting(): boolean {
-    return this.#vote !== undefined || (this.#peers.length > 0 && !Number.isFinite(this.#votedMs));
+    return this.#vote !== undefined || (this.#peers.size > 0 && !Number.isFinite(this.#votedMs));
   }
 
-  /** `peers`: the other live members that have maps. */
-  setPeers(peers: readonly string[]): void {
-    const hadNobody = this.#peers.length === 0;
-    this.#peers = peers;
-    if (this.#answered.size > 0) this.#answered = new Set(peers.filter((name) => this.#answered.has(name)));
+  /** `isLive`: it is another live member that has maps. */
+  notePeer(name: string, isLive: boolean): void {
+    const hadNobody = this.#peers.size === 0;
+    if (isLive) this.#peers.add(name);
+    else {
+      this.#peers.delete(name);
+      this.#answered.delete(name);
+    }
     if (hadNobody && !this.#isConfirmed) this.#voteAt(0);
   }
 
@@ -124,7 +127,7 @@ export class ClusterClock {
 
   /** True when all members are known to run this protocol. Asks some of the others. */
   haveAllAnswered(nowMs: number): boolean {
-    const missing = this.#peers.filter((name) => !this.#answered.has(name));
+    const missing = [...this.#peers].filter((name) => !this.#answered.has(name));
     for (const name of missing.slice(0, ROLL_CALL_MAX)) this.#ask(nowMs, name);
     return missing.length === 0;
   }
@@ -143,7 +146,7 @@ export class ClusterClock {
   hear(nowMs: number, name: string, answer: Uint8Array): void {
     const input = new MessageReader(answer);
     const [askedMs, machineMs, usedMs, ageMs] = [input.varint(), input.varint(), input.varint(), input.varint()];
-    if (input.refused !== undefined || !this.#peers.includes(name)) return;
+    if (input.refused !== undefined || !this.#peers.has(name)) return;
     this.#answered.add(name);
     const vote = this.#vote;
     if (!vote?.voters.includes(name) || nowMs - askedMs > ROUND_TRIP_MAX_MS) return;
@@ -171,7 +174,7 @@ export class ClusterClock {
     this.#isConfirmed = false;
     this.#correctionMs -= jumpMs;
     this.#port.doubted();
-    if (this.#peers.length === 0) {
+    if (this.#peers.size === 0) {
       this.#correct(0, false);
       return;
     }
@@ -191,7 +194,7 @@ export class ClusterClock {
     this.#hasJumped = false;
     this.#vote = undefined;
     this.#votedMs = nowMs;
-    const isSettled = this.#peers.length === 0 || (this.#isConfirmed && this.#correctionMs === 0);
+    const isSettled = this.#peers.size === 0 || (this.#isConfirmed && this.#correctionMs === 0);
     this.dueMs = isSettled ? Number.POSITIVE_INFINITY : nowMs + REPEAT_MS;
     if (voters.length > 0) this.#port.settled(this.#isConfirmed, -this.#correctionMs);
   }
@@ -210,15 +213,16 @@ export class ClusterClock {
   }
 
   #voteAt(ms: number): void {
-    if (this.#vote !== undefined || this.#peers.length === 0 || ms >= this.dueMs) return;
+    if (this.#vote !== undefined || this.#peers.size === 0 || ms >= this.dueMs) return;
     this.dueMs = ms;
     this.#port.wake();
   }
 
   #drawVoters(): string[] {
-    if (this.#peers.length <= VOTERS) return [...this.#peers];
+    const peers = [...this.#peers];
+    if (peers.length <= VOTERS) return peers;
     const voters = new Set<string>();
-    while (voters.size < VOTERS) voters.add(this.#peers[this.#prng.below(this.#peers.length)] as string);
+    while (voters.size < VOTERS) voters.add(peers[this.#prng.below(peers.length)] as string);
     return [...voters];
   }
 

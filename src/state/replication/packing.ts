@@ -1,19 +1,19 @@
-import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { MESSAGE_BYTES_MAX } from '../reconcile/codec.ts';
 
 /** First byte of a packed message. It is no id of a strategy (STRATEGY_ID). */
 const PACKED = 0;
 /** A shorter message is not worth the 50 us. */
 const PACKED_FROM_BYTES = 512;
+/** Brotli's own numbers. To read them from node:zlib would load it in programs without maps. */
+const BROTLI_PARAM_QUALITY = 1;
+const BROTLI_PARAM_LGWIN = 2;
 
 /**
  * Quality 2 makes lists of records a quarter shorter than LZW and takes as long. The next ones take longer
  * and save one percent (docs/internals/benchmarks.md).
  */
-const PARAMS = {
-  [constants.BROTLI_PARAM_QUALITY]: 2,
-  [constants.BROTLI_PARAM_LGWIN]: 18,
-};
+const PARAMS = { [BROTLI_PARAM_QUALITY]: 2, [BROTLI_PARAM_LGWIN]: 18 };
 
 /** Compresses a message of an exchange. Returns the message itself when that does not make it shorter. */
 export function packMessage(message: Uint8Array): Uint8Array {

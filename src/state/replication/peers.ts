@@ -1,6 +1,20 @@
 import { STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
-import type { Peer } from './replica.ts';
+
+/** A member, as maps see it. */
+export interface Peer {
+  readonly name: string;
+  readonly isLive: boolean;
+  readonly hasLeft?: boolean;
+  /** Maps have nothing to do with it any more: it is forgotten, or lives without maps. */
+  readonly isAbsent?: boolean;
+  /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
+  readonly goneSinceMs: number;
+  /** It reads packed messages. */
+  readonly unpacks?: boolean;
+  /** The name of its zone, if it is not in ours. */
+  readonly zone?: string | undefined;
+}
 
 /** The properties of a member that maps need. */
 export interface MemberLike {
@@ -11,41 +25,81 @@ export interface MemberLike {
   readonly meta: Uint8Array;
 }
 
-/** Converts the cluster's members for the maps, and remembers since when members are gone. */
+export interface MemberSource {
+  /** The name of this node. */
+  readonly node: string;
+  members(): readonly MemberLike[];
+  member(name: string): MemberLike | undefined;
+}
+
+/** Converts changes of the cluster's members to changes of peers. */
 export class PeerTracker {
-  #goneSince = new Map<string, number>();
+  readonly #source: MemberSource;
+  readonly #known: ReadonlyMap<string, Peer>;
+  /** Peers that are not live, the one that was checked longest ago first. */
+  readonly #gone = new Set<string>();
+  #changed = new Set<string>();
+  #isAllChanged = false;
+  #ownZone: string | undefined;
 
-  /** A member is an object that stays the same until it changes, so its metadata is decoded once. */
-  readonly #zones = new WeakMap<MemberLike, string>();
-
-  /** `node` is the name of this node. */
-  of(nowMs: number, members: readonly MemberLike[], node: string): Peer[] {
-    const self = members.find(({ name }) => name === node);
-    const ownZone = self ? this.#zoneOf(self) : '';
-    const goneSince = new Map<string, number>();
-    const peers: Peer[] = [];
-    for (const member of members) {
-      const { name, status, unpacks } = member;
-      const isLive = status === STATUS.alive || status === STATUS.suspect;
-      if (isLive && !member.replicates) continue;
-      const goneSinceMs = isLive ? 0 : (this.#goneSince.get(name) ?? nowMs);
-      if (!isLive) goneSince.set(name, goneSinceMs);
-      const zone = ownZone === '' || !isLive ? '' : this.#zoneOf(member);
-      const isNear = zone === ownZone || zone === '';
-      const peer = { name, isLive, hasLeft: status === STATUS.left, goneSinceMs, unpacks };
-      peers.push(isNear ? peer : { ...peer, zone });
-    }
-    this.#goneSince = goneSince;
-    return peers;
+  /** `known` are the peers with all changes that take() has returned. */
+  constructor(source: MemberSource, known: ReadonlyMap<string, Peer>) {
+    this.#source = source;
+    this.#known = known;
   }
 
-  /** '' for a member without a zone. */
-  #zoneOf(member: MemberLike): string {
-    let zone = this.#zones.get(member);
-    if (zone === undefined) {
-      zone = zoneOf(member.meta)?.name ?? '';
-      this.#zones.set(member, zone);
+  note(name: string): void {
+    this.#changed.add(name);
+  }
+
+  noteAll(): void {
+    this.#isAllChanged = true;
+  }
+
+  /** The peers that have changed since the last call. */
+  take(nowMs: number): Peer[] {
+    if (this.#changed.size === 0 && !this.#isAllChanged) return [];
+    const source = this.#source;
+    const names = this.#changed;
+    this.#changed = new Set();
+    const changes = new Map<string, Peer>();
+    const check = (name: string, member: MemberLike | undefined): void => {
+      const peer = name === source.node ? undefined : this.#changeOf(nowMs, name, member);
+      if (peer) changes.set(name, peer);
+    };
+    if (this.#isAllChanged || names.has(source.node)) {
+      const self = source.member(source.node);
+      const zone = self && zoneOf(self.meta)?.name;
+      const isAll = this.#isAllChanged || zone !== this.#ownZone;
+      this.#isAllChanged = false;
+      this.#ownZone = zone;
+      if (isAll) for (const member of source.members()) check(member.name, member);
     }
-    return zone;
+    // No event says that a member is forgotten. Checking one more than may be added keeps their number
+    // bounded.
+    let checks = Math.min(this.#gone.size, names.size + 1);
+    for (const name of this.#gone) {
+      if (checks-- === 0) break;
+      names.add(name);
+    }
+    for (const name of names) check(name, source.member(name));
+    return [...changes.values()];
+  }
+
+  #changeOf(nowMs: number, name: string, member: MemberLike | undefined): Peer | undefined {
+    const known = this.#known.get(name);
+    const isLive = member?.status === STATUS.alive || member?.status === STATUS.suspect;
+    this.#gone.delete(name);
+    if (member === undefined || (isLive && !member.replicates))
+      return known && { name, isLive: false, isAbsent: true, goneSinceMs: nowMs };
+    if (!isLive) this.#gone.add(name);
+    const { unpacks } = member;
+    const hasLeft = member.status === STATUS.left;
+    const its = isLive && this.#ownZone !== undefined ? zoneOf(member.meta)?.name : undefined;
+    const zone = its === this.#ownZone ? undefined : its;
+    if (known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks && known.zone === zone)
+      return undefined;
+    const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
+    return { name, isLive, hasLeft, goneSinceMs, unpacks, zone };
   }
 }

@@ -1,4 +1,4 @@
-import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { choosePartner } from '../reconcile/partners.ts';
@@ -11,7 +11,9 @@ import { CatchUp } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
+import type { Peer } from './peers.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
+import { Sharers } from './sharers.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** Most packets of rumors for one member per tick. */
@@ -19,8 +21,6 @@ const PACKETS_MAX = 16;
 /** Approximate bytes of records for one request by name, and for all requests of one tick. */
 const WANTED_BYTES_MAX = 1 << 20;
 const GIVEN_BYTES_MAX = 8 << 20;
-/** A member that does not have this map is not asked again for this time, ms. */
-const UNKNOWN_MS = 60_000;
 /** After an exchange that found differences, the next one follows soon, because there may be more, ms. */
 const SOON_MS = 1000;
 /**
@@ -42,25 +42,6 @@ const ASKED_MAX = 4096;
 /** Most messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
 
-/** A member, as maps see it. */
-export interface Peer {
-  readonly name: string;
-  readonly isLive: boolean;
-  readonly hasLeft?: boolean;
-  /** When it stopped being alive, ms on the clock of `nowMs`; 0 for a live member. */
-  readonly goneSinceMs: number;
-  /** It reads packed messages. */
-  readonly unpacks?: boolean;
-  /** The name of its zone, if it is not in ours. */
-  readonly zone?: string;
-}
-
-/** The members of another zone, and what is to be sent there. */
-interface Abroad {
-  readonly members: string[];
-  readonly rumors: Rumors;
-}
-
 export interface ReplicaOptions {
   /** How to compare two maps; see docs/internals/reconciliation.md. Default checksum-first. */
   readonly strategy: Strategy;
@@ -80,8 +61,24 @@ export interface ReplicaOptions {
   readonly distance?: { readonly exponent: number; readonly of: (peer: string) => number };
 }
 
-/** Sends a message. With `ticket` ≠ 0, sent() must be called afterwards. */
-export type Send = (to: string, body: Uint8Array, isReliable: boolean, ticket: number, isDense: boolean) => void;
+/** What the replicas of a node share. */
+export interface ReplicaNode {
+  readonly clock: ClusterClock;
+  readonly peers: ReadonlyMap<string, Peer>;
+}
+
+/** A peer that has changed, and what it was. */
+export type PeerChange = readonly [peer: Peer, before: Peer | undefined];
+
+/** Sends a copy of a message. `kind` is of BODY. With `ticket` ≠ 0, sent() must be called afterwards. */
+export type Send = (
+  to: string,
+  kind: number,
+  body: Uint8Array,
+  isReliable: boolean,
+  ticket: number,
+  isDense: boolean,
+) => void;
 
 /** Statistics of the communication between this node's map and the others. */
 export interface ReplicaStats {
@@ -130,26 +127,15 @@ export class Replica {
   readonly #catchUp: CatchUp;
   readonly #history: DeletionHistory;
   readonly #clock: ClusterClock;
-  /** Live members, without those that do not have this map. */
-  #live: string[] = [];
-  #others: string[] = [];
-  /** Those of #others that are in our zone, or have none. */
-  #near: readonly string[] = [];
-  /** The zones of members that are not in ours. */
-  #zones: ReadonlyMap<string, string> = new Map();
-  /** All other zones. */
-  readonly #abroad = new Map<string, Abroad>();
-  #liveSet: ReadonlySet<string> = new Set();
-  /** Members of other zones, when the map is local. */
-  #strangers: ReadonlySet<string> = new Set();
-  /** The next members for rumors, the last one first. */
-  #order: string[] = [];
-  #gone: readonly Peer[] = [];
-  /** Members that read packed messages. */
-  #unpacking: ReadonlySet<string> = new Set();
+  /** Those of the node, also without this map. */
+  readonly #peers: ReadonlyMap<string, Peer>;
+  readonly #sharers: Sharers;
+  /** The number of sharers when it last doubled, or the lowest since. */
+  #sharersBefore = 0;
+  /** What is to be sent to other zones. */
+  readonly #abroad = new Map<string, Rumors>();
   /** Owners that are no live members, and since when. */
   readonly #absentSince = new Map<string, number>();
-  readonly #unknownUntil = new Map<string, number>();
   readonly #asked = new Map<string, number>();
   #gossipAtMs: number;
   #exchangeAtMs: number;
@@ -165,26 +151,26 @@ export class Replica {
   #holds = 0;
   readonly #held: [from: string, message: Uint8Array][] = [];
 
-  constructor(nowMs: number, store: MapStore, clock: ClusterClock, options: ReplicaOptions, prng: Prng, send: Send) {
+  constructor(
+    nowMs: number,
+    store: MapStore,
+    { clock, peers }: ReplicaNode,
+    options: ReplicaOptions,
+    prng: Prng,
+    send: Send,
+  ) {
+    this.#peers = peers;
+    this.#sharers = new Sharers(peers, options.isLocal);
     this.store = store;
     this.#clock = clock;
     this.#options = options;
     this.#prng = prng;
-    this.#send = (to, body, isReliable, ticket, isDense) => {
-      if (isReliable) {
-        this.stats.streamsSent++;
-        this.stats.streamBytes += body.length;
-      } else {
-        this.stats.packetsSent++;
-        this.stats.packetBytes += body.length;
-      }
-      send(to, body, isReliable, ticket, isDense);
-    };
+    this.#send = send;
     this.rumors = new Rumors(store);
     this.#exchanges = new Exchanges({
       store,
       packetBytes: options.packetBytes,
-      doesUnpack: (peer) => this.#unpacking.has(peer),
+      doesUnpack: (peer) => peers.get(peer)?.unpacks === true,
       send: (to, body, ...how) => this.#say(to, BODY.exchange, body, ...how),
       repeat: (to, body) => this.#say(to, BODY.repeated, body, false, 0),
       finished: (report, atMs) => this.#finished(atMs, report),
@@ -204,70 +190,60 @@ export class Replica {
 
   /** Known members that share the map, without this node. */
   get peers(): readonly string[] {
-    return this.#others;
+    return this.#sharers.names;
   }
 
   /** A record was accepted here and should be sent to others. */
   spread(slot: number): void {
-    const n = this.#near.length + 1;
-    const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
+    const n = this.#sharers.near.size + 1;
+    const isCrowded = this.rumors.waiting > BURST_RECORDS && n > TOLD_ALL_MAX + 1;
+    const isOurs = (isCrowded || this.#abroad.size > 0) && nodeOf(this.store.table.writer(slot)) === this.store.node;
     // The node that writes a record tells the other zones. Then it travels once over each line, and again if
     // that is lost.
-    if (isOurs) for (const { rumors } of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
+    if (isOurs) for (const rumors of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2) return;
-    const isBurst = !isOurs && this.rumors.waiting > BURST_RECORDS && n > TOLD_ALL_MAX + 1;
+    const isBurst = isCrowded && !isOurs;
     const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
     if (!this.rumors.add(slot, isBurst ? RETRANSMIT_MULT : times) || isBurst) this.#exchangeSoon();
   }
 
-  /** The members have changed. */
-  setPeers(nowMs: number, all: readonly Peer[]): void {
-    const { node } = this.store;
-    const before = this.#others.length;
-    const peers = this.#options.isLocal ? all.filter(({ zone }) => zone === undefined) : all;
-    this.#strangers = new Set(this.#options.isLocal ? all.flatMap(({ name, zone }) => (zone ? [name] : [])) : []);
-    for (const [name, untilMs] of this.#unknownUntil) if (untilMs <= nowMs) this.#unknownUntil.delete(name);
-    this.#live = [node, ...peers.filter(({ name, isLive }) => isLive && name !== node).map(({ name }) => name)].filter(
-      (name) => !this.#unknownUntil.has(name),
-    );
-    this.#others = this.#live.filter((name) => name !== node);
-    this.#zones = new Map(peers.flatMap(({ name, zone }) => (zone === undefined ? [] : [[name, zone]])));
-    this.#divide();
-    const hadNobody = this.#liveSet.size <= 1;
-    this.#collector.noteMembers(nowMs, this.#liveSet, peers);
-    this.#liveSet = new Set(this.#live);
-    if (this.#gone.some(({ name }) => this.#liveSet.has(name)) || hadNobody) this.#history.noteReunion();
-    this.#gone = peers.filter(({ isLive }) => !isLive);
-    this.#unpacking = new Set(peers.flatMap(({ name, unpacks }) => (unpacks ? [name] : [])));
-    for (const name of this.store.goneOwners) if (this.#liveSet.has(name)) this.store.setOwnerGone(name, false);
-    this.#expireOwners(nowMs);
-    // This node was alone and now has company, so its copy may be out of date.
-    if (hadNobody && this.#others.length > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
-    // Rumors of the last moments went only to the few members that were known to have the map.
-    if (this.#others.length > 2 * before) this.#exchangeSoon();
-  }
-
-  /** Sorts the other members by zone. */
-  #divide(): void {
-    this.#near = this.#zones.size === 0 ? this.#others : this.#others.filter((name) => !this.#zones.has(name));
-    for (const abroad of this.#abroad.values()) abroad.members.length = 0;
-    for (const name of this.#zones.size === 0 ? [] : this.#others) {
-      const zone = this.#zones.get(name);
-      if (zone === undefined) continue;
-      const abroad = this.#abroad.get(zone) ?? this.#meetZone();
-      abroad.members.push(name);
-      this.#abroad.set(zone, abroad);
+  /** Peers of the node have changed. */
+  notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
+    const sharers = this.#sharers;
+    const hadNobody = sharers.size === 0;
+    let isReunion = hadNobody;
+    sharers.retry(nowMs);
+    for (const [peer, before] of changes) {
+      const { name } = peer;
+      this.#collector.notePeer(nowMs, peer, sharers.update(name, before));
+      if (sharers.has(name)) {
+        isReunion ||= before?.isLive === false;
+        this.#absentSince.delete(name);
+        this.store.setOwnerGone(name, false);
+      } else if (this.store.isOwner(name)) this.#expireOwner(nowMs, name);
     }
-    for (const [zone, { members }] of this.#abroad) if (members.length === 0) this.#abroad.delete(zone);
+    this.#followZones();
+    if (isReunion) this.#history.noteReunion();
+    // This node was alone and now has company, so its copy may be out of date.
+    if (hadNobody && sharers.size > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+    // Rumors of the last moments went only to the few members that were known to have the map.
+    const hasDoubled = sharers.size > 2 * this.#sharersBefore;
+    if (hasDoubled) this.#exchangeSoon();
+    if (hasDoubled || sharers.size < this.#sharersBefore) this.#sharersBefore = sharers.size;
   }
 
-  /**
-   * A zone without any member that has the map could not get this node's own records when they were written.
-   */
-  #meetZone(): Abroad {
-    const rumors = new Rumors(this.store);
-    for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
-    return { members: [], rumors };
+  /** Keeps one list of rumors for each other zone. */
+  #followZones(): void {
+    const { abroad } = this.#sharers;
+    for (const zone of this.#abroad.keys()) if (!abroad.has(zone)) this.#abroad.delete(zone);
+    for (const zone of abroad.keys()) {
+      if (this.#abroad.has(zone)) continue;
+      // Without a member that has the map, the zone could not get this node's own records when they were
+      // written.
+      const rumors = new Rumors(this.store);
+      for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
+      this.#abroad.set(zone, rumors);
+    }
   }
 
   /** A message about this map from another member. */
@@ -293,15 +269,11 @@ export class Replica {
   }
 
   #handle(nowMs: number, from: string, message: Uint8Array): void {
-    if (this.#strangers.has(from)) return;
+    if (this.#sharers.isStranger(from)) return;
     const body = message.subarray(1);
-    // A member that sends messages about this map has it.
-    if (message[0] !== BODY.unknown && this.#unknownUntil.delete(from) && !this.#liveSet.has(from)) {
-      this.#live.push(from);
-      this.#others.push(from);
-      this.#liveSet = new Set(this.#live);
-      this.#divide();
-    }
+    if (message[0] === BODY.unknown) this.#sharers.exclude(nowMs, from);
+    else this.#sharers.include(from);
+    this.#followZones();
     switch (message[0]) {
       case BODY.rumors:
         this.#hear(nowMs, from, body);
@@ -320,11 +292,6 @@ export class Replica {
         if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
         break;
       case BODY.unknown:
-        this.#unknownUntil.set(from, nowMs + UNKNOWN_MS);
-        this.#live = this.#live.filter((name) => name !== from);
-        this.#others = this.#others.filter((name) => name !== from);
-        this.#liveSet = new Set(this.#live);
-        this.#divide();
         break;
       default:
         this.stats.messagesRefused++;
@@ -339,7 +306,7 @@ export class Replica {
   /** Does a piece of the waiting work. Returns false when there is none. */
   work(nowMs: number): boolean {
     const hasMore = this.#exchanges.work(nowMs);
-    return this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others) || hasMore;
+    return this.#catchUp.advance(nowMs, this.#sharers.nearest) || hasMore;
   }
 
   /** When tick() is due. */
@@ -353,9 +320,9 @@ export class Replica {
     const { gossipMs, intervalMs, collector } = this.#options;
     this.store.sweep();
     this.store.restamper.tick(nowMs);
-    this.#exchanges.tick(nowMs, (peer) => this.#liveSet.has(peer));
+    this.#exchanges.tick(nowMs, (peer) => this.#sharers.has(peer));
     this.#history.tick(nowMs);
-    this.#catchUp.advance(nowMs, this.#near.length > 0 ? this.#near : this.#others);
+    this.#catchUp.advance(nowMs, this.#sharers.nearest);
     if (nowMs >= this.#gossipAtMs) {
       this.#gossipAtMs = nowMs + gossipMs;
       this.#given = 0;
@@ -363,8 +330,8 @@ export class Replica {
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
-      this.#expireOwners(nowMs);
-      this.#collector.tick(nowMs, this.#live);
+      for (const owner of this.store.owners()) this.#expireOwner(nowMs, owner);
+      this.#collector.tick(nowMs, this.#sharers.names);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
@@ -407,7 +374,7 @@ export class Replica {
 
   /** Calls `done` when another member has all our writes, or that has failed. At once when nothing is due. */
   handOver(nowMs: number, done: () => void): void {
-    const peers = this.#near.length > 0 ? this.#near : this.#others;
+    const peers = this.#sharers.nearest;
     if (this.#isHandedOver || peers.length === 0) done();
     else this.exchange(nowMs, peers[this.#prng.below(peers.length)] as string, done, 'pushPull');
     this.#isHandedOver = true;
@@ -432,9 +399,9 @@ export class Replica {
   #partner(): string | undefined {
     const { distance } = this.#options;
     // All members of a zone together compare about once per interval with another zone.
-    const isRemote = this.#abroad.size > 0 && this.#prng.unit() * (this.#near.length + 1) < 1;
-    const zones = isRemote ? [...this.#abroad.values()] : [];
-    const peers = isRemote ? (zones[this.#prng.below(zones.length)] as Abroad).members : this.#near;
+    const { abroad, near } = this.#sharers;
+    const isRemote = abroad.size > 0 && this.#prng.unit() * (near.size + 1) < 1;
+    const { names: peers } = (isRemote && [...abroad.values()][this.#prng.below(abroad.size)]) || near;
     const choice = distance && {
       exponent: distance.exponent,
       distance: (i: number) => distance.of(peers[i] as string),
@@ -460,54 +427,33 @@ export class Replica {
   }
 
   #gossip(): void {
-    for (const { members, rumors } of this.#abroad.values())
-      if (rumors.waiting > 0) this.#tell(rumors, [members[this.#prng.below(members.length)] as string]);
-    if (this.rumors.waiting > 0 && this.#near.length > 0) this.#tell(this.rumors, this.#sample(this.#options.fanout));
+    const { abroad, near } = this.#sharers;
+    for (const [zone, rumors] of this.#abroad)
+      if (rumors.waiting > 0) this.#tell(rumors, abroad.get(zone)?.draw(this.#prng, 1) ?? []);
+    if (this.rumors.waiting > 0 && near.size > 0) this.#tell(this.rumors, near.draw(this.#prng, this.#options.fanout));
   }
 
   #tell(rumors: Rumors, peers: readonly string[]): void {
     for (const peer of peers)
-      for (const packet of rumors.packets(this.#options.packetBytes, PACKETS_MAX))
-        this.#say(peer, BODY.rumors, packet, false, 0);
+      rumors.pack(this.#options.packetBytes, PACKETS_MAX, (packet) => this.#say(peer, BODY.rumors, packet, false, 0));
     rumors.sort();
   }
 
   #hasNews(): boolean {
     if (this.rumors.waiting > 0) return true;
-    for (const { rumors } of this.#abroad.values()) if (rumors.waiting > 0) return true;
+    for (const rumors of this.#abroad.values()) if (rumors.waiting > 0) return true;
     return false;
   }
 
-  /**
-   * The next few members in a random order. A new order is drawn when all have had their turn, as SWIM does
-   * for probes, so that nobody is left out by chance.
-   */
-  #sample(count: number): string[] {
-    const chosen: string[] = [];
-    while (chosen.length < Math.min(count, this.#near.length)) {
-      const next = this.#order.pop();
-      if (next === undefined) {
-        this.#order = [...this.#near];
-        for (let i = this.#order.length - 1; i > 0; i--) {
-          const j = this.#prng.below(i + 1);
-          [this.#order[i], this.#order[j]] = [this.#order[j] as string, this.#order[i] as string];
-        }
-      } else if (this.#liveSet.has(next) && !chosen.includes(next)) chosen.push(next);
-    }
-    return chosen;
-  }
-
   #hear(nowMs: number, from: string, body: Uint8Array): void {
-    const rumors = readRumors(body);
+    const rumors = readRumors(body, this.store.table);
     if (typeof rumors === 'string') {
       this.stats.messagesRefused++;
       return;
     }
     const { log } = this.store.table;
-    // Most are copies of records that we hold.
-    const news = rumors.entries.filter(({ writer, sequence }) => log.slotOf(writer, sequence) < 0);
-    this.store.stats.stale += rumors.entries.length - news.length;
-    if (news.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, news, []).applied;
+    this.store.stats.stale += rumors.copies;
+    if (rumors.entries.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, []).applied;
     const wanted = rumors.names.filter(
       ({ writer, sequence }) => !log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
     );
@@ -559,24 +505,22 @@ export class Replica {
     const { node, folds, wallMs } = this.store;
     // After a short life, or with an old snapshot, we may lack parts that other members have.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
-    if (knownMs > 0 && this.#others.every((name) => name > node))
+    if (knownMs > 0 && this.#sharers.names.every((name) => name > node))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
 
-  #expireOwners(nowMs: number): void {
-    const gone = new Map(this.#gone.map(({ name, goneSinceMs }) => [name, goneSinceMs]));
-    for (const owner of this.store.owners()) {
-      if (owner === this.store.node || this.#liveSet.has(owner)) {
-        this.#absentSince.delete(owner);
-        continue;
-      }
-      // If the owner is no longer remembered as a member, count from the moment when we noticed this.
-      const sinceMs = gone.get(owner) ?? this.#absentSince.get(owner) ?? nowMs;
-      this.#absentSince.set(owner, sinceMs);
-      if (nowMs - sinceMs < this.#options.ownerTtlMs) continue;
+  #expireOwner(nowMs: number, owner: string): void {
+    if (owner === this.store.node || this.#sharers.has(owner)) {
       this.#absentSince.delete(owner);
-      this.store.setOwnerGone(owner, true);
+      return;
     }
+    const peer = this.#peers.get(owner);
+    // If the owner is no longer remembered as a member, count from the moment when we noticed this.
+    const sinceMs = peer?.isLive === false ? peer.goneSinceMs : (this.#absentSince.get(owner) ?? nowMs);
+    this.#absentSince.set(owner, sinceMs);
+    if (nowMs - sinceMs < this.#options.ownerTtlMs) return;
+    this.#absentSince.delete(owner);
+    this.store.setOwnerGone(owner, true);
   }
 
   /** A member without a certificate may not have the map. An exchange will show it. */
@@ -588,6 +532,8 @@ export class Replica {
   }
 
   #say(to: string, kind: number, body: Uint8Array, isReliable: boolean, ticket: number, isDense = false): void {
-    this.#send(to, concatBytes([Uint8Array.of(kind), body]), isReliable, ticket, isDense);
+    this.stats[isReliable ? 'streamsSent' : 'packetsSent']++;
+    this.stats[isReliable ? 'streamBytes' : 'packetBytes'] += 1 + body.length;
+    this.#send(to, kind, body, isReliable, ticket, isDense);
   }
 }

@@ -1,6 +1,7 @@
 import { EntryReader, EntryWriter, entryBytesMax, MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { Refused, StateEntry } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
+import type { RecordTable } from '../store/record-table.ts';
 
 /** Most new records that wait to be sent. Anti-entropy finds the others. */
 const HOT_MAX = 2048;
@@ -61,9 +62,12 @@ export class Rumors {
     return true;
   }
 
-  /** Makes up to `most` packets for one member, with the records that were sent least often. */
-  packets(room: number, most: number): Uint8Array[] {
-    const packets: Uint8Array[] = [];
+  /**
+   * Makes up to `most` packets for one member, with the records that were sent least often. `send` must copy
+   * them.
+   */
+  pack(room: number, most: number, send: (packet: Uint8Array) => void): void {
+    let left = most;
     let draft = new Draft(room);
     for (const hot of this.#hot) {
       if (this.#slots.get(hot.slot) !== hot) continue;
@@ -73,14 +77,15 @@ export class Rumors {
       }
       const entry = this.#store.read(hot.slot);
       if (!draft.add(entry)) {
-        if (packets.push(draft.finish()) === most) return packets;
+        send(draft.finish());
+        if (--left === 0) return;
         draft = new Draft(room);
         draft.add(entry);
       }
       this.sent++;
       if (--hot.left <= 0) this.#slots.delete(hot.slot);
     }
-    return draft.isEmpty ? packets : [...packets, draft.finish()];
+    if (!draft.isEmpty) send(draft.finish());
   }
 
   /** Sorts the records, those that were sent least often first. Call it once per tick. */
@@ -133,7 +138,7 @@ class Draft {
     draftPacket.varint(this.#entries);
     draftPacket.bytes(draftBody.written);
     writeNames(draftPacket, this.#names);
-    return draftPacket.toBytes();
+    return draftPacket.written;
   }
 }
 
@@ -156,14 +161,22 @@ export function readNames(input: MessageReader): RecordName[] {
   return names;
 }
 
-/** Reads a packet of rumors. */
+/** Reads a packet of rumors. `entries` are those that the table does not hold; most are `copies`. */
 export function readRumors(
   bytes: Uint8Array,
-): { readonly entries: readonly StateEntry[]; readonly names: readonly RecordName[] } | Refused {
+  table: Pick<RecordTable, 'hash' | 'log'>,
+):
+  | { readonly entries: readonly StateEntry[]; readonly copies: number; readonly names: readonly RecordName[] }
+  | Refused {
   const input = new MessageReader(bytes);
-  const entries = new EntryReader(input).entries();
+  let copies = 0;
+  const entries = new EntryReader(input).entries(table.hash, (writer, sequence) => {
+    const isCopy = table.log.slotOf(writer, sequence) >= 0;
+    if (isCopy) copies++;
+    return !isCopy;
+  });
   const names = readNames(input);
-  return input.isWhole() ? { entries, names } : (input.refused as Refused);
+  return input.isWhole() ? { entries, copies, names } : (input.refused as Refused);
 }
 
 /** A message with only records, for a member that requested them by name. */

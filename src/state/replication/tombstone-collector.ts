@@ -5,6 +5,7 @@ import type { RangeSum } from '../reconcile/port.ts';
 import { isSame } from '../reconcile/turns.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
+import type { Peer } from './peers.ts';
 
 const NO_GROUP = new Uint8Array(0);
 /** Nothing is collected for so many intervals after a member has failed, up to this share of the records. */
@@ -21,12 +22,6 @@ export interface CertificateOptions {
   readonly sites: number;
   /** How long they keep it, ms. */
   readonly retentionMs: number;
-}
-
-interface MemberState {
-  readonly name: string;
-  readonly isLive: boolean;
-  readonly hasLeft?: boolean;
 }
 
 /** What one node has: the sum of all its tombstones up to a time. */
@@ -72,15 +67,13 @@ export class TombstoneCollector {
     store.isKeptHere = (key) => this.#isKeptHere(key);
   }
 
-  /** The members have changed. `before` are those that had the map. */
-  noteMembers(nowMs: number, before: Iterable<string>, members: readonly MemberState[]): void {
-    const accounted = new Set([this.#store.node]);
-    for (const { name, isLive, hasLeft } of members) if (isLive || hasLeft) accounted.add(name);
-    for (const name of this.#failedMs.keys()) if (accounted.has(name)) this.#failedMs.delete(name);
-    for (const name of before) if (!accounted.has(name)) this.#failedMs.set(name, nowMs);
+  /** A peer has changed. `hadMap`: it shared the map before. */
+  notePeer(nowMs: number, { name, isLive, hasLeft }: Peer, hadMap: boolean): void {
+    if (isLive || hasLeft) this.#failedMs.delete(name);
+    else if (hadMap) this.#failedMs.set(name, nowMs);
   }
 
-  /** Publishes our sum and compares. `live` are all live members that may have the map, with this node. */
+  /** Publishes our sum and compares. `live` are the other live members that may have the map. */
   tick(nowMs: number, live: readonly string[]): void {
     const { intervalMs, settleMs, retentionMs } = this.#options;
     const store = this.#store;
@@ -100,7 +93,6 @@ export class TombstoneCollector {
     const sums = new Map([[untilMs, sum]]);
     let commonMs = untilMs;
     for (const name of live) {
-      if (name === store.node) continue;
       const theirs = this.#horizonOf(name);
       if (!theirs) {
         missing.push(name);
@@ -163,7 +155,7 @@ export class TombstoneCollector {
     const own = scoreOf(this.#store.node);
     let better = 0;
     for (const name of this.#live) {
-      if (name !== this.#store.node && scoreOf(name) > own && ++better >= this.#options.sites) return false;
+      if (scoreOf(name) > own && ++better >= this.#options.sites) return false;
     }
     return true;
   }

@@ -3,6 +3,7 @@ import type {
   ApplyResult,
   Cover,
   HashIndexView,
+  MessageHash,
   RangeSum,
   RecentView,
   ReconcileStore,
@@ -55,6 +56,7 @@ const AWAKENED = encodeValue({ expiresMs: 0, base: NO_BASE, payload: NO_PAYLOAD 
  *   both by itself.
  */
 export class MapStore implements ReconcileStore {
+  readonly hash: MessageHash;
   readonly index: HashIndexView;
   readonly log: WriterLogView;
   readonly recent: RecentView;
@@ -87,7 +89,8 @@ export class MapStore implements ReconcileStore {
 
   constructor(options: StoreOptions) {
     this.#options = options;
-    this.table = new RecordTable(options.hashKey);
+    this.table = new RecordTable(options.hashKey, options.kernel);
+    this.hash = this.table.hash;
     this.dormants = new DormantTombstones(options.dormantMax);
     this.index = this.table.index;
     this.log = this.table.log;
@@ -222,7 +225,7 @@ export class MapStore implements ReconcileStore {
 
   /** The groups of a space that have records. */
   groupsOf(space: Space): Uint8Array[] {
-    return [...this.#sets.groups.keys()].flatMap((id) => (id.charCodeAt(0) === space ? [unlatin1(id.slice(3))] : []));
+    return [...this.#sets.groupIds()].flatMap((id) => (id.charCodeAt(0) === space ? [unlatin1(id.slice(3))] : []));
   }
 
   /** All slots. Do not write while iterating. */
@@ -255,7 +258,7 @@ export class MapStore implements ReconcileStore {
     const key = parseKey(entry.key);
     if (key === undefined || !this.#isAllowed(wallMs, entry, key)) return 'refused';
     if (key.space === SPACE.counter && this.folds.contains(entry, key)) return this.#cover(entry);
-    const slot = this.table.find(entry.key);
+    const slot = this.table.findOf(entry);
     const held = slot < 0 ? undefined : this.read(slot);
     if (!held) {
       if (this.#isObsolete(entry)) return 'obsolete';
@@ -448,9 +451,13 @@ export class MapStore implements ReconcileStore {
   /** Names of the nodes that own records. */
   owners(): Set<string> {
     const names = new Set<string>();
-    for (const id of this.#sets.groups.keys()) if (id.charCodeAt(0) === SPACE.own) names.add(textOfLatin1(id.slice(3)));
+    for (const id of this.#sets.groupIds()) if (id.charCodeAt(0) === SPACE.own) names.add(textOfLatin1(id.slice(3)));
     for (const slot of this.group(SPACE.horizon, NO_PAYLOAD)) names.add(nodeOf(this.read(slot).writer));
     return names;
+  }
+
+  isOwner(node: string): boolean {
+    return this.#slotsOfOwner(node).length > 0;
   }
 
   #slotsOfOwner(node: string): number[] {

@@ -1,7 +1,7 @@
 import { bytesEqual, compareBytes } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps, type Stamp } from './clock.ts';
-import { decodeValue, expiryOf, type RecordKey, SPACE } from './record.ts';
+import { baseTimeOf, decodeValue, expiryOf, type RecordKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /**
@@ -39,7 +39,7 @@ export function replaces(entry: StateEntry, held: StateEntry, limitMs: number): 
  * time has gone back.
  */
 export function latestSeen({ timeMs, counter, value }: StateEntry): Stamp {
-  const base = decodeValue(value)?.base;
+  const base = baseTimeOf(value) < timeMs ? undefined : decodeValue(value)?.base;
   return base && compareStamps(base, { timeMs, counter }) > 0 ? base : { timeMs, counter };
 }
 

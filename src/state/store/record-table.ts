@@ -1,3 +1,4 @@
+import type { MapRecords } from '../../kernels/contract.ts';
 import { HashIndex } from '../reconcile/hash-index.ts';
 import { StateHash } from '../reconcile/hashes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
@@ -12,31 +13,37 @@ const PAGE_BITS = 10;
 const PAGE = 1 << PAGE_BITS;
 const MASK = PAGE - 1;
 
-class Columns {
-  readonly sequence = new Float64Array(PAGE);
-  readonly timeMs = new Float64Array(PAGE);
-  readonly writer = new Uint32Array(PAGE);
-  readonly heapPage = new Uint32Array(PAGE);
-  readonly heapAt = new Uint32Array(PAGE);
-  readonly position = new Uint32Array(PAGE);
-  readonly low = new Uint32Array(PAGE);
-  readonly high = new Uint32Array(PAGE);
-  readonly keyLength = new Uint16Array(PAGE);
-  readonly valueLength = new Uint32Array(PAGE);
-  readonly counter = new Uint16Array(PAGE);
-  readonly kind = new Uint8Array(PAGE);
+/** The fields of a record fill one cache line. Indexes in `numbers` of its row, and in `words`. */
+const NUMBER = { sequence: 0, timeMs: 1, stride: 8 } as const;
+const WORD = {
+  writer: 4,
+  heapPage: 5,
+  heapAt: 6,
+  position: 7,
+  low: 8,
+  high: 9,
+  keyLength: 10,
+  valueLength: 11,
+  counter: 12,
+  kind: 13,
+  stride: 16,
+} as const;
+
+class Page {
+  readonly numbers = new Float64Array(PAGE * NUMBER.stride);
+  readonly words = new Uint32Array(this.numbers.buffer);
 }
 
 /**
  * Records by slot, with everything that strategies need: the two indexes and the list of recent changes.
- * Columns are in typed arrays, bytes in pages. It keeps one record per key, but does not decide which one.
+ * Fields and bytes lie in pages of typed arrays. It keeps one record per key, but does not decide which one.
  */
 export class RecordTable {
   readonly hash: StateHash;
   readonly index: HashIndex;
   readonly log: WriterLog;
   readonly recent = new RecentList();
-  readonly #columns: Columns[] = [];
+  readonly #pages: Page[] = [];
   readonly #heap = new ByteHeap();
   readonly #writers: string[] = [];
   readonly #writerNumbers = new Map<string, number>();
@@ -49,8 +56,8 @@ export class RecordTable {
   bytes = 0;
 
   /** `key` has four u32 words, the same on all nodes (StateHash). */
-  constructor(key: Uint32Array) {
-    this.hash = new StateHash(key);
+  constructor(key: Uint32Array, kernel?: MapRecords) {
+    this.hash = new StateHash(key, kernel);
     this.index = new HashIndex(this.hash.keyId);
     this.log = new WriterLog(this.hash);
   }
@@ -66,8 +73,7 @@ export class RecordTable {
   }
 
   has(slot: number): boolean {
-    const columns = this.#columns[slot >>> PAGE_BITS];
-    return columns !== undefined && columns.sequence[slot & MASK] !== 0;
+    return this.sequence(slot) !== 0;
   }
 
   /** The slot of a key; -1 when there is none. Leaves the key's position in `hash.position`. */
@@ -76,14 +82,20 @@ export class RecordTable {
     return this.findAt(this.hash.position, key);
   }
 
+  /** The same for the key of a record, whose position may be known. */
+  findOf(entry: StateEntry): number {
+    this.hash.ofKeyOf(entry);
+    return this.findAt(this.hash.position, entry.key);
+  }
+
   /** The same when the position is known. */
   findAt(position: number, key: Uint8Array): number {
     return this.index.find(position, (slot) => {
-      const columns = this.#columns[slot >>> PAGE_BITS] as Columns;
-      const at = slot & MASK;
-      if (columns.keyLength[at] !== key.length) return false;
-      const heap = this.#heap.bytes(columns.heapPage[at] as number);
-      const from = columns.heapAt[at] as number;
+      const { words } = this.#pages[slot >>> PAGE_BITS] as Page;
+      const at = (slot & MASK) * WORD.stride;
+      if (words[at + WORD.keyLength] !== key.length) return false;
+      const heap = this.#heap.bytes(words[at + WORD.heapPage] as number);
+      const from = words[at + WORD.heapAt] as number;
       for (let i = 0; i < key.length; i++) if (heap[from + i] !== key[i]) return false;
       return true;
     });
@@ -91,49 +103,50 @@ export class RecordTable {
 
   /** The record in a slot. Key and value are views that are valid until the table changes. */
   read(slot: number): StateEntry {
-    const columns = this.#columns[slot >>> PAGE_BITS] as Columns;
-    const at = slot & MASK;
-    const heap = this.#heap.bytes(columns.heapPage[at] as number);
-    const from = columns.heapAt[at] as number;
-    const middle = from + (columns.keyLength[at] as number);
+    const { numbers, words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const at = (slot & MASK) * WORD.stride;
+    const heap = this.#heap.bytes(words[at + WORD.heapPage] as number);
+    const from = words[at + WORD.heapAt] as number;
+    const middle = from + (words[at + WORD.keyLength] as number);
     return {
       key: heap.subarray(from, middle),
-      writer: this.#writers[columns.writer[at] as number] as string,
-      sequence: columns.sequence[at] as number,
-      timeMs: columns.timeMs[at] as number,
-      counter: columns.counter[at] as number,
-      kind: columns.kind[at] as number,
-      value: heap.subarray(middle, middle + (columns.valueLength[at] as number)),
+      writer: this.#writers[words[at + WORD.writer] as number] as string,
+      sequence: numbers[(at >> 1) + NUMBER.sequence] as number,
+      timeMs: numbers[(at >> 1) + NUMBER.timeMs] as number,
+      counter: words[at + WORD.counter] as number,
+      kind: words[at + WORD.kind] as number,
+      value: heap.subarray(middle, middle + (words[at + WORD.valueLength] as number)),
     };
   }
 
   sequence(slot: number): number {
-    return this.#columns[slot >>> PAGE_BITS]?.sequence[slot & MASK] ?? 0;
+    return this.#pages[slot >>> PAGE_BITS]?.numbers[(slot & MASK) * NUMBER.stride + NUMBER.sequence] ?? 0;
   }
 
   writer(slot: number): string {
-    return this.#writers[this.#columns[slot >>> PAGE_BITS]?.writer[slot & MASK] ?? -1] ?? '';
+    return this.#writers[this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.writer] ?? -1] ?? '';
   }
 
   timeMs(slot: number): number {
-    return this.#columns[slot >>> PAGE_BITS]?.timeMs[slot & MASK] ?? 0;
+    return this.#pages[slot >>> PAGE_BITS]?.numbers[(slot & MASK) * NUMBER.stride + NUMBER.timeMs] ?? 0;
   }
 
   kind(slot: number): number {
-    return this.#columns[slot >>> PAGE_BITS]?.kind[slot & MASK] ?? 0;
+    return this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.kind] ?? 0;
   }
 
   /** Position of a record's key in the index. */
   position(slot: number): number {
-    return this.#columns[slot >>> PAGE_BITS]?.position[slot & MASK] ?? 0;
+    return this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.position] ?? 0;
   }
 
   /** Adds the fingerprint of a record to a sum. */
   addTo(sum: { count: number; low: number; high: number }, slot: number): void {
-    const columns = this.#columns[slot >>> PAGE_BITS] as Columns;
-    const low = sum.low + (columns.low[slot & MASK] as number);
+    const { words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const at = (slot & MASK) * WORD.stride;
+    const low = sum.low + (words[at + WORD.low] as number);
     sum.count++;
-    sum.high = (sum.high + (columns.high[slot & MASK] as number) + (low > 0xffffffff ? 1 : 0)) >>> 0;
+    sum.high = (sum.high + (words[at + WORD.high] as number) + (low > 0xffffffff ? 1 : 0)) >>> 0;
     sum.low = low >>> 0;
   }
 
@@ -147,32 +160,34 @@ export class RecordTable {
     const { position, low, high } = this.hash;
     const { key, value } = entry;
     const target = slot >= 0 ? slot : (this.#free.pop() ?? this.#slots++);
-    while (target >>> PAGE_BITS >= this.#columns.length) this.#columns.push(new Columns());
-    const columns = this.#columns[target >>> PAGE_BITS] as Columns;
-    const at = target & MASK;
+    while (target >>> PAGE_BITS >= this.#pages.length) this.#pages.push(new Page());
+    const { numbers, words } = this.#pages[target >>> PAGE_BITS] as Page;
+    const at = (target & MASK) * WORD.stride;
+    // First, so that a writer who replaces its last record keeps its number.
+    const writer = this.#writerNumber(entry.writer);
     if (slot >= 0) {
       // The key is the same, and with it the position.
       this.index.replace(slot, position, low, high);
-      this.#releaseWriter(columns.writer[at] as number, columns.sequence[at] as number, slot);
-      this.#releaseBytes(columns, at);
+      this.#releaseWriter(words[at + WORD.writer] as number, numbers[(at >> 1) + NUMBER.sequence] as number, slot);
+      this.#releaseBytes(words, at);
     } else this.index.add(target, position, low, high);
     this.#heap.allocate(key.length + value.length);
     const heap = this.#heap.bytes(this.#heap.page);
     heap.set(key, this.#heap.at);
     heap.set(value, this.#heap.at + key.length);
     this.bytes += key.length + value.length;
-    columns.heapPage[at] = this.#heap.page;
-    columns.heapAt[at] = this.#heap.at;
-    columns.keyLength[at] = key.length;
-    columns.valueLength[at] = value.length;
-    columns.writer[at] = this.#writerNumber(entry.writer);
-    columns.sequence[at] = entry.sequence;
-    columns.timeMs[at] = entry.timeMs;
-    columns.counter[at] = entry.counter;
-    columns.kind[at] = entry.kind;
-    columns.position[at] = position;
-    columns.low[at] = low;
-    columns.high[at] = high;
+    words[at + WORD.heapPage] = this.#heap.page;
+    words[at + WORD.heapAt] = this.#heap.at;
+    words[at + WORD.keyLength] = key.length;
+    words[at + WORD.valueLength] = value.length;
+    words[at + WORD.writer] = writer;
+    numbers[(at >> 1) + NUMBER.sequence] = entry.sequence;
+    numbers[(at >> 1) + NUMBER.timeMs] = entry.timeMs;
+    words[at + WORD.counter] = entry.counter;
+    words[at + WORD.kind] = entry.kind;
+    words[at + WORD.position] = position;
+    words[at + WORD.low] = low;
+    words[at + WORD.high] = high;
     this.log.add(entry.writer, entry.sequence, target);
     this.recent.touch(target);
     return target;
@@ -181,7 +196,7 @@ export class RecordTable {
   /** Removes a record. This does not change coverage. */
   drop(slot: number): void {
     this.#release(slot);
-    (this.#columns[slot >>> PAGE_BITS] as Columns).sequence[slot & MASK] = 0;
+    (this.#pages[slot >>> PAGE_BITS] as Page).numbers[(slot & MASK) * NUMBER.stride + NUMBER.sequence] = 0;
     this.#free.push(slot);
   }
 
@@ -199,17 +214,17 @@ export class RecordTable {
   }
 
   #release(slot: number): void {
-    const columns = this.#columns[slot >>> PAGE_BITS] as Columns;
-    const at = slot & MASK;
-    this.index.remove(slot, columns.position[at] as number);
-    this.#releaseWriter(columns.writer[at] as number, columns.sequence[at] as number, slot);
+    const { numbers, words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const at = (slot & MASK) * WORD.stride;
+    this.index.remove(slot, words[at + WORD.position] as number);
+    this.#releaseWriter(words[at + WORD.writer] as number, numbers[(at >> 1) + NUMBER.sequence] as number, slot);
     this.recent.remove(slot);
-    this.#releaseBytes(columns, at);
+    this.#releaseBytes(words, at);
   }
 
-  #releaseBytes(columns: Columns, at: number): void {
-    const length = (columns.keyLength[at] as number) + (columns.valueLength[at] as number);
-    this.#heap.free(columns.heapPage[at] as number, columns.heapAt[at] as number, length);
+  #releaseBytes(words: Uint32Array, at: number): void {
+    const length = (words[at + WORD.keyLength] as number) + (words[at + WORD.valueLength] as number);
+    this.#heap.free(words[at + WORD.heapPage] as number, words[at + WORD.heapAt] as number, length);
     this.bytes -= length;
   }
 

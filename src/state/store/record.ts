@@ -1,4 +1,4 @@
-import { bytesOf, concatBytes, latin1, textOf } from '../../util/bytes.ts';
+import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { Stamp } from './clock.ts';
@@ -50,7 +50,9 @@ export function parseKey(key: Uint8Array): RecordKey | undefined {
 
 /** An id for all records of one group, as the key of a Map. */
 export function groupId(space: Space, group: Uint8Array): string {
-  return latin1(recordKey(space, group, EMPTY));
+  return space === SPACE.shared
+    ? String.fromCharCode(space)
+    : String.fromCharCode(space, group.length & 255, group.length >>> 8, ...group);
 }
 
 /**
@@ -145,13 +147,24 @@ export function encodeValue({ expiresMs, base, payload }: RecordValue): Uint8Arr
 
 /** When a value expires, as in RecordValue.expiresMs; -1 when its head is invalid. Allocates nothing. */
 export function expiryOf(value: Uint8Array): number {
+  return headNumber(value, FLAG.expires);
+}
+
+/** The same for the time of its base. */
+export function baseTimeOf(value: Uint8Array): number {
+  return headNumber(value, FLAG.base);
+}
+
+/** The first number that belongs to a flag of the head; 0 without that flag. */
+function headNumber(value: Uint8Array, flag: number): number {
   const flags = value[0];
   if (flags === undefined || (flags & ~(FLAG.expires | FLAG.base)) !== 0) return -1;
-  let expiresMs = 0;
+  let found = 0;
   let at = 1;
   // The expiry, then time and counter of the base.
-  const varints = (flags & FLAG.expires ? 1 : 0) + (flags & FLAG.base ? 2 : 0);
-  for (let i = 0; i < varints; i++) {
+  const baseAt = flags & FLAG.expires ? 1 : 0;
+  const wanted = (flags & flag) === 0 ? -1 : flag === FLAG.base ? baseAt : 0;
+  for (let i = 0; i < baseAt + (flags & FLAG.base ? 2 : 0); i++) {
     let number = 0;
     for (let scale = 1, bytes = 0; ; scale *= 128) {
       const byte = value[at++];
@@ -160,9 +173,9 @@ export function expiryOf(value: Uint8Array): number {
       if (byte < 128) break;
     }
     if (!Number.isSafeInteger(number)) return -1;
-    if (i === 0 && flags & FLAG.expires) expiresMs = number;
+    if (i === wanted) found = number;
   }
-  return expiresMs;
+  return found;
 }
 
 /** The payload is a view. Returns undefined when the value is invalid. */

@@ -28,7 +28,8 @@ export class Refusals {
   }
 
   taken({ writer, sequence }: StateEntry): void {
-    if (this.#bySequence.get(writer)?.sequence === sequence) this.#bySequence.delete(writer);
+    if (this.#bySequence.size > 0 && this.#bySequence.get(writer)?.sequence === sequence)
+      this.#bySequence.delete(writer);
   }
 
   forget(isGone: (writer: string) => boolean): void {

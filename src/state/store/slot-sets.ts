@@ -7,16 +7,42 @@ import { KIND } from './record-table.ts';
 const SECOND_MS = 1000;
 const NONE: ReadonlySet<number> = new Set();
 
+/** Sets of slots by an id. Most have one slot, and are kept as a number. */
+class SlotsBy<Id> {
+  readonly #sets = new Map<Id, number | Set<number>>();
+
+  ids(): IterableIterator<Id> {
+    return this.#sets.keys();
+  }
+
+  get(id: Id): ReadonlySet<number> {
+    const slots = this.#sets.get(id);
+    return typeof slots === 'number' ? new Set([slots]) : (slots ?? NONE);
+  }
+
+  add(id: Id, slot: number): void {
+    const slots = this.#sets.get(id);
+    if (typeof slots === 'object') slots.add(slot);
+    else this.#sets.set(id, slots === undefined ? slot : new Set([slots, slot]));
+  }
+
+  remove(id: Id, slot: number): void {
+    const slots = this.#sets.get(id);
+    if (typeof slots === 'object') slots.delete(slot);
+    if (typeof slots === 'object' ? slots.size === 0 : slots === slot) this.#sets.delete(id);
+  }
+}
+
 /**
  * Groups the slots of a map's records: by their group, as tombstones, and by the second in which they expire.
  */
 export class SlotSets {
   /** All groups except the shared space, which contains most of a map. */
-  readonly #groups = new Map<string, Set<number>>();
+  readonly #groups = new SlotsBy<string>();
   /** Values without tombstones: of each register, and of each element of a set. By versionsId(). */
-  readonly #versions = new Map<string, Set<number>>();
+  readonly #versions = new SlotsBy<string>();
   readonly #tombstones = new Set<number>();
-  readonly #endings = new Map<number, Set<number>>();
+  readonly #endings = new SlotsBy<number>();
   #sweptSecond = 0;
 
   get tombstones(): ReadonlySet<number> {
@@ -25,36 +51,36 @@ export class SlotSets {
 
   /** Slots of a group, with tombstones. */
   group(space: Space, group: Uint8Array): ReadonlySet<number> {
-    return this.#groups.get(groupId(space, group)) ?? NONE;
+    return this.#groups.get(groupId(space, group));
   }
 
   /** Slots of the values of a register, or of the tags of one element of a set. */
   versions(space: Space, group: Uint8Array, element?: Uint8Array): ReadonlySet<number> {
-    return this.#versions.get(groupId(space, group) + (element ? latin1(element) : '')) ?? NONE;
+    return this.#versions.get(groupId(space, group) + (element ? latin1(element) : ''));
   }
 
-  /** All groups, by groupId(). */
-  get groups(): ReadonlyMap<string, ReadonlySet<number>> {
-    return this.#groups;
+  /** The groupId() of all groups. */
+  groupIds(): IterableIterator<string> {
+    return this.#groups.ids();
   }
 
   /** A record was stored in a slot. */
   add(slot: number, key: RecordKey, { kind, value }: Pick<StateEntry, 'kind' | 'value'>): void {
-    if (key.space !== SPACE.shared) addTo(this.#groups, groupId(key.space, key.group), slot);
-    if (kind === KIND.value && hasVersions(key)) addTo(this.#versions, versionsId(key), slot);
+    if (key.space !== SPACE.shared) this.#groups.add(groupId(key.space, key.group), slot);
+    if (kind === KIND.value && hasVersions(key)) this.#versions.add(versionsId(key), slot);
     if (kind === KIND.tombstone) this.#tombstones.add(slot);
-    else if (expiryOf(value) > 0) addTo(this.#endings, secondOf(value), slot);
+    else if (expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
   }
 
   /** The record in a slot is about to be removed or replaced. */
   remove(slot: number, { key, kind, value }: StateEntry): void {
     if (key[0] !== SPACE.shared) {
       const parsed = parseKey(key) as RecordKey;
-      removeFrom(this.#groups, groupId(parsed.space, parsed.group), slot);
-      if (kind === KIND.value && hasVersions(parsed)) removeFrom(this.#versions, versionsId(parsed), slot);
+      this.#groups.remove(groupId(parsed.space, parsed.group), slot);
+      if (kind === KIND.value && hasVersions(parsed)) this.#versions.remove(versionsId(parsed), slot);
     }
     if (kind === KIND.tombstone) this.#tombstones.delete(slot);
-    else if (expiryOf(value) > 0) removeFrom(this.#endings, secondOf(value), slot);
+    else if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
   }
 
   /** Slots of values that have expired by now. Looks only once a second. */
@@ -63,7 +89,8 @@ export class SlotSets {
     const slots: number[] = [];
     if (second === this.#sweptSecond) return slots;
     this.#sweptSecond = second;
-    for (const [due, ending] of this.#endings) if (due < second) slots.push(...ending);
+    for (const due of this.#endings.ids())
+      if (due < second) for (const slot of this.#endings.get(due)) slots.push(slot);
     return slots;
   }
 }
@@ -79,16 +106,4 @@ function versionsId({ space, group, rest }: RecordKey): string {
 
 function secondOf(value: Uint8Array): number {
   return Math.floor(expiryOf(value) / SECOND_MS);
-}
-
-function addTo<K>(sets: Map<K, Set<number>>, id: K, slot: number): void {
-  const slots = sets.get(id);
-  if (slots) slots.add(slot);
-  else sets.set(id, new Set([slot]));
-}
-
-function removeFrom<K>(sets: Map<K, Set<number>>, id: K, slot: number): void {
-  const slots = sets.get(id);
-  slots?.delete(slot);
-  if (slots?.size === 0) sets.delete(id);
 }

@@ -1,3 +1,4 @@
+import type { MapRecords } from '../../kernels/contract.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { Stamp } from './clock.ts';
 import type { MapLimits } from './limits.ts';
@@ -41,6 +42,8 @@ export interface StoreOptions {
   /** The machine's clock, ms since 1970. It may be wrong, and it may jump. */
   readonly wallMs: () => number;
   readonly hashKey: Uint32Array;
+  /** Default: the TypeScript twin. */
+  readonly kernel?: MapRecords | undefined;
   readonly limits: MapLimits;
   /** How far another clock may be ahead of ours, ms. Records that are further ahead are refused. */
   readonly driftMaxMs: number;

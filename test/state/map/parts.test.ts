@@ -19,7 +19,7 @@ import {
   tagOf,
   writerOf,
 } from '../../../src/state/store/record.ts';
-import { KIND } from '../../../src/state/store/record-table.ts';
+import { KIND, RecordTable } from '../../../src/state/store/record-table.ts';
 import { SlotSets } from '../../../src/state/store/slot-sets.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 import { Prng } from '../../../src/util/prng.ts';
@@ -117,7 +117,7 @@ describe('keys and values', () => {
         parseElement(bytes);
         dotOf(bytes);
         decodeValue(bytes);
-        readRumors(bytes);
+        readRumors(bytes, new RecordTable(new Uint32Array(4)));
       }),
       { numRuns: 2000 },
     );

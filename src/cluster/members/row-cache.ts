@@ -1,0 +1,70 @@
+import { nextCopy } from '../../kernels/js/row-copier.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
+import { bytesOfCopies, MemberRow } from './member-row.ts';
+
+/** What an array of copies costs beside its words. */
+const ARRAY_WORDS = 128;
+/** Rows may keep this many times their own words in memory, and this many more. */
+const HELD = { times: 3, words: 4096 } as const;
+
+/**
+ * The latest MemberRow of each slot. Events and reads of the table share it, so each row is made once. A row
+ * keeps the whole array that it came in, so from time to time all rows move to a new one.
+ */
+export class RowCache {
+  readonly rows: (MemberRow | undefined)[] = [];
+  /** Words of the arrays that rows may still use. */
+  #heldWords = 0;
+  #movedWords = 0;
+
+  /**
+   * The rows of these copies. A copy from an event can be older than what a read of the table has seen; it is
+   * then returned, but not kept.
+   */
+  take(words: Int32Array): MemberRow[] {
+    const { rows } = this;
+    const bytes = bytesOfCopies(words);
+    const taken: MemberRow[] = [];
+    for (let at = 0; at < words.length; at = nextCopy(words, at)) {
+      const slot = words[at + ROW_COPY.slot] as number;
+      // V8 turns an array with a long gap into a slow dictionary.
+      while (rows.length <= slot) rows.push(undefined);
+      const known = rows[slot];
+      const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);
+      if (known === undefined || !isOlder(row, known)) rows[slot] = row;
+      taken.push(row);
+    }
+    this.#heldWords += words.length + ARRAY_WORDS;
+    if (this.#heldWords > HELD.times * Math.max(this.#movedWords, 2 * ROW_COPY.words * rows.length) + HELD.words)
+      this.#move();
+    return taken;
+  }
+
+  #move(): void {
+    const rows = this.rows.filter((row) => row !== undefined);
+    const words = new Int32Array(rows.reduce((sum, row) => sum + nextCopy(row.words, row.at) - row.at, 0));
+    const bytes = bytesOfCopies(words);
+    let to = 0;
+    for (const row of rows) {
+      const { at, words: from } = row;
+      row.words = words;
+      row.bytes = bytes;
+      row.at = to;
+      for (let i = at, end = nextCopy(from, at); i < end; i++) words[to++] = from[i] as number;
+    }
+    this.#heldWords = words.length;
+    this.#movedWords = words.length;
+  }
+}
+
+function isSame(row: MemberRow, words: Int32Array, at: number): boolean {
+  for (let i: number = ROW_COPY.profileHash; i <= ROW_COPY.sinceHigh; i++)
+    if (row.words[row.at + i] !== words[at + i]) return false;
+  return true;
+}
+
+function isOlder(a: MemberRow, b: MemberRow): boolean {
+  return (
+    (((a.words[a.at + ROW_COPY.changeCount] as number) - (b.words[b.at + ROW_COPY.changeCount] as number)) | 0) < 0
+  );
+}

@@ -1,0 +1,25 @@
+import type { Arena, EngineKernels } from '../../kernels/contract.ts';
+import { HEADER } from '../../kernels/layout.ts';
+
+/** The arenas that a reader needs. The engine's thread replaces them when one has grown. */
+export interface SharedArenas {
+  readonly table: Arena;
+  readonly names: Arena;
+  readonly profiles: Arena;
+  /** Offsets of the sections in the arena of the table. */
+  readonly rowsOffset: number;
+  readonly orderOffset: number;
+  /** Value of HEADER.home in the table when this object was made. */
+  readonly home: number;
+}
+
+export function arenasOf({ table, names, profiles }: EngineKernels): SharedArenas {
+  return {
+    table: table.arena,
+    names: names.arena,
+    profiles: profiles.arena,
+    rowsOffset: table.rowsOffset,
+    orderOffset: table.orderOffset,
+    home: table.u32[HEADER.home / 4] as number,
+  };
+}

@@ -1,0 +1,34 @@
+import { STATUS } from '../wire/constants.ts';
+import type { RegistryMember } from './directory.ts';
+import type { RegistryHost } from './host.ts';
+
+/** Follows which living members are in other zones than this node. */
+export class Abroad {
+  readonly #host: Pick<RegistryHost, 'node' | 'members' | 'zoneOf'>;
+  /** Empty while this node has no zone. */
+  readonly names = new Set<string>();
+  #ownZone: string | undefined;
+
+  constructor(host: Pick<RegistryHost, 'node' | 'members' | 'zoneOf'>) {
+    this.#host = host;
+  }
+
+  onMemberChange(member: RegistryMember): void {
+    const host = this.#host;
+    if (member.name !== host.node) {
+      if (this.#ownZone !== undefined) this.#note(member);
+      return;
+    }
+    const zone = host.zoneOf(member.meta);
+    if (zone === this.#ownZone) return;
+    this.#ownZone = zone;
+    this.names.clear();
+    if (zone !== undefined) for (const other of host.members()) this.#note(other);
+  }
+
+  #note(member: RegistryMember): void {
+    const zone = member.status <= STATUS.suspect ? this.#host.zoneOf(member.meta) : undefined;
+    if (zone === undefined || zone === this.#ownZone) this.names.delete(member.name);
+    else this.names.add(member.name);
+  }
+}
