@@ -38,7 +38,7 @@ shards: build ## Five processes serve counters through a rolling restart, a kill
 	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
 
 founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
-	@node --max-old-space-size=16384 --import ./test/helpers/typescript.mjs bench/services/founding.ts $(ARGS)
+	@node --max-old-space-size=16384 --max-semi-space-size=128 --import ./test/helpers/typescript.mjs bench/services/founding.ts $(ARGS)
 
 datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
 	@node examples/datacenters/main.mjs $(ARGS)

@@ -1,29 +1,31 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
- * influence the next. First comes what a user's program gets ("program"), then the comparisons of the engine
- * with alternatives ("versus/..."), then the kernels one by one.
+ * influence the next. First comes what a user's program gets ("program", "growth"), then the comparisons of
+ * the engine with alternatives ("versus/..."), then the kernels one by one.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the table of "program" into docs/performance.md
+ * --write        put the tables of "program", "growth" and "versus/maps" into docs/performance.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
- * --rounds N     rounds of "program" (default 5)
+ * --rounds N     rounds of "program" and "growth" (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
-import { measurePrograms, writePrograms } from './program/measure.ts';
+import { measureGrowth } from './program/growth.ts';
+import { measurePrograms } from './program/measure.ts';
 import { environment, report, setting } from './report.ts';
 import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
 import { measureVersus, type Programs, type VersusResult } from './versus/measure.ts';
-import { versusReport } from './versus/report.ts';
+import { mapsReport, versusReport } from './versus/report.ts';
 
 const { values } = parseArgs({
   options: {
@@ -58,11 +60,14 @@ async function runOne(id: string): Promise<void> {
 async function runAll(): Promise<void> {
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
-  const hasProgram = 'program'.includes(values.filter) && !smoke && process.platform === 'linux';
-  if (chosen.length + versus.length === 0 && !hasProgram)
+  const [hasProgram, hasGrowth] = ['program', 'growth'].map(
+    (name) => name.includes(values.filter) && !smoke && process.platform === 'linux',
+  );
+  if (chosen.length + versus.length === 0 && !hasProgram && !hasGrowth)
     throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
   const where = environment(`make bench${values.filter === '' ? '' : ` BENCH=${values.filter}`}`);
   const program = hasProgram ? await measurePrograms(Number(values.rounds)) : '';
+  const growth = hasGrowth ? await measureGrowth(Number(values.rounds)) : '';
   const compared = versus.length === 0 ? undefined : compare(versus);
   const results = chosen.map(({ id }) => {
     const result = inChild(id) as CaseResult;
@@ -73,12 +78,19 @@ async function runAll(): Promise<void> {
   const head = setting(where, compared?.peers ?? []).join('\n');
   const comparison = versusReport(compared?.results ?? []);
   const tables = report(results);
-  process.stdout.write(`\n${[head, program, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
+  process.stdout.write(`\n${[head, program, growth, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
   if (values.json !== undefined) {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
   }
-  if (values.write && hasProgram) writePrograms(program, where.command);
+  const figures = { bench: program, growth, maps: mapsReport(compared?.results ?? []) };
+  for (const [name, table] of values.write ? Object.entries(figures) : [])
+    if (table !== '')
+      writeBetween('docs/performance.md', name, [
+        table,
+        '',
+        `Medians of rounds in turns. ${methodLine(where.command)}`,
+      ]);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */

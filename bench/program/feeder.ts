@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeNodeState, encodePushPullHeader, type NodeState } from '../../src/wire/messages.ts';
+import { pack } from '../../src/wire/stream-job.ts';
 import { compound } from '../kernels/messages.ts';
 
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
@@ -26,14 +27,15 @@ export class Feeder {
     this.count = count;
   }
 
-  /** Returns the address to join through. */
-  async listen(): Promise<string> {
+  /** Returns the address to join through. Members compress their state unless they are told not to. */
+  async listen(isCompressed = true): Promise<string> {
     await once(this.#udp.bind(0, '127.0.0.1'), 'listening');
     this.#port = this.#udp.address().port;
-    const state = concatBytes([
+    const message = concatBytes([
       written((out) => encodePushPullHeader(out, 0, { nodes: this.count, userStateLength: 0, join: true })),
       ...Array.from({ length: this.count }, (_, i) => written((out) => encodeNodeState(out, 0, this.#member(i)))),
     ]);
+    const state = isCompressed ? pack({ kind: 'pack', message }, {}) : message;
     this.#tcp.on('connection', (socket) => socket.on('error', () => {}).once('data', () => socket.end(state)));
     await once(this.#tcp.listen(0, '127.0.0.1'), 'listening');
     return `127.0.0.1:${(this.#tcp.address() as AddressInfo).port}`;

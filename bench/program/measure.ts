@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
-import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { Contender } from './contender.ts';
 import { Feeder } from './feeder.ts';
 
@@ -18,6 +17,7 @@ const SETTLE_MS = 300;
 const FIGURES = {
   joinMs: ['join 10,000 members, with all events and `members()`', 'ms'],
   joinCpuMs: ['the same, CPU of all threads', 'ms'],
+  plainJoinMs: ['the same with an uncompressed list, time', 'ms'],
   memoryMb: ['memory for these members', 'MB'],
   updateUs: ['a membership update that the program hears, CPU', 'µs'],
   messageUs: ['a message of 100 bytes that the program gets, CPU', 'µs'],
@@ -27,13 +27,13 @@ type Round = Record<keyof typeof FIGURES, number>;
 
 /** Runs the contenders in turns and returns the medians as Markdown. */
 export async function measurePrograms(rounds: number): Promise<string> {
-  const hearsay = [process.execPath, buildMember()];
+  const hearsay = [process.execPath, buildProgram('member')];
   const memberlist = buildPeer();
   const [ours, theirs]: [Round[], Round[]] = [[], []];
   const alone = { start: [] as number[], empty: [] as number[], few: [] as number[], many: [] as number[] };
   for (let i = 0; i < rounds; i++) {
-    ours.push(await round(hearsay));
-    if (memberlist) theirs.push(await round([memberlist]));
+    ours.push({ ...(await round(hearsay)), plainJoinMs: await plainJoinMs(hearsay) });
+    if (memberlist) theirs.push({ ...(await round([memberlist])), plainJoinMs: await plainJoinMs([memberlist]) });
     alone.start.push(await startMs(hearsay));
     alone.empty.push(await startMs([process.execPath, '--input-type=module', '-e', 'console.log(0)']));
     alone.few.push(await lookupUs(hearsay, FEW_MEMBERS));
@@ -54,15 +54,11 @@ export async function measurePrograms(rounds: number): Promise<string> {
   ].join('\n');
 }
 
-export function writePrograms(table: string, command: string): void {
-  writeBetween('docs/performance.md', 'bench', [table, '', `Medians of rounds in turns. ${methodLine(command)}`]);
-}
-
-function round(command: readonly string[]): Promise<Round> {
-  return withCluster(command, MEMBERS, async (contender, feeder, port, seed) => {
+export function round(command: readonly string[], members = MEMBERS): Promise<Omit<Round, 'plainJoinMs'>> {
+  return withCluster(command, members, async (contender, feeder, port, seed) => {
     await pause(SETTLE_MS);
     const [cpuMs, residentMb] = [contender.cpuMs, contender.residentMb];
-    const joinMs = await contender.ask(`join ${seed} ${MEMBERS}`);
+    const joinMs = await contender.ask(`join ${seed} ${members}`);
     await pause(SETTLE_MS);
     const join = { joinMs, joinCpuMs: contender.cpuMs - cpuMs, memoryMb: contender.residentMb - residentMb };
     const usEach = async (counter: string, packets: readonly Uint8Array[], atOnce?: number): Promise<number> => {
@@ -76,7 +72,13 @@ function round(command: readonly string[]): Promise<Round> {
   });
 }
 
-function lookupUs(command: readonly string[], members: number): Promise<number> {
+function plainJoinMs(command: readonly string[]): Promise<number> {
+  const join = (contender: Contender, _: Feeder, __: number, seed: string): Promise<number> =>
+    pause(SETTLE_MS).then(() => contender.ask(`join ${seed} ${MEMBERS}`));
+  return withCluster(command, MEMBERS, join, false);
+}
+
+export function lookupUs(command: readonly string[], members: number): Promise<number> {
   return withCluster(command, members, async (contender, feeder, port, seed) => {
     await contender.ask(`join ${seed} ${members}`);
     await contender.ask('lookups');
@@ -89,9 +91,10 @@ async function withCluster<T>(
   command: readonly string[],
   members: number,
   run: (contender: Contender, feeder: Feeder, port: number, seed: string) => Promise<T>,
+  isCompressed = true,
 ): Promise<T> {
   const feeder = new Feeder(members);
-  const seed = await feeder.listen();
+  const seed = await feeder.listen(isCompressed);
   const contender = new Contender(command);
   try {
     return await run(contender, feeder, await contender.ask(), seed);
@@ -112,9 +115,9 @@ async function startMs(command: readonly string[]): Promise<number> {
 }
 
 /** Removes the types. The file stays inside the package, so it imports dist/ by the package's name. */
-function buildMember(): string {
-  const outfile = 'out/bench/program-member.mjs';
-  buildSync({ entryPoints: ['bench/program/member.ts'], outfile, format: 'esm' });
+export function buildProgram(name: string): string {
+  const outfile = `out/bench/program-${name}.mjs`;
+  buildSync({ entryPoints: [`bench/program/${name}.ts`], outfile, format: 'esm' });
   return outfile;
 }
 
@@ -130,11 +133,11 @@ function buildPeer(): string {
   }
 }
 
-function median(values: readonly number[]): number {
+export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
-function show(value: number, unit: string): string {
+export function show(value: number, unit: string): string {
   if (Number.isNaN(value)) return 'not run';
-  return `${value >= 100 ? Math.round(value) : value.toPrecision(2)}${unit === 'x' ? '' : ' '}${unit}`;
+  return `${value >= 10 ? Math.round(value) : value.toPrecision(2)}${unit === 'x' ? '' : ' '}${unit}`;
 }

@@ -4,7 +4,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, type Registry } from 'hearsay';
 
 export type Command =
-  | { readonly kind: 'start'; readonly first: number; readonly count: number; readonly seed?: string }
+  | {
+      readonly kind: 'start';
+      readonly first: number;
+      readonly count: number;
+      readonly slowdown: number;
+      readonly seed?: string;
+    }
   | { readonly kind: 'know'; readonly members: number }
   | { readonly kind: 'register'; readonly service: string }
   | { readonly kind: 'list'; readonly service: string; readonly instances: number };
@@ -18,18 +24,28 @@ export interface Reply {
 
 const ZONES = ['rome', 'oslo', 'lima'];
 const POLL_MS = 10;
+/** The defaults of the timers that detect failures. */
+const TIMERS_MS = {
+  probeIntervalMs: 1000,
+  probeTimeoutMs: 500,
+  ringIntervalMs: 250,
+  ringTimeoutMs: 60,
+  fastSuspicionMs: 350,
+};
 
 const clusters: Cluster[] = [];
 const registries: Registry[] = [];
 let deaths = 0;
 
-async function start(index: number, seed: string | undefined): Promise<void> {
+async function start(index: number, seed: string | undefined, slowdown: number): Promise<void> {
   const cluster = await Cluster.start({
     name: `n${index}`,
     bind: '127.0.0.1:0',
     zone: ZONES[index % ZONES.length] as string,
     seeds: seed ? [seed] : [],
     thread: 'inline',
+    profile: 'fast',
+    tuning: Object.fromEntries(Object.entries(TIMERS_MS).map(([name, ms]) => [name, ms * slowdown])),
   });
   cluster.on('dead', () => deaths++);
   clusters.push(cluster);
@@ -47,7 +63,7 @@ async function each<T>(items: readonly T[], holds: (item: T) => boolean): Promis
 async function perform(command: Command): Promise<unknown> {
   switch (command.kind) {
     case 'start':
-      for (let i = 0; i < command.count; i++) await start(command.first + i, command.seed);
+      for (let i = 0; i < command.count; i++) await start(command.first + i, command.seed, command.slowdown);
       return;
     case 'know':
       return each(clusters, (cluster) => cluster.members().length === command.members);

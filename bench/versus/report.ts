@@ -1,7 +1,4 @@
-/**
- * The first table of docs/internals/benchmarks.md: the time of each operation, its target, and whether it was
- * reached.
- */
+/** The tables of the comparisons. */
 import { quantile } from '../harness.ts';
 import { CONTENDERS, type ContenderName, type Target, VERSUS } from './cases.ts';
 import type { VersusResult } from './measure.ts';
@@ -37,6 +34,23 @@ export function versusReport(results: readonly VersusResult[]): string {
     lines.push(`| ${test.title}: bytes | ${bytes.join(' | ')} | ${wantedOf(test.byteTargets)} | ${held} |`);
   }
   return lines.join('\n');
+}
+
+/** The table of docs/performance.md; '' unless chitchat has run. */
+export function mapsReport(results: readonly VersusResult[]): string {
+  const rows = results.flatMap((result) => {
+    const times = ratio(result, 'chitchat', 'native');
+    const cells = (['native', 'js', 'chitchat'] as const).map(
+      (name) => `${duration(result.timings[name]?.medianNs)}, ${Math.round((result.bytes[name] ?? 0) / 1000)} kB`,
+    );
+    const title = VERSUS.find(({ id }) => id === result.id)?.title;
+    return times === undefined ? [] : [`| ${title} | ${cells.join(' | ')} | ${times.toFixed(1)}x |`];
+  });
+  const head = [
+    '| time and bytes | hearsay | without the addon | chitchat | time ratio |',
+    '|---|---:|---:|---:|---:|',
+  ];
+  return rows.length === 0 ? '' : [...head, ...rows].join('\n');
 }
 
 /** Median of the rounds' ratios of `slow` to `fast`; undefined when one of them was not measured. */

@@ -123,12 +123,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.keys = new ClusterKeys(call, this.#questions);
     this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
       member: (member) => {
-        this.#maps?.onMemberChange(member.name);
+        this.#maps?.onMemberChange(member);
         this.#calls.onMemberChange(member);
         this.#shards.onMemberChange(member);
         this.#registry?.onMemberChange(member);
       },
-      revised: (name) => this.#maps?.onMemberChange(name),
+      revised: (member) => this.#maps?.onMemberChange(member),
       zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
       maps: (from, data) => this.#maps?.receive(from, data),
       leaves: (data) => void this.#leafRequests.answer(data),

@@ -1,6 +1,6 @@
 import type { MapOptions } from '../state/map-options.ts';
 import type { ReplicatedMap } from '../state/replicated-map.ts';
-import { type MemberSource, PeerTracker } from '../state/replication/peers.ts';
+import { type MemberLike, type MemberSource, PeerTracker } from '../state/replication/peers.ts';
 import { Replicator, type ReplicatorOptions, type StateMessage } from '../state/replicator.ts';
 import type { Clock } from '../util/clock.ts';
 
@@ -44,6 +44,7 @@ export class MapDriver {
       now: () => this.#now(),
       wallMs: () => host.clock.wallMs(),
       wake: () => this.#wake(),
+      metWriter: (name, openedMs) => this.#peers.noteWriter(name, openedMs),
     });
     this.#peers = new PeerTracker(host, this.#replicator.peers);
   }
@@ -72,9 +73,9 @@ export class MapDriver {
     this.#wake();
   }
 
-  onMemberChange(name: string): void {
+  onMemberChange(member: MemberLike): void {
     if (!this.#isAnnounced) return;
-    this.#peers.note(name);
+    this.#peers.note(member);
     this.#wake();
   }
 

@@ -1,6 +1,15 @@
 import { chooseBackend, STATE_CODEC_SIZES } from '../kernels/backend.ts';
 import type { BackendName } from '../kernels/contract.ts';
-import { type Coders, codersOf, type OpenOutcome, open, pack, type StreamJob } from '../wire/stream-job.ts';
+import {
+  type Coders,
+  codersOf,
+  type OpenJob,
+  type OpenOutcome,
+  open,
+  openIfSmall,
+  pack,
+  type StreamJob,
+} from '../wire/stream-job.ts';
 
 /** A job in the form in which it goes to the pool's thread. */
 export interface PoolInput {
@@ -10,11 +19,22 @@ export interface PoolInput {
 /** The result of a job: an opened message, the reason why it cannot be opened, or a packed message. */
 export type PoolOutput = OpenOutcome | { readonly packed: Uint8Array };
 
+/** The list of about 15,000 members. */
+export const ANSWER_BYTES_MAX = 2 * 1048576;
+
 const coders = new Map<BackendName, Coders>();
 
 /** Runs a job on the current thread. */
 export function runJob({ backend, job }: PoolInput): PoolOutput {
   return job.kind === 'open' ? open(job, codersFor(backend)) : { packed: pack(job, codersFor(backend)) };
+}
+
+/**
+ * Opens an answer to a request of ours on this thread, when C++ can do it in about 10 ms. A join waits for
+ * it, and starting the pool's thread takes twenty times as long. undefined: it is a job for the pool.
+ */
+export function openAnswer(backend: BackendName, job: OpenJob): OpenOutcome | undefined {
+  return backend === 'native' && !job.acceptor ? openIfSmall(job, codersFor(backend), ANSWER_BYTES_MAX) : undefined;
 }
 
 function codersFor(name: BackendName): Coders {

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import type { BackendName } from '../kernels/contract.ts';
 import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
-import { type PoolInput, type PoolOutput, runJob } from './jobs.ts';
+import { openAnswer, type PoolInput, type PoolOutput, runJob } from './jobs.ts';
 import { openPiscina } from './piscina.ts';
 import { WORKER_FILE } from './worker-file.ts';
 
@@ -68,7 +68,7 @@ export class JobPool {
   }
 
   async open(backend: BackendName, job: OpenJob): Promise<OpenOutcome> {
-    return (await this.#run({ backend, job })) as OpenOutcome;
+    return openAnswer(backend, job) ?? ((await this.#run({ backend, job })) as OpenOutcome);
   }
 
   /** The compress message around a message. */

@@ -5,8 +5,8 @@ import type { RegistryHost } from './host.ts';
 /** Follows which living members are in other zones than this node. */
 export class Abroad {
   readonly #host: Pick<RegistryHost, 'node' | 'members' | 'zoneOf'>;
-  /** Empty while this node has no zone. */
-  readonly names = new Set<string>();
+  /** Empty while this node has no zone, and a new set when its zone changes. */
+  names = new Set<string>();
   #ownZone: string | undefined;
 
   constructor(host: Pick<RegistryHost, 'node' | 'members' | 'zoneOf'>) {
@@ -22,7 +22,7 @@ export class Abroad {
     const zone = host.zoneOf(member.meta);
     if (zone === this.#ownZone) return;
     this.#ownZone = zone;
-    this.names.clear();
+    this.names = new Set();
     if (zone !== undefined) for (const other of host.members()) this.#note(other);
   }
 

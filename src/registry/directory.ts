@@ -29,13 +29,16 @@ interface Owner {
 interface Entry {
   readonly owner: Owner;
   readonly key: string;
+  readonly id: string;
   record: ServiceRecord;
   /** Made at the first request, and again after the member has changed. */
   instance: Instance | undefined;
 }
 
 interface Service {
-  readonly entries: Set<Entry>;
+  /** In the order of their ids, apart from new ones while `isSorted` is false. */
+  entries: Set<Entry>;
+  isSorted: boolean;
   /** Results of instances(), by tag. Every change empties it. */
   readonly lists: Map<string | undefined, readonly Instance[]>;
 }
@@ -124,6 +127,8 @@ export class Directory {
     if (!service) return NONE;
     const known = service.lists.get(tag);
     if (known) return known;
+    if (!service.isSorted) service.entries = new Set([...service.entries].sort((a, b) => (a.id < b.id ? -1 : 1)));
+    service.isSorted = true;
     const list =
       tag === undefined ? offered(this.all(name)) : this.list(name, undefined).filter(({ tags }) => tags.includes(tag));
     // A program that asks for many different tags must not fill the memory.
@@ -138,7 +143,7 @@ export class Directory {
     for (const entry of this.#services.get(name)?.entries ?? []) {
       const { member } = entry.owner;
       if (!member || isOfOtherLife(entry.record, member)) continue;
-      entry.instance ??= toInstance(`${member.name}/${entry.key}`, entry.record, member, this.#isStale(member));
+      entry.instance ??= toInstance(entry.id, entry.record, member, this.#isStale(member));
       instances.push(entry.instance);
     }
     return instances;
@@ -167,11 +172,12 @@ export class Directory {
       before.record = record;
       before.instance = undefined;
     } else {
-      const entry: Entry = { owner, key, record, instance: undefined };
+      const entry: Entry = { owner, key, id: `${owner.name}/${key}`, record, instance: undefined };
       owner.entries = owner.entries.concat([entry]);
-      const service = this.#services.get(record.name) ?? { entries: new Set(), lists: new Map() };
+      const service = this.#services.get(record.name) ?? { entries: new Set(), isSorted: false, lists: new Map() };
       this.#services.set(record.name, service);
       service.entries.add(entry);
+      service.isSorted = false;
     }
     this.#touch(record.name);
   }
@@ -230,24 +236,23 @@ function toInstance(
 }
 
 /**
- * The instances that accept calls, in the same order on every node, each address from one member only. Two
+ * The instances that accept calls, each address from one member only. Two
  * members can have the same address when a process has restarted under another name, and the old member is
  * not yet declared dead. Then the member that registered last counts.
  */
 function offered(all: readonly Instance[]): Instance[] {
   const accepting = all.filter(({ status }) => status !== 'critical' && status !== 'draining');
-  const addresses = accepting.map(addressOf);
-  const latest = new Map<string, Instance>();
-  accepting.forEach((instance, i) => {
-    const other = latest.get(addresses[i] as string);
+  // By host and port. Neither key has to be made, which would cost more than the rest.
+  const latest = new Map<string, Map<number, Instance>>();
+  let hasDoubles = false;
+  for (const instance of accepting) {
+    const ports = latest.get(instance.host) ?? new Map<number, Instance>();
+    const other = ports.get(instance.port);
+    hasDoubles ||= other !== undefined;
     if (!other || other.since < instance.since || (other.since === instance.since && other.id < instance.id))
-      latest.set(addresses[i] as string, instance);
-  });
-  return accepting
-    .filter(({ member }, i) => latest.get(addresses[i] as string)?.member === member)
-    .sort((a, b) => (a.id < b.id ? -1 : 1));
-}
-
-function addressOf({ host, port }: Instance): string {
-  return `${host} ${port}`;
+      latest.set(instance.host, ports.set(instance.port, instance));
+  }
+  return hasDoubles
+    ? accepting.filter(({ host, member, port }) => latest.get(host)?.get(port)?.member === member)
+    : accepting;
 }

@@ -7,6 +7,7 @@ import { CallSignals } from './call-signals.ts';
 import type { Distances } from './distances.ts';
 import type { InstanceFilter, ZonedHost } from './host.ts';
 import type { Instance, Meta } from './types.ts';
+import { WeightedDraws, WeightedTurns } from './weighted.ts';
 
 /** How long an instance is avoided after a failed call, ms. */
 const EJECT_MS = 10_000;
@@ -78,12 +79,22 @@ export class Upstream<M = Meta> {
   readonly #instances: () => readonly Instance<M>[];
   readonly #signals: CallSignals;
   readonly #prng: Prng;
+  readonly #turns: WeightedTurns<Instance<M>>;
+  /** Retries have their own round, so that they do not disturb that of first tries. */
+  readonly #retries: WeightedTurns<Instance<M>>;
+  readonly #draws: WeightedDraws<Instance<M>>;
   /** Failed instances, the earliest failure first, and until when they are avoided. */
   readonly #ejected = new Map<string, number>();
   /** Number of running calls, by instance. */
   readonly #calls = new Map<string, number>();
-  /** State of the weighted turns: the credit of each instance. */
-  #turns = new Map<string, number>();
+  /** The result of #candidates(), and what it was chosen from. An ejection and its end discard it. */
+  #chosen:
+    | {
+        readonly from: readonly Instance<M>[];
+        readonly abroad: ReadonlySet<string>;
+        readonly list: readonly Instance<M>[];
+      }
+    | undefined;
 
   /** @internal Created by Registry.upstream(). */
   constructor(
@@ -109,6 +120,9 @@ export class Upstream<M = Meta> {
     this.#signals = signals;
     // So callers start with different instances, but a simulation always runs the same way.
     this.#prng = new Prng(hashOf(`${host.node}/${name}`));
+    this.#turns = new WeightedTurns(this.#prng);
+    this.#retries = new WeightedTurns(this.#prng);
+    this.#draws = new WeightedDraws(this.#prng);
   }
 
   /**
@@ -129,7 +143,7 @@ export class Upstream<M = Meta> {
     // Only half of the instances can be ejected, so ejection alone does not keep a retry from a tried one.
     for (const all of [this.#candidates(), this.#reachable()]) {
       const others = all.filter(({ id }) => !tried.has(id));
-      if (others.length > 0) return this.#begin(this.#balance(others));
+      if (others.length > 0) return this.#begin(this.#balance(others, this.#retries));
     }
     return undefined;
   }
@@ -183,24 +197,31 @@ export class Upstream<M = Meta> {
     return key === undefined ? this.#balance(all) : (chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>);
   }
 
-  #balance(all: readonly Instance<M>[]): Instance<M> {
-    if (this.#pick === 'two-choices') return this.#lessBusy(this.#draw(all), this.#draw(all));
-    return this.#next(this.#pick === 'nearest' ? this.#near(all) : all);
+  #balance(all: readonly Instance<M>[], turns = this.#turns): Instance<M> {
+    if (this.#pick === 'two-choices') return this.#lessBusy(this.#draws.next(all), this.#draws.next(all));
+    return turns.next(this.#pick === 'nearest' ? this.#near(all) : all);
+  }
+
+  /** The same array until something changes. */
+  #candidates(): readonly Instance<M>[] {
+    const nowMs = this.#host.clock.now();
+    for (const [id, untilMs] of this.#ejected) {
+      if (untilMs > nowMs) break;
+      this.#ejected.delete(id);
+      this.#chosen = undefined;
+    }
+    const [from, abroad] = [this.#instances(), this.#host.abroad()];
+    if (this.#chosen?.from !== from || this.#chosen.abroad !== abroad)
+      this.#chosen = { from, abroad, list: this.#preferred(this.#reachable(), abroad) };
+    return this.#chosen.list;
   }
 
   /**
    * The instances without a recent failure. Those with a warning are left out too, unless the rest would be
    * less than half.
    */
-  #candidates(): readonly Instance<M>[] {
-    const all = this.#reachable();
-    const nowMs = this.#host.clock.now();
-    for (const [id, untilMs] of this.#ejected) {
-      if (untilMs > nowMs) break;
-      this.#ejected.delete(id);
-    }
+  #preferred(all: readonly Instance<M>[], abroad: ReadonlySet<string>): readonly Instance<M>[] {
     // Calls stay in our zone as long as an instance works there.
-    const abroad = this.#host.abroad();
     const home =
       abroad.size === 0
         ? []
@@ -231,6 +252,7 @@ export class Upstream<M = Meta> {
    */
   #eject(id: string): void {
     const all = new Set(this.#reachable().map((instance) => instance.id));
+    this.#chosen = undefined;
     this.#ejected.delete(id);
     this.#ejected.set(id, this.#host.clock.now() + EJECT_MS);
     for (const other of this.#ejected.keys()) if (!all.has(other)) this.#ejected.delete(other);
@@ -238,39 +260,6 @@ export class Upstream<M = Meta> {
       if (2 * this.#ejected.size <= all.size) break;
       this.#ejected.delete(oldest);
     }
-  }
-
-  /**
-   * Smooth weighted round robin, as in nginx: each turn adds its weight to the credit of each instance, and
-   * the one with the highest credit is chosen.
-   */
-  #next(all: readonly Instance<M>[]): Instance<M> {
-    if (this.#turns.size > 2 * all.length + 16) this.#turns = new Map();
-    let total = 0;
-    let best = all[0] as Instance<M>;
-    let most = Number.NEGATIVE_INFINITY;
-    for (const instance of all) {
-      const { id, weight } = instance;
-      const owed = (this.#turns.get(id) ?? this.#prng.unit() * weight) + weight;
-      this.#turns.set(id, owed);
-      total += weight;
-      if (owed > most) {
-        best = instance;
-        most = owed;
-      }
-    }
-    this.#turns.set(best.id, most - total);
-    return best;
-  }
-
-  /** A random instance; larger weights are more likely. */
-  #draw(all: readonly Instance<M>[]): Instance<M> {
-    let left = this.#prng.unit() * all.reduce((sum, { weight }) => sum + weight, 0);
-    for (const instance of all) {
-      left -= instance.weight;
-      if (left < 0) return instance;
-    }
-    return all.at(-1) as Instance<M>;
   }
 
   #lessBusy(a: Instance<M>, b: Instance<M>): Instance<M> {

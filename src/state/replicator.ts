@@ -12,6 +12,7 @@ import type { Peer } from './replication/peers.ts';
 import { type PeerChange, Replica } from './replication/replica.ts';
 import { checkLimits } from './store/limits.ts';
 import { MapStore } from './store/map-store.ts';
+import { generationOf, nodeOf } from './store/record.ts';
 import type { StoreChange, StoreConflict } from './store/store-types.ts';
 
 /** Most bytes of a map's name. Its length has one byte on the wire. */
@@ -53,6 +54,8 @@ export interface ReplicatorOptions {
   readonly clockRefused?: (map: string, node: string, aheadMs: number) => void;
   /** Called while the maps use the other members' time, because this machine's clock is `errorMs` ahead. */
   readonly clockOutvoted?: (errorMs: number) => void;
+  /** Called when a node that is no peer has written a record, in a map that it opened at `openedMs`. */
+  readonly metWriter?: (node: string, openedMs: number) => void;
   /** Called when a member has maps, but its version cannot share them with ours. */
   readonly cannotShare?: (node: string) => void;
 }
@@ -139,6 +142,7 @@ export class Replicator {
       conflicted: (conflict) => listeners.conflicted?.(conflict),
       taken: (entry, isLocal) => {
         if (isLocal && !entry.writer.endsWith('!')) replica?.noteWrite();
+        if (!isLocal && entry.sequence === 1) this.#noteWriter(entry.writer);
         listeners.taken?.(entry, isLocal);
       },
       clockRefused: (writer, aheadMs) => {
@@ -282,6 +286,11 @@ export class Replicator {
       replica.close(nowMs);
       map.close();
     }
+  }
+
+  #noteWriter(writer: string): void {
+    const node = nodeOf(writer);
+    if (!this.#peers.has(node)) this.#options.metWriter?.(node, generationOf(writer));
   }
 
   #idOf(replica: Replica, ticket: number): number {

@@ -62,8 +62,8 @@ export function codersOf(codec: Required<Coders>): Coders {
  * two or three without. A turn should not be longer.
  */
 export const LARGE_BYTES = 128 * 1024;
-/** A compress message of this size almost certainly contains a large message, so it is not tried at once. */
-const LARGE_LZW_BYTES = LARGE_BYTES / 4;
+/** A compress message of more than this share of a limit almost certainly exceeds it, so it is not tried. */
+const LZW_SHARE = 1 / 4;
 /** LZW makes lists of members about eight times shorter. */
 const ROOM_PER_BYTE = 16;
 const ROOM_BYTES_MIN = 4096;
@@ -71,17 +71,17 @@ const scratch = new Uint8Array(4 * ROOM_BYTES_MIN);
 
 export const BODY_TEXT = 'message cannot be read or is beyond a limit';
 
-/** Opens a message if that takes no more than about LARGE_BYTES of work; else returns undefined. */
-export function openIfSmall(job: OpenJob, coders: Coders): OpenOutcome | undefined {
+/** Opens a message if that takes no more than about `bytesMax` of work; else returns undefined. */
+export function openIfSmall(job: OpenJob, coders: Coders, bytesMax = LARGE_BYTES): OpenOutcome | undefined {
   if (job.envelope) {
-    if (job.envelope.length > LARGE_BYTES) return undefined;
+    if (job.envelope.length > bytesMax) return undefined;
     const inner = unseal(job, job.envelope);
-    return 'kind' in inner ? openIfSmall(inner, coders) : inner;
+    return 'kind' in inner ? openIfSmall(inner, coders, bytesMax) : inner;
   }
-  if (!job.isCompressed) return job.data.length > LARGE_BYTES ? undefined : completed(job, job.data, coders);
-  if (job.data.length > LARGE_LZW_BYTES) return undefined;
-  const plain = inflate(job.data, Math.min(LARGE_BYTES, job.limits.decompressedBytes), coders);
-  if (plain === -REJECT.oversized && job.limits.decompressedBytes > LARGE_BYTES) return undefined;
+  if (!job.isCompressed) return job.data.length > bytesMax ? undefined : completed(job, job.data, coders);
+  if (job.data.length > bytesMax * LZW_SHARE) return undefined;
+  const plain = inflate(job.data, Math.min(bytesMax, job.limits.decompressedBytes), coders);
+  if (plain === -REJECT.oversized && job.limits.decompressedBytes > bytesMax) return undefined;
   return inflated(job, plain, coders);
 }
 

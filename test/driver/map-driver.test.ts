@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
 import { MapDriver } from '../../src/driver/map-driver.ts';
+import { BODY } from '../../src/state/replication/body.ts';
+import { writeEntries } from '../../src/state/replication/rumors.ts';
+import { encodeValue, recordKey, SPACE, writerOf } from '../../src/state/store/record.ts';
+import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
@@ -27,8 +31,8 @@ async function nodeWithMap(count, options) {
   });
   const change = (name, { zone, ...fields } = {}) => {
     const meta = zone ? encodeTags(zoneTags(zone, 1)) : new Uint8Array(0);
-    table.set(name, { name, status: STATUS.alive, replicates: true, unpacks: true, meta, ...fields });
-    driver.onMemberChange(name);
+    table.set(name, { name, status: STATUS.alive, replicates: true, unpacks: true, meta, startedMs: 0, ...fields });
+    driver.onMemberChange(table.get(name));
     return clock.pass(1);
   };
   for (let i = 0; i < count; i++) void change(`n${i}`);
@@ -37,7 +41,7 @@ async function nodeWithMap(count, options) {
   return { change, clock, driver, map, seen, table };
 }
 
-it('a change of one member reads one row, however many there are', async () => {
+it('a change of one member reads at most one row, however many there are', async () => {
   const { change, map, seen } = await nodeWithMap(900);
   expect(map.peers).toHaveLength(899);
   seen.rowsRead = 0;
@@ -47,7 +51,7 @@ it('a change of one member reads one row, however many there are', async () => {
   expect(map.peers).toContain('late');
   await change('n5', { status: STATUS.dead });
   expect(map.peers).not.toContain('n5');
-  expect(seen.rowsRead).toBe(3);
+  expect(seen.rowsRead).toBe(1);
 });
 
 it('members that open the map late get their share of rumors at once', async () => {
@@ -85,7 +89,24 @@ it('members that the table has forgotten are forgotten here too, without an even
   await change('n1');
   seen.rowsRead = 0;
   await change('n1');
-  expect(seen.rowsRead).toBe(1);
+  expect(seen.rowsRead).toBe(0);
+});
+
+it('a member that has written a record is a peer before its announcement comes, but not in its next life', async () => {
+  const { change, clock, driver, map } = await nodeWithMap(2);
+  await change('writer', { replicates: false, startedMs: 1000 });
+  await change('restarted', { replicates: false, startedMs: 3000 });
+  const value = encodeValue({ expiresMs: 0, base: { timeMs: 0, counter: 0 }, payload: bytesOf('v') });
+  const entries = ['writer', 'restarted'].map((name) => ({
+    key: recordKey(SPACE.own, bytesOf(name), bytesOf('k')),
+    writer: writerOf(name, 2000, true),
+    ...{ sequence: 1, timeMs: 1, counter: 0, kind: 0, value },
+  }));
+  driver.receive('n1', Uint8Array.of(4, ...bytesOf('work'), BODY.rumors, ...writeEntries(entries)));
+  await clock.pass(1);
+  expect(map.peers.toSorted()).toEqual(['n1', 'writer']);
+  await change('writer', { replicates: false, startedMs: 5000 });
+  expect(map.peers).toEqual(['n1']);
 });
 
 it('stopped maps leave no timer', async () => {

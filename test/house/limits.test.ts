@@ -59,6 +59,7 @@ import {
   MESSAGE_AGE_MS_MAX,
   MISSING_MAX,
 } from '../../src/leaf/overlay/plumtree.ts';
+import { ANSWER_BYTES_MAX } from '../../src/pool/jobs.ts';
 import { lan } from '../../src/protocol/base/config.ts';
 import { REPEAT_MS } from '../../src/protocol/fast/join-lists.ts';
 import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
@@ -119,6 +120,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   WAITING_BYTES_MAX,
   SYNC_BYTES_MAX,
   LARGE_BYTES,
+  ANSWER_BYTES_MAX,
   TURN_BYTES,
   PASS_MS,
   READ_MS,

@@ -52,7 +52,8 @@ it.each(['js', 'auto'] as const)(
     await arrived;
     expect(new Set(names).size).toBe(names.length);
     expect(b.members().length).toBe(NODES + 2);
-    expect(jobPool.stats.done - before.done).toBeGreaterThanOrEqual(2);
+    // With the addon, the joining node opens the answer itself, and only its compression is left to the pool.
+    expect(jobPool.stats.done - before.done).toBeGreaterThanOrEqual(b.backend.name === 'native' ? 1 : 2);
     expect(jobPool.stats.inline).toBe(before.inline);
   },
 );

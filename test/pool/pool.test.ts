@@ -136,3 +136,31 @@ describe('the job pool', () => {
     expect(pool.stats).toEqual({ done: 0, inline: 1 });
   });
 });
+
+it.each(BACKENDS)(
+  'an answer of ordinary size does not wait for a thread to start, if C++ opens it (%s)',
+  async (backend) => {
+    const threadsOpened = async (nodes, acceptor) => {
+      let count = 0;
+      const pool = new JobPool(async () => {
+        count++;
+        return { run: async (input) => runJob(input), destroy: async () => {} };
+      });
+      pool.acquire();
+      const message = state(nodes);
+      const { data } = readCompress(new MsgpackReader(pack({ kind: 'pack', message }, {}), 1));
+      const opened = await pool.open(backend, {
+        kind: 'open',
+        data,
+        isCompressed: true,
+        acceptor,
+        limits: STREAM_LIMITS,
+      });
+      expect(Buffer.compare(opened.message, message)).toBe(0);
+      return count;
+    };
+    expect(await threadsOpened(10_000, false)).toBe(backend === 'native' ? 0 : 1);
+    expect(await threadsOpened(10_000, true)).toBe(1);
+    expect(await threadsOpened(40_000, false)).toBe(1);
+  },
+);

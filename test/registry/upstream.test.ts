@@ -111,3 +111,22 @@ describe('an upstream', () => {
     for (const { id } of all) expect(before.filter((other) => other === id).length).toBeGreaterThan(140);
   });
 });
+
+it.each(['round-robin', 'two-choices'])('%s looks at few of a thousand instances per call', (pick) => {
+  let reads = 0;
+  const count = { get: (target, field) => ++reads && target[field] };
+  const api = upstream(
+    Array.from({ length: 1000 }, (_, i) => new Proxy(instance(`i${i}`), count)),
+    { pick },
+  );
+  api.pick().ok();
+  reads = 0;
+  for (let i = 0; i < 100; i++) api.pick().ok();
+  expect(reads).toBeLessThan(1000);
+});
+
+it('the round goes on evenly while the list is replaced before each call', () => {
+  const all = [instance('a', { weight: 3 }), instance('b'), instance('c', { weight: 2 })];
+  const api = new Upstream('web', {}, host, new Distances(host), () => [...all]);
+  expect(tally(api, 600)).toEqual({ a: 300, b: 100, c: 200 });
+});

@@ -16,7 +16,7 @@ const SAME_ABSENCE_MS = 2000;
 /** The parts of a Cluster that get events before its program does. */
 export interface Receivers {
   member(member: MemberInfo): void;
-  revised(name: string): void;
+  revised(member: MemberInfo): void;
   zone(zone: string, isLost: boolean): void;
   maps(from: string, data: Uint8Array): void;
   leaves(data: Uint8Array): void;
@@ -59,7 +59,7 @@ export class Dispatch {
         this.#deliverOfLayer(event);
         return;
       case 'revised':
-        this.#receivers.revised(event.member.name);
+        this.#receivers.revised(event.member);
         return;
       case 'probe':
         publishProbe(name, event.member.name, event.rttMs);

@@ -1,4 +1,5 @@
 import type { MapDriver } from '../../driver/map-driver.ts';
+import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
@@ -72,8 +73,8 @@ export class ClusterMaps {
     this.#driver.receive(from, bytes);
   }
 
-  onMemberChange(name: string): void {
-    this.#driver.onMemberChange(name);
+  onMemberChange(member: MemberInfo): void {
+    this.#driver.onMemberChange(member);
   }
 
   /**

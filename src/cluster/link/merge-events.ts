@@ -10,7 +10,7 @@ interface Story {
   hasJoin: boolean;
   hasUpdate: boolean;
   status: MemberEventName | undefined;
-  work: MemberEvent | undefined;
+  work: 'stall' | 'resume' | undefined;
   /** A 'revised' counts only while nothing else is to be told. */
   isRevised: boolean;
   last: MemberInfo;
@@ -84,7 +84,7 @@ function addEvent(story: Story, event: MemberEvent): void {
   story.last = member;
   if (type === 'revised') story.isRevised = true;
   else if (type === 'update') story.hasUpdate = true;
-  else if (type === 'stall' || type === 'resume') story.work = event;
+  else if (type === 'stall' || type === 'resume') story.work = type;
   else {
     story.status = type;
     if (type === 'join') story.hasJoin = true;
@@ -104,7 +104,7 @@ function eventsOf(story: Story): MemberEvent[] {
   if (hasJoin) told.push({ type: 'join', member });
   else if (hasUpdate) told.push({ type: 'update', member });
   if (status === 'suspect' || (status === 'alive' && !hasJoin)) told.push({ type: status, member });
-  if (work) told.push(work);
+  if (work) told.push({ type: work, member });
   if (story.isRevised && told.length === 0) told.push({ type: 'revised', member });
   return told;
 }

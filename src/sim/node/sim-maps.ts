@@ -51,6 +51,6 @@ export class SimMaps {
     else if (event.type === 'done') {
       this.#requests.get(event.request)?.(event.ok);
       this.#requests.delete(event.request);
-    } else if (isMemberEvent(event)) this.driver.onMemberChange(event.member.name);
+    } else if (isMemberEvent(event)) this.driver.onMemberChange(event.member);
   }
 }

@@ -23,6 +23,8 @@ export interface MemberLike {
   readonly replicates: boolean;
   readonly unpacks: boolean;
   readonly meta: Uint8Array;
+  /** The start of its process; 0 when it is unknown. */
+  readonly startedMs: number;
 }
 
 export interface MemberSource {
@@ -38,7 +40,10 @@ export class PeerTracker {
   readonly #known: ReadonlyMap<string, Peer>;
   /** Peers that are not live, the one that was checked longest ago first. */
   readonly #gone = new Set<string>();
-  #changed = new Set<string>();
+  /** Members that have written a record before their announcement of maps came, with their start. */
+  readonly #writers = new Map<string, number>();
+  /** undefined: the member has to be read from the table. */
+  #changed = new Map<string, MemberLike | undefined>();
   #isAllChanged = false;
   #ownZone: string | undefined;
 
@@ -48,8 +53,20 @@ export class PeerTracker {
     this.#known = known;
   }
 
-  note(name: string): void {
-    this.#changed.add(name);
+  /** The event can be older than a read of the table, so it is not believed that a member has no maps. */
+  note(member: MemberLike): void {
+    this.#changed.set(member.name, member.replicates ? member : undefined);
+  }
+
+  /**
+   * A map that this member opened at `openedMs` has written a record. When a thousand members open their maps
+   * at once, gossip takes a minute to announce that, and rumors would miss some of them for as long.
+   */
+  noteWriter(name: string, openedMs: number): void {
+    const startedMs = this.#source.member(name)?.startedMs ?? 0;
+    if (startedMs === 0 || !(openedMs >= startedMs)) return;
+    this.#writers.set(name, startedMs);
+    this.#changed.set(name, undefined);
   }
 
   noteAll(): void {
@@ -60,37 +77,39 @@ export class PeerTracker {
   take(nowMs: number): Peer[] {
     if (this.#changed.size === 0 && !this.#isAllChanged) return [];
     const source = this.#source;
-    const names = this.#changed;
-    this.#changed = new Set();
-    const changes = new Map<string, Peer>();
-    const check = (name: string, member: MemberLike | undefined): void => {
-      const peer = name === source.node ? undefined : this.#changeOf(nowMs, name, member);
-      if (peer) changes.set(name, peer);
-    };
-    if (this.#isAllChanged || names.has(source.node)) {
+    const changed = this.#changed;
+    this.#changed = new Map();
+    if (this.#isAllChanged || changed.has(source.node)) {
       const self = source.member(source.node);
       const zone = self && zoneOf(self.meta)?.name;
       const isAll = this.#isAllChanged || zone !== this.#ownZone;
       this.#isAllChanged = false;
       this.#ownZone = zone;
-      if (isAll) for (const member of source.members()) check(member.name, member);
+      if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
     // No event says that a member is forgotten. Checking one more than may be added keeps their number
     // bounded.
-    let checks = Math.min(this.#gone.size, names.size + 1);
+    let checks = Math.min(this.#gone.size, changed.size + 1);
     for (const name of this.#gone) {
       if (checks-- === 0) break;
-      names.add(name);
+      changed.set(name, undefined);
     }
-    for (const name of names) check(name, source.member(name));
-    return [...changes.values()];
+    changed.delete(source.node);
+    const peers: Peer[] = [];
+    for (const [name, member] of changed) {
+      const peer = this.#changeOf(nowMs, name, member ?? source.member(name));
+      if (peer) peers.push(peer);
+    }
+    return peers;
   }
 
   #changeOf(nowMs: number, name: string, member: MemberLike | undefined): Peer | undefined {
     const known = this.#known.get(name);
     const isLive = member?.status === STATUS.alive || member?.status === STATUS.suspect;
     this.#gone.delete(name);
-    if (member === undefined || (isLive && !member.replicates))
+    const hasWritten = isLive && !member.replicates && this.#writers.get(name) === member.startedMs;
+    if (!hasWritten) this.#writers.delete(name);
+    if (member === undefined || (isLive && !member.replicates && !hasWritten))
       return known && { name, isLive: false, isAbsent: true, goneSinceMs: nowMs };
     if (!isLive) this.#gone.add(name);
     const { unpacks } = member;

@@ -68,6 +68,11 @@ export function nodeOf(writer: string): string {
   return writer.slice(0, Math.max(0, writer.lastIndexOf('#')));
 }
 
+/** The generation of a writer; NaN when it has none. */
+export function generationOf(writer: string): number {
+  return Number.parseInt(writer.slice(writer.lastIndexOf('#') + 1), 36);
+}
+
 /** The tag of a write, which is a dot. */
 export function tagOf(writer: string, sequence: number): Uint8Array {
   return bytesOf(`${writer}@${sequence.toString(36)}`);
