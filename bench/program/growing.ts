@@ -1,5 +1,5 @@
-// A user's program on the packaged build, whose members talk over loopback. It measures one kind of content at
-// one size, and prints the costs as JSON.
+// A user's program on the packaged build, whose members talk over loopback. It measures one kind of content
+// at one size, and prints the costs as JSON.
 //
 //   node growing.mjs instances|keys COUNT
 import { setTimeout as pause } from 'node:timers/promises';

@@ -242,7 +242,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * ERR_JOIN_FAILED when none did, and ERR_ARGUMENT_INVALID when `seeds` is empty or no list of addresses.
    */
   async join(seeds: readonly string[]): Promise<number> {
-    return this.#call('join', seedsArgument(seeds));
+    const answered = await this.#call('join', seedsArgument(seeds));
+    this.#maps?.onJoined();
+    return answered;
   }
 
   /**

@@ -57,10 +57,7 @@ export class MapDriver {
     if (!this.#isAnnounced) {
       this.#isAnnounced = true;
       this.#peers.noteAll();
-      this.#host.announce(() => {
-        this.#peers.noteAll();
-        this.#wake();
-      });
+      this.#host.announce(() => this.readMembers());
     }
     this.#updatePeers();
     this.#wake();
@@ -70,6 +67,13 @@ export class MapDriver {
   /** Receives a piece of state from another member. */
   receive(from: string, bytes: Uint8Array): void {
     this.#replicator.receive(this.#now(), from, bytes);
+    this.#wake();
+  }
+
+  /** Takes all members from the table, without waiting for their events. */
+  readMembers(): void {
+    if (!this.#isAnnounced) return;
+    this.#peers.noteAll();
     this.#wake();
   }
 

@@ -109,6 +109,17 @@ it('a member that has written a record is a peer before its announcement comes, 
   expect(map.peers).toEqual(['n1']);
 });
 
+it('after a join, synced() waits for a member whose event has not come yet', async () => {
+  const { clock, driver, map, seen, table } = await nodeWithMap(1);
+  table.set('seed', { ...table.get('n0'), name: 'seed' });
+  const answers = [];
+  driver.readMembers();
+  map.synced((compared) => answers.push(compared));
+  await clock.pass(10);
+  expect(answers).toEqual([]);
+  expect(seen.sentTo).toContain('seed');
+});
+
 it('stopped maps leave no timer', async () => {
   const { driver, clock } = await nodeWithMap(100);
   driver.stop();

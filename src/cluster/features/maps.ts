@@ -73,6 +73,11 @@ export class ClusterMaps {
     this.#driver.receive(from, bytes);
   }
 
+  /** A join has ended. Its events may still be on their way, and synced() must not find this node alone. */
+  onJoined(): void {
+    this.#driver.readMembers();
+  }
+
   onMemberChange(member: MemberInfo): void {
     this.#driver.onMemberChange(member);
   }

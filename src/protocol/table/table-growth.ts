@@ -1,6 +1,6 @@
 import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../../kernels/arenas/interner.ts';
 import { grownMemberTableArena, raiseHome } from '../../kernels/arenas/member-table.ts';
-import { type Interner, NEED } from '../../kernels/contract.ts';
+import { type EngineKernels, type Interner, NEED } from '../../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../../kernels/layout.ts';
 import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import type { Context } from './context.ts';
@@ -34,9 +34,8 @@ export function reserveTable({ config, kernels, unverified }: Context, members: 
     const heapBytes = Math.max(interner.u32[INTERNER.heapBytes >>> 2] as number, capacity * USUAL_BYTES);
     interner.rehome(grownInternerArena(interner.arena, { capacity, heapBytes }));
   }
-  const nameCapacity = Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
   const before = table.u32;
-  table.rehome(grownMemberTableArena(table.arena, { capacity, nameCapacity }));
+  table.rehome(grownMemberTableArena(table.arena, { capacity, nameCapacity: nameCapacityOf(kernels) }));
   raiseHome(before, table.u32);
 }
 
@@ -62,8 +61,7 @@ export function growTable({ config, kernels, unverified }: Context, need: number
   } else {
     // Names are shared: another engine may have made the interner larger than our index by name.
     if ((table.u32[TABLE.nameCapacity >>> 2] as number) > names.capacity) grow(names, config.membersMax);
-    const nameCapacity = Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
-    table.rehome(grownMemberTableArena(table.arena, { nameCapacity }));
+    table.rehome(grownMemberTableArena(table.arena, { nameCapacity: nameCapacityOf(kernels) }));
   }
   return true;
 }
@@ -86,4 +84,9 @@ function grow(interner: Interner, membersMax: number): void {
       heapBytes: Math.max(least * LEAP.bytes, isPacked ? 2 * heapBytes : heapBytes),
     }),
   );
+}
+
+/** Room in the table for each id of the names. It never shrinks. */
+function nameCapacityOf({ names, table }: EngineKernels): number {
+  return Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
 }
