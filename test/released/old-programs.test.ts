@@ -101,7 +101,7 @@ it('synced() does not wait for an old member, which is no peer', async () => {
 
 it('an old member that cannot share maps causes one warning', () => {
   const warnings: string[] = [];
-  const link = { members: () => [] } as unknown as HostLink;
+  const link = { hello: { backend: { name: 'js' } } } as unknown as HostLink;
   const driver = driveMaps(
     'a',
     systemClock(true),

@@ -128,7 +128,7 @@ function isLoopback(words: Int32Array, at: number): boolean {
 /** Adds the events of a run to `events`. Without a cache they are plain values, which can be cloned. */
 export function expandChanges({ words }: Changes, events: GossipEvent[], cache?: RowCache): void {
   const bytes = bytesOfCopies(words);
-  const rows = cache?.take(words);
+  const rows = cache?.take(words, 'event');
   for (let at = 0, i = 0; at < words.length; at = nextCopy(words, at), i++) {
     const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
     events.push({ type, member: rows ? (rows[i] as MemberRow) : new MemberRow(words, bytes, at).toInfo() });

@@ -21,7 +21,7 @@ export class RowCache {
    * The rows of these copies. A copy from an event can be older than what a read of the table has seen; it is
    * then returned, but not kept.
    */
-  take(words: Int32Array): MemberRow[] {
+  take(words: Int32Array, source: 'event' | 'read'): MemberRow[] {
     const { rows } = this;
     const bytes = bytesOfCopies(words);
     const taken: MemberRow[] = [];
@@ -31,7 +31,7 @@ export class RowCache {
       while (rows.length <= slot) rows.push(undefined);
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);
-      if (known === undefined || !isOlder(row, known)) rows[slot] = row;
+      if (known === undefined || source === 'read' || !isOlder(row, known)) rows[slot] = row;
       taken.push(row);
     }
     this.#heldWords += words.length + ARRAY_WORDS;

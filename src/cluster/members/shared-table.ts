@@ -132,7 +132,7 @@ export class SharedTableReader {
     const words = changed.length === 0 ? NO_WORDS : new Int32Array(-this.#copier.copy(0, changed, NO_WORDS, 0) | 0);
     this.#copier.copy(0, changed, words, 0);
     if (!this.#isUnchanged(before)) return false;
-    if (changed.length > 0) this.#cache.take(words);
+    if (changed.length > 0) this.#cache.take(words, 'read');
     return true;
   }
 

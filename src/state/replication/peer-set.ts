@@ -20,8 +20,9 @@ export class PeerSet {
     return this.#places.has(name);
   }
 
+  /** The name must be new. */
   add(name: string): void {
-    if (!this.#places.has(name)) this.#places.set(name, this.#names.push(name) - 1);
+    this.#places.set(name, this.#names.push(name) - 1);
   }
 
   delete(name: string): boolean {

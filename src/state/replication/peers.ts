@@ -60,7 +60,7 @@ export class PeerTracker {
 
   /**
    * A map that this member opened at `openedMs` has written a record. When a thousand members open their maps
-   * at once, gossip takes a minute to announce that, and rumors would miss some of them for as long.
+   * at once, gossip is slow to announce that, and meanwhile rumors would miss some of them.
    */
   noteWriter(name: string, openedMs: number): void {
     const startedMs = this.#source.member(name)?.startedMs ?? 0;

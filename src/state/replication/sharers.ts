@@ -74,6 +74,7 @@ export class Sharers {
     const peer = this.#peers.get(name);
     if (!peer?.isLive || this.#unknownUntil.has(name) || this.isStranger(name)) return;
     const set = this.#setOf(peer) ?? new PeerSet();
+    if (set.has(name)) return;
     if (peer.zone !== undefined) this.abroad.set(peer.zone, set);
     set.add(name);
     this.size++;

@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { PeerSet } from '../../../src/state/replication/peer-set.ts';
+import { Sharers } from '../../../src/state/replication/sharers.ts';
+import { Prng } from '../../../src/util/prng.ts';
+
+it('each name is drawn once per round, also when names come and go during the round', () => {
+  const prng = new Prng(1);
+  const set = new PeerSet();
+  for (const name of 'abcdefgh') set.add(name);
+  const first = set.draw(prng, 4);
+  const waiting = [...'abcdefgh'].filter((name) => !first.includes(name));
+  set.delete(first[0]);
+  set.delete(waiting[0]);
+  set.add('new');
+  expect(set.draw(prng, 4).toSorted()).toEqual([...waiting.slice(1), 'new']);
+  expect(set.draw(prng, 100).toSorted()).toEqual(set.names.toSorted());
+});
+
+it('a member counts once when it moves to another zone just as it is tried again', () => {
+  const before = { name: 'b', isLive: true, goneSinceMs: 0 };
+  const peers = new Map([['b', before]]);
+  const sharers = new Sharers(peers, false);
+  sharers.update('b', undefined);
+  sharers.exclude(0, 'b');
+  expect(sharers.names).toEqual([]);
+  peers.set('b', { ...before, zone: 'oslo' });
+  sharers.retry(60_000);
+  sharers.update('b', before);
+  expect([sharers.size, sharers.names, [...sharers.abroad.keys()]]).toEqual([1, ['b'], ['oslo']]);
+});
