@@ -14,10 +14,10 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
+import { writeFigures } from './program/figures.ts';
 import { measureGrowth } from './program/growth.ts';
 import { measurePrograms } from './program/measure.ts';
 import { environment, report, setting } from './report.ts';
@@ -83,14 +83,7 @@ async function runAll(): Promise<void> {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
   }
-  const figures = { bench: program, growth, maps: mapsReport(compared?.results ?? []) };
-  for (const [name, table] of values.write ? Object.entries(figures) : [])
-    if (table !== '')
-      writeBetween('docs/performance.md', name, [
-        table,
-        '',
-        `Medians of rounds in turns. ${methodLine(where.command)}`,
-      ]);
+  if (values.write) writeFigures({ bench: program, growth, maps: mapsReport(compared?.results ?? []) }, where.command);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */
