@@ -9,15 +9,14 @@ function threads() {
   const posted = [];
   const seen = { payloads: [], wakeUps: 0 };
   const outbox = new EventOutbox((events, taken) => {
-    posted.push({ events, isAwaited: engine.expect(events, taken) });
-    engine.collect();
+    posted.push(events);
+    engine.expect(events, taken);
   });
   const send = (payload) => outbox.push([{ type: 'message', from: 'b', payload, via: 'packet' }]);
   const take = () => {
-    const { events, isAwaited } = posted.shift();
+    const events = posted.shift();
     seen.payloads.push(...events.map(({ payload }) => payload[0]));
-    program.give();
-    if (!isAwaited) return;
+    if (!program.give()) return;
     seen.wakeUps++;
     engine.collect();
   };
@@ -44,6 +43,13 @@ it('events that wait for a slow program arrive without further traffic, in any i
     while (posted.length > 0) take();
     expect(seen.payloads).toEqual(Array.from({ length: sent }, (_, i) => i));
   }
+});
+
+it('a program that is behind gets its next batch while it works on the present one', () => {
+  const { posted, send, take } = threads();
+  for (let i = 0; i < 3; i++) send(Uint8Array.of(i));
+  take();
+  expect(posted).toHaveLength(2);
 });
 
 it('a long message stops counting against the limit as soon as it is taken', () => {

@@ -204,13 +204,11 @@ function workerEnv(): NodeJS.ProcessEnv {
 
 /** Returns the handler of reports. They may arrive before the link exists (events of the first join). */
 function reportsTo(sink: HostSink, worker: Worker, receipts: Receipts, rows: RowCache): (message: FromWorker) => void {
-  const give = (): void => receipts.give();
-  const giveAndWake = (): void => {
-    receipts.give();
-    worker.postMessage({ kind: 'taken' } satisfies ToWorker);
+  const taken = (): void => {
+    if (receipts.give()) worker.postMessage({ kind: 'taken' } satisfies ToWorker);
   };
   return (message) => {
-    if (message.kind === 'events') sink.events(expand(message.events, rows), message.isAwaited ? giveAndWake : give);
+    if (message.kind === 'events') sink.events(expand(message.events, rows), taken);
     else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
     else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
   };

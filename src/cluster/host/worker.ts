@@ -20,8 +20,8 @@ export function runEngineThread(): void {
 
   const host = new ClusterHost(settings, {}, true, {
     events: (events, done) => {
-      post({ kind: 'events', events, isAwaited: receipts.expect(events, done) });
-      receipts.collect();
+      post({ kind: 'events', events });
+      receipts.expect(events, done);
     },
     peerLinks: (events) => post({ kind: 'peerLinks', events }),
     log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),

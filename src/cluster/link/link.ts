@@ -124,8 +124,7 @@ export type FromWorker =
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
   /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
-  /** `isAwaited`: answer with 'taken' (Receipts). */
-  | { readonly kind: 'events'; readonly events: readonly HostEvent[]; readonly isAwaited: boolean }
+  | { readonly kind: 'events'; readonly events: readonly HostEvent[] }
   | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
   | {
       readonly kind: 'log';

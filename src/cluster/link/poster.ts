@@ -45,7 +45,7 @@ export class Poster {
       moved.push(payload.buffer);
       events.push({ ...event, payload });
     }
-    this.#send({ ...message, events }, moved);
+    this.#send({ kind: 'events', events }, moved);
   }
 }
 

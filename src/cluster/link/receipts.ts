@@ -1,8 +1,11 @@
 import { payloadBytes } from '../../protocol/base/events.ts';
 import type { HostEvent } from './change-log.ts';
 
-/** Bytes of the memory that both threads share: the number of batches that the program has taken. */
-export const RECEIPTS_BYTES = 4;
+/** Places in the memory that both threads share: batches that were taken, and whether the engine waits. */
+const TAKEN = 0;
+const AWAITED = 1;
+/** Bytes of this memory. */
+export const RECEIPTS_BYTES = 8;
 /** A larger payload counts noticeably against the outbox's limit, so its receipt must not be late. */
 const PROMPT_FROM_BYTES = 16_384;
 
@@ -13,35 +16,41 @@ const PROMPT_FROM_BYTES = 16_384;
  */
 export class Receipts {
   readonly #shared: Int32Array;
-  /** Callbacks of the batches that are not known to be taken. Batches stay in order. */
-  readonly #untaken: (() => void)[] = [];
+  /** The batches that are not known to be taken, in their order. */
+  readonly #untaken: { readonly taken: () => void; readonly isLarge: boolean }[] = [];
   #collected = 0;
 
   constructor(memory: SharedArrayBuffer) {
     this.#shared = new Int32Array(memory);
   }
 
-  /** For the engine's thread: notes a batch. Returns true when its receipt has to come as a message. */
-  expect(events: readonly HostEvent[], taken: () => void): boolean {
-    const isBehind = this.#untaken.length > this.#uncollected;
-    this.#untaken.push(taken);
-    return isBehind || events.some((event) => event.type !== 'changes' && payloadBytes(event) >= PROMPT_FROM_BYTES);
+  /** For the engine's thread: a batch was posted. */
+  expect(events: readonly HostEvent[], taken: () => void): void {
+    const isLarge = events.some((event) => event.type !== 'changes' && payloadBytes(event) >= PROMPT_FROM_BYTES);
+    this.#untaken.push({ taken, isLarge });
+    this.collect();
   }
 
   /** For the engine's thread: calls the callbacks of the batches that were taken. */
   collect(): void {
-    while (this.#uncollected > 0) {
-      this.#collected = (this.#collected + 1) | 0;
-      this.#untaken.shift()?.();
-    }
+    const untaken = this.#untaken;
+    do {
+      while (this.#hasUncollected) {
+        this.#collected = (this.#collected + 1) | 0;
+        untaken.shift()?.taken();
+      }
+      Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
+      // The program may have taken one before it could see that.
+    } while (this.#hasUncollected);
   }
 
-  /** For the program's thread: it has taken the next batch. */
-  give(): void {
-    Atomics.add(this.#shared, 0, 1);
+  /** For the program's thread: it has taken the next batch. Returns true when the engine has to be told. */
+  give(): boolean {
+    Atomics.add(this.#shared, TAKEN, 1);
+    return Atomics.exchange(this.#shared, AWAITED, 0) === 1;
   }
 
-  get #uncollected(): number {
-    return (Atomics.load(this.#shared, 0) - this.#collected) | 0;
+  get #hasUncollected(): boolean {
+    return Atomics.load(this.#shared, TAKEN) !== this.#collected;
   }
 }
