@@ -185,6 +185,21 @@ describe('a member that only TCP reaches', () => {
     expect(stateOf(sim, 'seed')).toBeUndefined();
   });
 
+  it.each([1, 2, 3, 4, 5])('knows it within 20 s, and no other member blames its own UDP (seed %i)', (seed) => {
+    const sim = new Simulation({ seed, profile: 'fast' });
+    sim.addNodes(4);
+    sim.joinAll();
+    sim.run(1000);
+    sim.rule(({ from, to, kind }) => (kind === 'packet' && (from === 'n3' || to === 'n3') ? 'drop' : undefined));
+    sim.run(20_000);
+    expect(['n0', 'n1', 'n2', 'n3'].map((name) => stateOf(sim, name))).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      'tcpOnly',
+    ]);
+  });
+
   it('a member that is cut off entirely does not blame its address', async () => {
     const sim = await formed(['seed', 'a', 'b']);
     sim.partition(['b']);

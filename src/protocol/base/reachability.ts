@@ -42,7 +42,15 @@ export class Reachability {
     if (this.#state === 'unreachable') this.#set('reachable');
   }
 
-  /** A probe of ours was answered by packet. Members that have forgotten us answer to the source address. */
+  /** True while TCP alone has answered the last probes, and that has not led to a conclusion yet. */
+  get isInDoubt(): boolean {
+    return this.#streamAcks > 0 && this.#state === 'reachable';
+  }
+
+  /**
+   * A probe of ours was answered by packet, with an ack or a relay's nack. Members that have forgotten us
+   * answer to the source address.
+   */
   onPacketAck(): void {
     this.#streamAcks = 0;
     if (this.#state === 'tcpOnly') this.#set('reachable');

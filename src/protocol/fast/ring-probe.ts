@@ -3,7 +3,7 @@ import type { Waiting } from '../base/sequences.ts';
 /** What a probe on the ring reports to. */
 interface Owner {
   handleAck(nowMs: number, probe: RingProbe, ext: number): void;
-  endAt(endMs: number, probe: RingProbe): void;
+  handleNack(nowMs: number, probe: RingProbe): void;
 }
 
 /** One probe of a successor on the ring. */
@@ -38,6 +38,6 @@ export class RingProbe implements Waiting {
   }
 
   onNack(nowMs: number): void {
-    if (++this.nacks === 1 && this.isRepeated) this.prober.endAt(nowMs, this);
+    this.prober.handleNack(nowMs, this);
   }
 }

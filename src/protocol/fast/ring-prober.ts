@@ -310,6 +310,11 @@ export class RingProber {
       this.#watchAt(nowMs + AWAITS_LIST_MS, 0);
   }
 
+  handleNack(nowMs: number, probe: RingProbe): void {
+    this.#context.reachability.onPacketAck();
+    if (++probe.nacks === 1 && probe.isRepeated) this.#endAt(nowMs, probe);
+  }
+
   /** After a doubt, a member may be our successor again. */
   #watchAgain(nowMs: number, slot: number): void {
     if (!this.#isStale && this.#isEligible(slot) && this.#updateNeighbours(slot)) this.#heardMs = nowMs;
@@ -344,11 +349,11 @@ export class RingProber {
    */
   #allowFor(lateMs: number, probe: RingProbe): void {
     const { probeTimeoutMs, ringTimeoutMs } = this.#context.config;
-    if (lateMs > ringTimeoutMs >> 2) this.endAt(probe.endMs + lateMs + Math.min(lateMs, probeTimeoutMs), probe);
+    if (lateMs > ringTimeoutMs >> 2) this.#endAt(probe.endMs + lateMs + Math.min(lateMs, probeTimeoutMs), probe);
   }
 
   /** Sets the end of the present stage of a probe. */
-  endAt(endMs: number, probe: RingProbe): void {
+  #endAt(endMs: number, probe: RingProbe): void {
     const { timers } = this.#context;
     timers.cancel(probe.endToken);
     probe.endMs = endMs;
@@ -370,7 +375,7 @@ export class RingProber {
     if (isSame && probe.relaysAsked > 0 && probe.nacks === 0 && !probe.isRepeated) {
       // The others may be busy or dead. A late answer of theirs still counts.
       probe.isRepeated = true;
-      this.endAt(nowMs + config.ringIntervalMs, probe);
+      this.#endAt(nowMs + config.ringIntervalMs, probe);
       this.#scheduleTimeout(nowMs, probe);
       return;
     }
@@ -386,8 +391,10 @@ export class RingProber {
       // Nobody answered at all. The fault is probably ours, or the others do not know this unverified member.
       stats.ringProbesDoubted++;
       if (!isUnverified) awareness.apply(1);
-      // Without UDP from the start, all members would look invented.
-      else if (!wasFlooded && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
+      // Without UDP from the start, all members would look invented. And the walk's probes alone, which a bad
+      // health score slows down, would need half a minute to show that UDP is blocked.
+      const isAsked = isUnverified ? !wasFlooded : this.#context.reachability.isInDoubt;
+      if (isAsked && !config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
       return;
     }
     if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
@@ -414,7 +421,7 @@ export class RingProber {
    */
   #doubt(nowMs: number, probe: RingProbe): void {
     probe.isDoubted = true;
-    this.endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
+    this.#endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
     this.#scheduleTimeout(nowMs, probe);
     if (!this.#context.config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
     if (probe.slot !== this.#successor.slot) return;
@@ -466,7 +473,7 @@ export class RingProber {
     if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
     const timeoutMs = this.#trips.timeoutMs(config.ringTimeoutMs);
     probe.timeoutToken = timers.schedule(nowMs + timeoutMs, TIMER.ringTimeout, probe.seqNo);
-    this.endAt(nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)), probe);
+    this.#endAt(nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)), probe);
     stats.ringProbesSent++;
     this.#ping(slot, probe.seqNo);
   }

@@ -298,6 +298,7 @@ export class Prober {
 
   handleNack(probe: Probe): void {
     this.#context.stats.nacksReceived++;
+    this.#context.reachability.onPacketAck();
     probe.nacksReceived = Math.min(probe.nacksReceived + 1, probe.nacksExpected);
   }
 
