@@ -96,12 +96,15 @@ class Program {
   }
 }
 
-/** A port of 127.0.0.1 that is free for TCP and UDP right now. */
+/**
+ * A port of 127.0.0.1 that is free for TCP and UDP right now. It lies below the ephemeral range, where any
+ * socket of the machine could take it before it is used.
+ */
 export async function freePort() {
   for (;;) {
-    const server = createServer().listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address();
+    const port = 20_000 + Math.floor(Math.random() * 12_000);
+    const server = createServer().listen(port, '127.0.0.1');
+    if (!(await once(server, 'listening').catch(() => false))) continue;
     const socket = createSocket('udp4').bind(port, '127.0.0.1');
     const isFree = await once(socket, 'listening').then(
       () => true,
