@@ -108,12 +108,13 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     awareness,
     reachability: new Reachability(config, timers, emit),
     stats,
-    updateMemory: new UpdateMemory(),
+    updateMemory: new UpdateMemory(members),
     suspicionLog: new SuspicionLog(config.name, members),
     zoneTraffic,
     rejectedFrom,
     emit,
     noteMemberChange: (slot, change) => layers.noteChange(slot, change),
+    noteMemberChanges: (slots, change) => layers.noteChanges(slots, change),
   };
   const pauses = new Pauses(context);
   const sealOptions = sealOptionsOf(config, kernels);
@@ -220,7 +221,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   membership.watch({
     onChange,
-    onListed: (nowMs, slots) => {
+    onRun: (nowMs, slots) => {
       ring.wake(nowMs);
       if (ring.knowsNeighbours || fast?.leaders.areKnown) for (const slot of slots) onChange(nowMs, slot);
     },

@@ -72,9 +72,8 @@ export class Deaths {
       const { slot } = change.of(kernels.table, i);
       const { bytes, fromAt, fromLength, packet } = record.of(codec, change.record);
       joinBurst.onGone(nowMs, slot);
-      const name = members.name(slot);
-      suspicionLog.failed(nowMs, name, members.textAt(bytes, fromAt, fromLength));
-      this.#gossip.events.onDead(nowMs, slot, name);
+      suspicionLog.failed(nowMs, members.name(slot), members.textAt(bytes, fromAt, fromLength));
+      this.#gossip.events.onDead(nowMs, slot);
       report(nowMs, slot, packet);
     }
   }

@@ -4,7 +4,7 @@ import { MESSAGE } from '../../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
-import type { ChangeView } from '../table/change-view.ts';
+import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
@@ -12,6 +12,8 @@ import { URGENCY, type UrgentPath } from './urgent-path.ts';
 
 /** How often we send the update that a member is dead when it probably never existed. */
 const LIKELY_FAKE_TRANSMITS = 3;
+
+const runChange = new ChangeView();
 
 /** Sends the update bytes[start, end) about a member to the members outside of our Scope. */
 export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: number) => void;
@@ -59,6 +61,25 @@ export class Dissemination {
     const start = this.#queue.open();
     const end = encodeAliveAgain(kernels.queue.u8, start, record, incarnation, port, ext, layers);
     this.#stage(start, end, slot, 0, urgency);
+  }
+
+  /** False when updates are also forwarded, which needs each one encoded. */
+  get relaysRuns(): boolean {
+    return this.#forward === undefined;
+  }
+
+  /** relayAlive() for a run of changes from `first` on, none of which is urgent. */
+  relayRun(first: number, slots: Int32Array): void {
+    const { kernels, unverified } = this.#context;
+    let isQueued = false;
+    for (let i = 0; i < slots.length; i++) {
+      if (unverified.isLikelyFake(slots[i] as number)) continue;
+      this.#queue.mark(runChange.of(kernels.table, first + i), 0);
+      isQueued = true;
+    }
+    if (!isQueued) return;
+    this.#ticks.onAliveQueued();
+    this.#ticks.onQueued(false);
   }
 
   /** Announces a member that we have heard from, with everything that we know about it. */

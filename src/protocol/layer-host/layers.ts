@@ -199,6 +199,11 @@ export class Layers {
     if (this.#wantsChanges) this.#changed.set(this.#context.members.name(slot), change);
   }
 
+  noteChanges(slots: Int32Array, change: MemberChange): void {
+    this.#hasChanged = true;
+    if (this.#wantsChanges) for (const slot of slots) this.noteChange(slot, change);
+  }
+
   /** Tells the layers about the noted changes. */
   reportChanges(nowMs: number): void {
     if (!this.#hasChanged) return;

@@ -43,17 +43,19 @@ export class MemberEvents {
 
   /** Members that a list has brought. */
   onListed(nowMs: number, slots: Int32Array): void {
-    const { config, emit, noteMemberChange, stats, updateMemory } = this.#context;
-    const log = this.#wanted.join ? config.memberLog : undefined;
-    stats.memberEvents.join += slots.length;
-    updateMemory.noteOneOfMany(nowMs, slots.length);
-    if (log === undefined) {
-      for (const slot of slots) this.#emit('join', slot, this.#wanted.join);
-      return;
-    }
-    for (let i = 0; i < slots.length; i++) noteMemberChange(slots[i] as number, 'join');
-    log.appendAll('join', slots);
-    emit({ type: 'logged', count: slots.length });
+    this.#context.stats.memberEvents.join += slots.length;
+    this.#context.updateMemory.noteOneOfMany(nowMs, slots.length);
+    this.#emitAll('join', slots);
+  }
+
+  /** Members with new metadata. Those before the index `keptFrom` are some of many. */
+  onUpdated(nowMs: number, slots: Int32Array, keptFrom: number): void {
+    const { stats, updateMemory } = this.#context;
+    stats.memberEvents.update += slots.length;
+    if (keptFrom > 0) updateMemory.noteOneOfMany(nowMs, 0);
+    for (let i = Math.max(0, keptFrom); i < slots.length; i++)
+      updateMemory.noteChange(nowMs, 'update', slots[i] as number, 0);
+    this.#emitAll('update', slots);
   }
 
   onSuspect(slot: number): void {
@@ -65,11 +67,11 @@ export class MemberEvents {
     this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1, isOneOfMany);
   }
 
-  /** A living member, whose name is at hand, was declared dead. */
-  onDead(nowMs: number, slot: number, name: string): void {
+  /** A living member was declared dead. */
+  onDead(nowMs: number, slot: number): void {
     this.#context.stats.memberEvents.dead++;
     this.#emit('dead', slot, this.#wanted.dead);
-    this.#context.updateMemory.noteChange(nowMs, 'dead', name, -1);
+    this.#context.updateMemory.noteChange(nowMs, 'dead', slot, -1);
   }
 
   /** The extension word of a member has changed. */
@@ -97,6 +99,16 @@ export class MemberEvents {
     if (isWanted) this.#report(type, slot);
   }
 
+  #emitAll(type: 'join' | 'update', slots: Int32Array): void {
+    const { config, emit, noteMemberChanges } = this.#context;
+    noteMemberChanges(slots, type);
+    if (!this.#wanted[type]) return;
+    if (config.memberLog) {
+      config.memberLog.appendAll(type, slots);
+      emit({ type: 'logged', count: slots.length });
+    } else for (const slot of slots) this.#report(type, slot);
+  }
+
   #report(type: RowEventName, slot: number): void {
     const { config, emit, members } = this.#context;
     config.memberLog?.append(type, slot);
@@ -111,11 +123,11 @@ export class MemberEvents {
     more: number,
     isOneOfMany: boolean,
   ): void {
-    const { updateMemory, members, stats } = this.#context;
+    const { updateMemory, stats } = this.#context;
     stats.memberEvents[type]++;
     this.#emit(type, slot);
     if (isOneOfMany) updateMemory.noteOneOfMany(nowMs, more);
-    else updateMemory.noteChange(nowMs, type, members.name(slot), more);
+    else updateMemory.noteChange(nowMs, type, slot, more);
   }
 }
 

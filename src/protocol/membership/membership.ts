@@ -1,6 +1,6 @@
 import { raiseHome } from '../../kernels/arenas/member-table.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../../kernels/contract.ts';
-import { CHANGE, CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
+import { CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
 import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
@@ -18,17 +18,16 @@ import type { Suspicion } from '../table/suspicion.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { JOINS, slotsOfRun, UPDATES } from './change-runs.ts';
 import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
 
-const MORE_THAN_JOIN = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
-
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
-  /** The same for members that a list has brought. */
-  onListed(nowMs: number, slots: Int32Array): void;
+  /** The same for a run of living members. */
+  onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
   /** So many rows will change that it is cheaper to search all members afterwards. */
@@ -43,9 +42,9 @@ export interface TableWatcher {
 export class Membership {
   readonly nameConflicts: NameConflicts;
   /**
-   * Slots of the members that the last merge() took from a list, and that nobody needs to hear of from us.
+   * Runs of slots: the members that the last merge() took from a list, and that nobody needs to hear of from us.
    */
-  readonly listed: number[] = [];
+  readonly listed: Int32Array[] = [];
   readonly #context: Context;
   readonly #queue: UpdateQueue;
   readonly #updates: Dissemination;
@@ -80,6 +79,10 @@ export class Membership {
     this.#context = context;
     this.#queue = queue;
     this.#updates = updates;
+  }
+
+  get listedCount(): number {
+    return this.listed.reduce((sum, run) => sum + run.length, 0);
   }
 
   watch(watcher: TableWatcher): void {
@@ -305,8 +308,9 @@ export class Membership {
 
   /** One step along the probe list. It may remove members. */
   #walk(nowMs: number): number {
-    const { config, kernels, suspicionLog } = this.#context;
+    const { config, kernels, suspicionLog, updateMemory } = this.#context;
     suspicionLog.keepNames();
+    updateMemory.keepNames();
     return kernels.table.nextProbe(nowMs, Math.max(config.gossipToTheDeadMs, config.keepGoneMs));
   }
 
@@ -331,11 +335,12 @@ export class Membership {
     let listed = 0;
     for (let i = 0; i < count; i++) {
       if (i < listedEnd) {
-        const next = this.#applyListed(nowMs, i, listedEnd);
-        listed += next - i;
-        i = next;
-        if (i === count) break;
+        const joined = this.#applyListed(nowMs, i, listedEnd);
+        listed += joined;
+        i += joined;
       }
+      if (codec !== undefined) i += this.#applyUpdates(nowMs, i, count, isBulk ? 0 : UPDATES_KEPT);
+      if (i === count) break;
       if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined) {
         i = this.#urgent.applyDeaths(nowMs, codec, i, count, this.#afterDeath);
         if (i === count) break;
@@ -355,29 +360,30 @@ export class Membership {
   }
 
   /**
-   * Acts on the changes [first, end) up to the first that is more than a join, and returns its index. Others
-   * have announced these members, so each costs only its event.
+   * Acts on a run of joins among the changes [first, end), and returns its length. Others have announced
+   * these members, so each costs only its event.
    */
   #applyListed(nowMs: number, first: number, end: number): number {
-    const { kernels, scope } = this.#context;
-    const { outOffset, u8, u32 } = kernels.table;
-    const room = new Int32Array(end - first);
-    let count = 0;
-    for (let change = outOffset + first * CHANGE.stride; count < room.length; change += CHANGE.stride) {
-      if (u8[change + CHANGE.kind] !== CHANGE_KIND.alive || (u8[change + CHANGE.prevStatus] as number) < STATUS.dead)
-        break;
-      if (((u8[change + CHANGE.flags] as number) & MORE_THAN_JOIN) !== 0) break;
-      const slot = u32[(change + CHANGE.slot) >>> 2] as number;
-      room[count++] = slot;
-      this.listed.push(slot);
-      scope.onMemberChange(slot);
-    }
-    if (count === 0) return first;
-    const slots = room.subarray(0, count);
+    const slots = slotsOfRun(this.#context, JOINS, first, end);
+    if (slots.length === 0) return 0;
+    this.listed.push(slots);
+    this.#context.scope.onMemberChanges(slots);
     this.#events.onListed(nowMs, slots);
-    this.#watcher.onListed(nowMs, slots);
-    this.#urgent.noteJoins(nowMs, count);
-    return first + count;
+    this.#watcher.onRun(nowMs, slots);
+    this.#urgent.noteJoins(nowMs, slots.length);
+    return slots.length;
+  }
+
+  /** The same for a run of new metadata. Only the last `kept` changes before `end` are remembered. */
+  #applyUpdates(nowMs: number, first: number, end: number, kept: number): number {
+    if (!this.#updates.relaysRuns) return 0;
+    const slots = slotsOfRun(this.#context, UPDATES, first, end);
+    if (slots.length === 0) return 0;
+    this.#context.scope.onMemberChanges(slots);
+    this.#updates.relayRun(first, slots);
+    this.#events.onUpdated(nowMs, slots, end - kept - first);
+    this.#watcher.onRun(nowMs, slots);
+    return slots.length;
   }
 
   /**

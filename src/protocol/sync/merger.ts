@@ -227,7 +227,7 @@ export class Merger {
     const { stateCodec } = this.#context.kernels;
     this.#gate.filter(stateCodec, 0, nodes);
     const changes = this.#membership.merge(nowMs, stateCodec, 0, nodes, 0, source, left);
-    return nodes * NODE_POINTS + changes * CHANGE_POINTS + this.#membership.listed.length * LISTED_POINTS;
+    return nodes * NODE_POINTS + changes * CHANGE_POINTS + this.#membership.listedCount * LISTED_POINTS;
   }
 
   #check(job: Job, versions: VersionCheck, nodes: number): void {

@@ -151,10 +151,9 @@ export class SyncRows {
       this.#gate.filter(codec, first, count);
       const following = total - heard.length - count;
       changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;
-      const { listed } = this.#membership;
-      if (listed.length === count) {
+      if (this.#membership.listedCount === count) {
         // We knew none of them, so we know nothing better.
-        for (const slot of listed) heard.push(slot);
+        for (const run of this.#membership.listed) heard.push(...run);
         continue;
       }
       for (let i = first; i < first + count; i++) {

@@ -43,6 +43,7 @@ export interface Context {
   emit(event: GossipEvent): void;
   /** Tells the layers, at the end of the turn, that something has happened to the member in a slot. */
   noteMemberChange(slot: number, change: MemberEventName): void;
+  noteMemberChanges(slots: Int32Array, change: MemberEventName): void;
 }
 
 /**

@@ -31,6 +31,7 @@ export interface Scope {
   believes(kind: number, subject: number, accuser: number): boolean;
   /** Something about a member has changed. */
   onMemberChange(slot: number): void;
+  onMemberChanges(slots: Int32Array): void;
   /** The driver has written the member table itself. */
   reset(): void;
 }
@@ -91,6 +92,8 @@ export class Everybody implements Scope {
   }
 
   onMemberChange(): void {}
+
+  onMemberChanges(): void {}
 
   reset(): void {}
 }

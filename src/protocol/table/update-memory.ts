@@ -1,9 +1,10 @@
 import type { RecentUpdate } from '../layer.ts';
+import type { TableView } from './table-view.ts';
 
 /** This many changes of members are remembered, and as many broadcasts. */
 export const UPDATES_KEPT = 64;
 
-/** Values of a change: its kind, the name of the member, when we heard it, and `more`. */
+/** Values of a change: its kind, the member's slot or name, when we heard it, and `more`. */
 const STRIDE = 4;
 const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
 type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
@@ -22,17 +23,33 @@ export class UpdateMemory {
   #forgottenMs = Number.NEGATIVE_INFINITY;
   /** When a living member last joined, failed or left. */
   changedMs = 0;
+  /** Changes before this one have names, and later ones slots. */
+  #namedCount = 0;
+  readonly #members: Pick<TableView, 'name'>;
+
+  constructor(members: Pick<TableView, 'name'>) {
+    this.#members = members;
+  }
 
   /** `more` is the change in the number of living members. */
-  noteChange(nowMs: number, kind: Change[0], about: string, more: number): void {
+  noteChange(nowMs: number, kind: Change[0], slot: number, more: number): void {
     if (more !== 0) this.changedMs = nowMs;
     // The first change is our own start. Many simulated members never see another one.
     if (this.#changeCount === 1) this.#changes = this.#changes.concat(REST_OF_RING);
     const at = (this.#changeCount++ % UPDATES_KEPT) * STRIDE;
     this.#changes[at] = kind;
-    this.#changes[at + 1] = about;
+    this.#changes[at + 1] = slot;
     this.#changes[at + 2] = nowMs;
     this.#changes[at + 3] = more;
+  }
+
+  /** Call this before members are removed, because their slots are used again. */
+  keepNames(): void {
+    for (let n = Math.max(this.#namedCount, this.#changeCount - UPDATES_KEPT); n < this.#changeCount; n++) {
+      const at = (n % UPDATES_KEPT) * STRIDE + 1;
+      this.#changes[at] = this.#members.name(this.#changes[at] as number);
+    }
+    this.#namedCount = this.#changeCount;
   }
 
   /** Notes one of so many changes that it will not be remembered. */
@@ -73,6 +90,7 @@ export class UpdateMemory {
   }
 
   #change(n: number): Change {
+    this.keepNames();
     const at = (n % UPDATES_KEPT) * STRIDE;
     return this.#changes.slice(at, at + STRIDE) as Change;
   }

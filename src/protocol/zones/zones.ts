@@ -142,6 +142,10 @@ export class Zones implements ZoneScope {
     return zone === undefined ? [] : this.#relaysOf(zone);
   }
 
+  onMemberChanges(slots: Int32Array): void {
+    for (const slot of slots) this.onMemberChange(slot);
+  }
+
   onMemberChange(slot: number): void {
     const known = this.#places[slot];
     const generation = this.#members.generation(slot);

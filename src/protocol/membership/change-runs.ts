@@ -1,0 +1,45 @@
+import { CHANGE_FLAG, CHANGE_KIND } from '../../kernels/contract.ts';
+import { CHANGE } from '../../kernels/layout.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { Context } from '../table/context.ts';
+
+/** Selects changes by their first word, which holds kind, previous status and flags. */
+export interface RunKind {
+  readonly mask: number;
+  readonly value: number;
+}
+
+function headOf(kind: number, prevStatus: number, flags: number): number {
+  return (kind << (8 * CHANGE.kind)) | (prevStatus << (8 * CHANGE.prevStatus)) | (flags << (8 * CHANGE.flags));
+}
+
+const OWN_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.stallChanged | CHANGE_FLAG.suspicionEnded;
+
+/** A member joins, and nothing else follows from it. The statuses dead and left share the bit of dead. */
+export const JOINS: RunKind = {
+  mask: headOf(255, STATUS.dead, OWN_EFFECTS),
+  value: headOf(CHANGE_KIND.alive, STATUS.dead, 0),
+};
+
+/** A living member has new metadata, and nothing else follows from it. */
+export const UPDATES: RunKind = {
+  mask: headOf(255, 255, OWN_EFFECTS | CHANGE_FLAG.newLife | CHANGE_FLAG.metaChanged),
+  value: headOf(CHANGE_KIND.alive, STATUS.alive, CHANGE_FLAG.metaChanged),
+};
+
+const NO_SLOTS = new Int32Array(0);
+
+/**
+ * The slots of the table's changes [first, end), up to the first that is not of this kind. Such a run is
+ * handled as a whole, because thousands of changes may come before V8 has optimised the general path.
+ */
+export function slotsOfRun({ kernels }: Context, { mask, value }: RunKind, first: number, end: number): Int32Array {
+  const { outOffset, u32 } = kernels.table;
+  const start = (outOffset + first * CHANGE.stride) >>> 2;
+  let count = 0;
+  while (first + count < end && ((u32[start + count * (CHANGE.stride >>> 2)] as number) & mask) === value) count++;
+  if (count === 0) return NO_SLOTS;
+  const slots = new Int32Array(count);
+  for (let i = 0; i < count; i++) slots[i] = u32[start + i * (CHANGE.stride >>> 2) + (CHANGE.slot >>> 2)] as number;
+  return slots;
+}
