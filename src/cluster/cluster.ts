@@ -55,7 +55,7 @@ import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } fro
 import type { ClusterStats } from './link/stats.ts';
 import { systemClock } from './link/system-clock.ts';
 import { type Member, toMember } from './members/member.ts';
-import { chooseMembers, handleOf, type MemberHandle } from './members/member-reader.ts';
+import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
 
@@ -137,7 +137,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
       true,
-      () => clock.now(),
+      // Read after each event, and several times cheaper than the monotonic clock.
+      () => clock.wallMs(),
     );
     this.#driveMaps = drive ?? (() => driveMaps(this.name, clock, () => this.#require(), tell));
   }
@@ -220,7 +221,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
   members(options: { readonly all?: boolean } = {}): readonly Member[] {
-    return chooseMembers(this.#all(), options);
+    return this.#snapshot.of(this.#require().members(), options);
   }
 
   /**
@@ -567,16 +568,14 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** The name of a member that is given as an object, a name or an address. */
   #nameOf(field: string, member: Member | string): string {
     const target = targetArgument(field, member);
-    return (this.member(target) ?? this.#all().find(({ address }) => address === target))?.name ?? target;
+    return (
+      (this.member(target) ?? this.members({ all: true }).find(({ address }) => address === target))?.name ?? target
+    );
   }
 
   #require(): HostLink {
     if (!this.#link) throw stopped();
     return this.#link;
-  }
-
-  #all(): readonly Member[] {
-    return this.#snapshot.of(this.#require().members());
   }
 
   #sink(): HostSink {

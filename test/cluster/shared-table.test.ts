@@ -3,7 +3,6 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
-import { expandChanges } from '../../src/cluster/link/change-log.ts';
 import { RowCache } from '../../src/cluster/members/row-cache.ts';
 import type { SharedArenas } from '../../src/cluster/members/shared-arenas.ts';
 import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
@@ -157,7 +156,7 @@ it('events and reads of the table share one object per member, and a change repl
   const reader = new SharedTableReader(host.arenas(), cache);
   join(0, 10);
   const events = [];
-  for (const run of runs) expandChanges(run, events, cache);
+  for (const run of runs) cache.take(run.words, events);
   expect(events.map(({ type, member }) => `${type} ${member.name}`).slice(0, 2)).toEqual(['join a', 'join member-0']);
   const before = reader.read();
   for (const { member } of events.slice(1)) expect(before).toContain(member);
@@ -166,7 +165,7 @@ it('events and reads of the table share one object per member, and a change repl
   expect([changed.incarnation, textOf(changed.meta).trim()]).toEqual([2, 'member-3']);
   expect(reader.read().filter((member) => !before.includes(member))).toEqual([changed]);
   // An old event that is delivered late does not take the place of the newer row.
-  for (const run of runs.slice(0, 11)) expandChanges(run, [], cache);
+  for (const run of runs.slice(0, 11)) cache.take(run.words, []);
   expect(reader.find('member-3')).toBe(changed);
   expect(reader.find('nobody')).toBeUndefined();
 });

@@ -4,7 +4,7 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
 import { stopped } from '../link/abort.ts';
-import { expandChanges, type HostEvent } from '../link/change-log.ts';
+import type { HostEvent } from '../link/change-log.ts';
 import type {
   FromWorker,
   HostCommandName,
@@ -217,7 +217,7 @@ function reportsTo(sink: HostSink, worker: Worker, receipts: Receipts, rows: Row
 function expand(received: readonly HostEvent[], rows: RowCache): GossipEvent[] {
   const events: GossipEvent[] = [];
   for (const event of received) {
-    if (event.type === 'changes') expandChanges(event, events, rows);
+    if (event.type === 'changes') rows.take(event.words, events);
     else events.push(event);
   }
   return events;

@@ -4,7 +4,6 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberLog } from '../../protocol/base/config.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
-import type { RowCache } from '../members/row-cache.ts';
 
 /** Most changes in a run. The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
@@ -125,12 +124,13 @@ function isLoopback(words: Int32Array, at: number): boolean {
   return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
 }
 
-/** Adds the events of a run to `events`. Without a cache they are plain values, which can be cloned. */
-export function expandChanges({ words }: Changes, events: GossipEvent[], cache?: RowCache): void {
+/** The events of a run as plain values, which can be cloned. */
+export function eventsOfRun({ words }: Changes): GossipEvent[] {
   const bytes = bytesOfCopies(words);
-  const rows = cache?.take(words, 'event');
-  for (let at = 0, i = 0; at < words.length; at = nextCopy(words, at), i++) {
+  const events: GossipEvent[] = [];
+  for (let at = 0; at < words.length; at = nextCopy(words, at)) {
     const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
-    events.push({ type, member: rows ? (rows[i] as MemberRow) : new MemberRow(words, bytes, at).toInfo() });
+    events.push({ type, member: new MemberRow(words, bytes, at).toInfo() });
   }
+  return events;
 }

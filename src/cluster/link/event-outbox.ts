@@ -1,7 +1,7 @@
 import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
 import { isMemberEvent, payloadBytes } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
-import { type Changes, expandChanges, type HostEvent, RUN_CHANGES } from './change-log.ts';
+import { type Changes, eventsOfRun, type HostEvent, RUN_CHANGES } from './change-log.ts';
 import { MergedEvents } from './merge-events.ts';
 
 /** Most events, and most payload bytes, in one batch. A single event may be larger. */
@@ -103,9 +103,7 @@ export class EventOutbox implements ProgramQueue {
       this.stats.waiting += run.count;
       return;
     }
-    const events: GossipEvent[] = [];
-    expandChanges(run, events);
-    for (const event of events) this.#wait(event);
+    for (const event of eventsOfRun(run)) this.#wait(event);
   }
 
   #add(event: GossipEvent): void {

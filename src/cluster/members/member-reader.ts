@@ -1,5 +1,4 @@
 import { HearsayError } from '../../util/errors.ts';
-import { BOOLEAN, readOptions } from '../../util/options.ts';
 import type { Member } from './member.ts';
 import { MemberSnapshot } from './member-snapshot.ts';
 import type { SharedArenas } from './shared-arenas.ts';
@@ -54,14 +53,8 @@ export class MemberReader {
    * something changes.
    */
   members(options: { readonly all?: boolean } = {}): readonly Member[] {
-    return chooseMembers(this.#snapshot.of(this.#reader.read()), options);
+    return this.#snapshot.of(this.#reader.read(), options);
   }
-}
-
-/** What members() returns for its options. */
-export function chooseMembers(members: readonly Member[], options: { readonly all?: boolean }): readonly Member[] {
-  const { all } = readOptions('members()', options, { all: BOOLEAN });
-  return all ? members : members.filter(({ status }) => status === 'alive' || status === 'suspect');
 }
 
 /** The handle of a cluster. Throws ERR_ARGUMENT_INVALID when its members are not in shared memory. */

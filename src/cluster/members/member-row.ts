@@ -124,7 +124,7 @@ export class MemberRow implements MemberInfo {
   }
 }
 
-function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   if (!(end > start)) return NO_META;
   const copy = new Uint8Array(end - start);
   for (let at = start; at < end; at++) copy[at - start] = bytes[at] as number;

@@ -1,22 +1,35 @@
 import type { MemberInfo } from '../../protocol/base/types.ts';
+import { BOOLEAN, readOptions } from '../../util/options.ts';
 import { type Member, toMember } from './member.ts';
 
 /** Converts a list of rows to public Member objects. */
 export class MemberSnapshot {
   readonly #selfName: string;
   #infos: readonly MemberInfo[] = [];
-  #members: readonly Member[] = [];
+  #all: readonly Member[] = [];
+  #living: readonly Member[] = [];
 
   constructor(selfName: string) {
     this.#selfName = selfName;
   }
 
-  /** Returns the same array for the same `infos`. */
-  of(infos: readonly MemberInfo[]): readonly Member[] {
-    if (infos !== this.#infos) {
-      this.#infos = infos;
-      this.#members = infos.map((info) => toMember(info, this.#selfName));
+  /** What members() returns for its options. With `all` it is the same array for the same `infos`. */
+  of(infos: readonly MemberInfo[], options: { readonly all?: boolean }): readonly Member[] {
+    const { all } = readOptions('members()', options, { all: BOOLEAN });
+    if (infos !== this.#infos) this.#convert(infos);
+    return all ? this.#all : this.#living.slice();
+  }
+
+  #convert(infos: readonly MemberInfo[]): void {
+    const all: Member[] = [];
+    const living: Member[] = [];
+    for (let i = 0; i < infos.length; i++) {
+      const member = toMember(infos[i] as MemberInfo, this.#selfName);
+      all.push(member);
+      if (member.status === 'alive' || member.status === 'suspect') living.push(member);
     }
-    return this.#members;
+    this.#infos = infos;
+    this.#all = all;
+    this.#living = living;
   }
 }

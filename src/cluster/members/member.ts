@@ -1,10 +1,12 @@
 import { inspect } from 'node:util';
+import { hasStartField, readStart } from '../../kernels/arenas/profile.ts';
 import { PROFILE } from '../../kernels/contract.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress, socketHost } from '../../util/address.ts';
-import { STATUS, type Status } from '../../wire/constants.ts';
+import { EXT, START_BYTES, STATUS, type Status } from '../../wire/constants.ts';
 import { decodeTags, type Tags } from '../../wire/tags.ts';
-import { MemberRow } from './member-row.ts';
+import { copyOf, MemberRow } from './member-row.ts';
 
 export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left';
 
@@ -54,17 +56,16 @@ const STATUS_TEXT: Record<Status, MemberStatus> = {
   [STATUS.left]: 'left',
 };
 
+const IPV4_BYTES = 4;
+
 const tagsOfMeta = new WeakMap<Uint8Array, Tags>();
 
 /** All members share this getter. Creating one per member would make each member ten times as expensive. */
-const TAGS: PropertyDescriptor & ThisType<Member> = {
-  enumerable: true,
-  get() {
-    const tags = tagsOfMeta.get(this.meta) ?? decodeTags(this.meta);
-    tagsOfMeta.set(this.meta, tags);
-    return tags;
-  },
-};
+function tags(this: Member): Tags {
+  const decoded = tagsOfMeta.get(this.meta) ?? decodeTags(this.meta);
+  tagsOfMeta.set(this.meta, decoded);
+  return decoded;
+}
 
 function withTags(this: Member): object {
   return { ...this };
@@ -77,40 +78,71 @@ const INSPECT: PropertyDescriptor = { get: () => withTags };
 
 /** Converts a row of the engine to a public Member. A MemberRow is converted only once. */
 export function toMember(info: MemberInfo, selfName: string): Member {
-  if (!(info instanceof MemberRow)) return withAnyAddress(info, selfName);
-  if (info.member !== undefined) return info.member as Member;
-  const { bytes, profileAt: at } = info;
-  const ip = at + PROFILE.ip;
-  if (bytes[at + PROFILE.ipLength] === 4) {
-    const host = `${bytes[ip]}.${bytes[ip + 1]}.${bytes[ip + 2]}.${bytes[ip + 3]}`;
-    const port = ((bytes[at + PROFILE.port] as number) << 8) | (bytes[at + PROFILE.port + 1] as number);
-    info.member = makeMember(info, selfName, `${host}:${port}`, host, port);
-  } else info.member = withAnyAddress(info, selfName);
+  if (!(info instanceof MemberRow)) return memberOfInfo(info, selfName);
+  info.member ??= memberOfRow(info, selfName);
   return info.member as Member;
 }
 
-function withAnyAddress(info: MemberInfo, selfName: string): Member {
-  const { address } = info;
-  return makeMember(info, selfName, formatAddress(address), socketHost(address.ip), address.port);
-}
-
-function makeMember(info: MemberInfo, selfName: string, address: string, host: string, port: number): Member {
-  const { name, startedMs } = info;
-  const member: Omit<Member, 'tags' | 'startedAt'> & { startedAt?: number } = {
+function memberOfInfo(info: MemberInfo, selfName: string): Member {
+  const { name, address, incarnation, meta, stalled, extended } = info;
+  const fields = {
     name,
-    address,
-    host,
-    port,
+    address: formatAddress(address),
+    host: socketHost(address.ip),
+    port: address.port,
     status: STATUS_TEXT[info.status],
-    incarnation: info.incarnation,
-    meta: info.meta,
-    stalled: info.stalled,
-    extended: info.extended,
+    incarnation,
+    meta,
+    stalled,
+    extended,
     versions: info.vsn,
     isSelf: name === selfName,
   };
+  return completed(fields, info.startedMs);
+}
+
+const OCTETS = Array.from({ length: 256 }, (_, octet) => String(octet));
+const DOTTED = OCTETS.map((octet) => `${octet}.`);
+
+/**
+ * memberOfInfo() without the row's getters. A join makes thousands of members before V8 has optimised
+ * anything, and calling and then compiling each getter would cost as much as the member.
+ */
+function memberOfRow(row: MemberRow, selfName: string): Member {
+  const { words, bytes, at, name, profileAt } = row;
+  if (bytes[profileAt + PROFILE.ipLength] !== IPV4_BYTES) return memberOfInfo(row, selfName);
+  const ip = profileAt + PROFILE.ip;
+  const host =
+    (DOTTED[bytes[ip] as number] as string) +
+    DOTTED[bytes[ip + 1] as number] +
+    DOTTED[bytes[ip + 2] as number] +
+    OCTETS[bytes[ip + 3] as number];
+  const port = ((bytes[profileAt + PROFILE.port] as number) << 8) | (bytes[profileAt + PROFILE.port + 1] as number);
+  const profileEnd = profileAt + (words[at + ROW_COPY.profileBytes] as number);
+  const metaEnd = hasStartField(bytes, profileAt) ? profileEnd - START_BYTES : profileEnd;
+  const ext = words[at + ROW_COPY.ext] as number;
+  const fields = {
+    name,
+    address: `${host}:${port}`,
+    host,
+    port,
+    status: STATUS_TEXT[((words[at + ROW_COPY.status] as number) & 255) as Status],
+    incarnation: (words[at + ROW_COPY.incarnation] as number) >>> 0,
+    meta: copyOf(bytes, ip + IPV4_BYTES, metaEnd),
+    stalled: (ext & EXT.stalled) !== 0,
+    extended: (ext & EXT.present) !== 0,
+    versions: row.vsn,
+    isSelf: name === selfName,
+  };
+  return completed(fields, metaEnd < profileEnd ? readStart(bytes, metaEnd) : 0);
+}
+
+/** Adds an enumerable getter in half the time of Object.defineProperty(). */
+const { __defineGetter__: defineGetter } = Object.prototype as { __defineGetter__(key: string, get: unknown): void };
+
+function completed(member: Omit<Member, 'tags' | 'startedAt'> & { startedAt?: number }, startedMs: number): Member {
   if (startedMs > 0) member.startedAt = startedMs;
-  Object.defineProperty(member, 'tags', TAGS);
+  defineGetter.call(member, 'tags', tags);
   Object.defineProperty(member, inspect.custom, INSPECT);
   return Object.freeze(member as Member);
 }

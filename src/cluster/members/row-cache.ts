@@ -1,5 +1,6 @@
 import { nextCopy } from '../../kernels/js/row-copier.ts';
 import { ROW_COPY } from '../../kernels/layout.ts';
+import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from './member-row.ts';
 
 /** What an array of copies costs beside its words. */
@@ -18,26 +19,24 @@ export class RowCache {
   #movedWords = 0;
 
   /**
-   * The rows of these copies. A copy from an event can be older than what a read of the table has seen; it is
-   * then returned, but not kept.
+   * Takes the rows of these copies. For copies of events, it adds the events to `events`. Such a copy can be
+   * older than what a read of the table has seen, and is then not kept.
    */
-  take(words: Int32Array, source: 'event' | 'read'): MemberRow[] {
+  take(words: Int32Array, events?: GossipEvent[]): void {
     const { rows } = this;
     const bytes = bytesOfCopies(words);
-    const taken: MemberRow[] = [];
     for (let at = 0; at < words.length; at = nextCopy(words, at)) {
       const slot = words[at + ROW_COPY.slot] as number;
-      // V8 turns an array with a long gap into a slow dictionary.
-      while (rows.length <= slot) rows.push(undefined);
+      // V8 turns an array into a slow dictionary when an index is far behind its end.
+      if (slot >= rows.length) rows.length = 2 * slot + 1;
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);
-      if (known === undefined || source === 'read' || !isOlder(row, known)) rows[slot] = row;
-      taken.push(row);
+      if (known === undefined || events === undefined || !isOlder(row, known)) rows[slot] = row;
+      events?.push({ type: ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName, member: row });
     }
     this.#heldWords += words.length + ARRAY_WORDS;
-    if (this.#heldWords > HELD.times * Math.max(this.#movedWords, 2 * ROW_COPY.words * rows.length) + HELD.words)
+    if (this.#heldWords > HELD.times * Math.max(this.#movedWords, ROW_COPY.words * rows.length) + HELD.words)
       this.#move();
-    return taken;
   }
 
   #move(): void {

@@ -19,7 +19,6 @@ const WASTED_ROWS_MAX = 300_000;
 const PAUSES_MAX = 1000;
 const PAUSE_MS = 1;
 const SEQ = HEADER.seq / 4;
-const NO_WORDS = new Int32Array(0);
 
 /**
  * Reads the member table of an engine, which may run on another thread. It sends no messages and does not
@@ -129,10 +128,11 @@ export class SharedTableReader {
   /** Copies the changed ones of these rows. Returns false when the sequence word is no longer `before`. */
   #refresh(slots: ArrayLike<number>, before: number): boolean {
     const changed = this.#copier.changed(slots, this.#cache.rows);
-    const words = changed.length === 0 ? NO_WORDS : new Int32Array(-this.#copier.copy(0, changed, NO_WORDS, 0) | 0);
+    if (changed.length === 0) return this.#isUnchanged(before);
+    const words = new Int32Array(this.#copier.wordsOf(changed));
     this.#copier.copy(0, changed, words, 0);
     if (!this.#isUnchanged(before)) return false;
-    if (changed.length > 0) this.#cache.take(words, 'read');
+    this.#cache.take(words);
     return true;
   }
 

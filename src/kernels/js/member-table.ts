@@ -212,7 +212,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number {
     const arenas = [this.arena, this.names.arena, this.profiles.arena] as const;
     if (!this.#copier?.reads(...arenas)) this.#copier = new RowCopier(...arenas);
-    return this.#copier.copy(type, slots, out, at);
+    const end = at + this.#copier.wordsOf(slots);
+    return end > out.length ? -end : this.#copier.copy(type, slots, out, at);
   }
 
   /**

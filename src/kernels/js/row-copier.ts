@@ -74,18 +74,22 @@ export class RowCopier {
     return this.#arenas[0] === table && this.#arenas[1] === names && this.#arenas[2] === profiles;
   }
 
-  /** MemberTable.copyRows(). */
+  /** The length of the copies of these rows. */
+  wordsOf(slots: ArrayLike<number>): number {
+    let words = 0;
+    for (let i = 0; i < slots.length; i++) {
+      const row = this.#rows + (slots[i] as number) * (ROW.stride / 4);
+      words += ROW_COPY.words + ((this.#names.length(this.table[row + ROW.nameId / 4] as number) + 3) >> 2);
+      words += (this.#profiles.length(this.table[row + ROW.profileId / 4] as number) + 3) >> 2;
+    }
+    return words;
+  }
+
+  /** Copies rows into `out`, which has room for them. Returns the index behind the copies. */
   copy(type: number, slots: ArrayLike<number>, out: Int32Array, start: number): number {
     const { table } = this;
     const [names, profiles] = [this.#names, this.#profiles];
     let at = start;
-    for (let i = 0; i < slots.length; i++) {
-      const row = this.#rows + (slots[i] as number) * (ROW.stride / 4);
-      at += ROW_COPY.words + ((names.length(table[row + ROW.nameId / 4] as number) + 3) >> 2);
-      at += (profiles.length(table[row + ROW.profileId / 4] as number) + 3) >> 2;
-    }
-    if (at > out.length) return -at;
-    at = start;
     for (let i = 0; i < slots.length; i++) {
       const row = this.#rows + (slots[i] as number) * (ROW.stride / 4);
       const nameId = table[row + ROW.nameId / 4] as number;
