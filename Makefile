@@ -34,7 +34,7 @@ else
 	@node examples/services/main.mjs
 endif
 
-shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: promises beside results
+shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
 	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
 
 founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
@@ -46,7 +46,7 @@ datacenters: build ## One cluster in three datacenters: a crash, a zone cut off,
 loadtest: build ## 10,000 real nodes on this machine: kill some, see when all others knew (6 GiB; fewer: ARGS="--nodes 1000")
 	@node dist/cli/main.js loadtest --nodes 10000 $(ARGS)
 
-sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its promises
+sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its invariants
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)
 
 sim-swarm: build ## Run many of them on all CPU cores (SEEDS=200)
@@ -100,13 +100,13 @@ fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator and memberlist (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)
 
-leaves: build ## 100,000 leaves of 1,000 simulated members, 2,000 on sockets, and one at rest (10 minutes)
+leaves: build ## 100,000 leaves of 1,000 simulated members, 2,000 on sockets, and an idle one (10 minutes)
 	@node --max-old-space-size=12288 --max-semi-space-size=128 bench/leaves/main.mjs $(ARGS)
 
 overlay: build ## Broadcasts to 1,000 and 10,000 simulated members: copies, times, an account of all deliveries (10 minutes)
 	@node bench/overlay/main.mjs $(ARGS)
 
-zones: build ## What a cluster of three zones costs on the lines between them, and what it survives, simulated (5 minutes)
+zones: build ## What a cluster of three zones costs on its WAN links, and what it survives, simulated (5 minutes)
 	@node bench/zones/main.mjs $(ARGS)
 
 reference: build ## Write docs/reference from the published types (ARGS=--check only compares)

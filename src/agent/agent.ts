@@ -172,7 +172,7 @@ export class Agent implements AgentContext {
     const others = cluster.members().length - 1;
     const found = `${others} other ${others === 1 ? 'member' : 'members'}`;
     if (others > 0) log.info({}, through ? `joined ${found} through ${through}` : `${found} run here too`);
-    else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent goes on looking`);
+    else if (through) log.warn({}, `alone: nobody answered at ${through}. The agent keeps trying`);
     else {
       log.info({}, `alone: start another member with \`hearsay agent --join ${address.replace(/:7946$/, '')}\``);
       // Without --bind an agent takes the next port only if somebody has this one.
@@ -184,7 +184,7 @@ export class Agent implements AgentContext {
   async reload(): Promise<readonly string[]> {
     try {
       const changed = await this.#reload();
-      this.log.info({ changed: changed.join(', ') || 'nothing' }, 'settings read again');
+      this.log.info({ changed: changed.join(', ') || 'nothing' }, 'settings reloaded');
       return changed;
     } catch (error) {
       // Whoever sends SIGHUP gets no other answer.

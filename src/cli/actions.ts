@@ -15,7 +15,7 @@ export function joinCommand(): Command {
     'Joins the cluster of another member. One that answers is enough.',
     'hearsay join 10.0.0.1 10.0.0.2:7947',
   )
-    .argument('<address...>', 'where other members are: host, or host:port')
+    .argument('<address...>', 'seed addresses: host, or host:port')
     .action(async (addresses: readonly string[], flags: ClientFlags) => {
       const agent = await connect(flags);
       const joined: string[] = [];
@@ -62,7 +62,7 @@ async function untilGone(agent: AgentClient): Promise<void> {
 export function broadcastCommand(): Command {
   return clientCommand(
     'broadcast',
-    "Sends a text to the programs of all members. They get a 'message' event.\nAt least 800 bytes fit. Ends with 1 when a member did not answer.",
+    "Broadcasts a text to all members. They get a 'message' event.\nExits with 1 when a member did not answer.",
     `hearsay broadcast 'flush the cache'
 date | hearsay broadcast -`,
   )
@@ -81,7 +81,7 @@ function deliveryLines({ delivered, silent, unconfirmed, silentNames, lostZones 
   const total = delivered + silent + unconfirmed;
   if (total === 0) return ['there is no other member'];
   const lines = [`${delivered} of ${total} other members have it`];
-  if (unconfirmed > 0) lines.push(`  ${unconfirmed} cannot say so: they run memberlist or Serf`);
+  if (unconfirmed > 0) lines.push(`  ${unconfirmed} cannot acknowledge: they run memberlist or Serf`);
   if (silent > 0) lines.push(`  ${silent} did not answer: ${silentNames.join(', ')}`);
   if (lostZones) lines.push(`  no member of this zone reaches ${lostZones.join(', ')}`);
   return lines;

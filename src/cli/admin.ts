@@ -13,7 +13,7 @@ const NAMED_MAX = 20;
 export function reachabilityCommand(): Command {
   return clientCommand(
     'reachability',
-    'Pings all members, and asks them whether they see the same members.\nEnds with 1 when a member does not answer, or when one sees others.',
+    'Pings all members, and asks them whether they see the same members.\nExits with 1 when a member does not answer, or has another member list.',
     'hearsay reachability',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);
@@ -44,7 +44,7 @@ function verdict({ answered, missing, agreement }: ReachabilityAnswer): string {
   else {
     lines.push(
       red(`${agree}. Not: ${named(agreement.behind)}`),
-      '  News does not reach them. Ask one of them: hearsay members --seed ADDRESS',
+      '  Membership updates do not reach them. Ask one of them: hearsay members --seed ADDRESS',
     );
   }
   return `${lines.join('\n')}\n`;
@@ -87,12 +87,12 @@ interface PruneFlags extends ClientFlags {
 export function pruneCommand(): Command {
   return clientCommand(
     'prune',
-    'Gives up failed members: everybody sees them as left, and looks for them no more. Goes slowly, so that thousands do no harm. A member that lives after all comes back by itself.',
+    'Prunes failed members: all members see them as left, and stop reconnecting to them. It is rate-limited, so thousands do no harm. A member that is still alive rejoins by itself.',
     `hearsay prune --older-than 1h
 hearsay prune web-7`,
   )
     .argument('[member...]', 'only these; default: all that have failed')
-    .option('--older-than <time>', 'only members that have failed so long ago', parsedAs(time()), 0)
+    .option('--older-than <time>', 'only members that failed at least this long ago', parsedAs(time()), 0)
     .action(async (members: readonly string[], flags: PruneFlags) => {
       const agent = await connect(flags);
       const terminal = new Terminal(flags.format === 'json');
@@ -106,10 +106,10 @@ hearsay prune web-7`,
         for await (const text of agent.lines('POST', '/v1/hearsay/prune', options)) {
           const line = JSON.parse(text) as PruneLine;
           if (flags.format === 'json') process.stdout.write(`${text}\n`);
-          terminal.live(`${line.done} of ${line.total} failed members given up`);
+          terminal.live(`${line.done} of ${line.total} failed members pruned`);
           pruned = line.pruned ?? pruned;
         }
       } else if (flags.format === 'json') printJson({ pruned });
-      terminal.line(pruned === 0 ? 'no member has failed' : `${many(pruned, 'failed member')} given up`);
+      terminal.line(pruned === 0 ? 'no member has failed' : `${many(pruned, 'failed member')} pruned`);
     });
 }

@@ -13,7 +13,7 @@ export interface AgentFlags {
 
 export function agentCommand(version: string): Command {
   const command = new Command('agent')
-    .description('Runs a member of the cluster. The other commands ask it, and so can programs, over HTTP.')
+    .description('Runs a member as a daemon. It serves the other commands and an HTTP API.')
     .addHelpText(
       'after',
       `
@@ -23,9 +23,9 @@ Examples:
   hearsay agent --config /etc/hearsay
   hearsay agent --dev                three members in one process, for trying things out
 
-Each setting can also stand in a file (--config), and most in the environment:
---log-level is HEARSAY_LOG_LEVEL. SIGHUP reads them again. \`hearsay config show\`
-tells what counts, and from where it comes.`,
+Each setting can also be given in a file (--config), and most in the environment:
+--log-level is HEARSAY_LOG_LEVEL. SIGHUP reloads them. \`hearsay config show\`
+prints the effective values and their sources.`,
     );
   command.option('--dev', 'start three members in this process, for trying things out');
   addSettings(command);

@@ -64,7 +64,7 @@ Exit code 0: all replicas became the same; 1: they did not; 2: wrong arguments.`
     .option('-n, --nodes <number>', 'nodes', integer(2, 64), 8)
     .option('-k, --keys <number>', 'keys that are written', integer(10, 100_000), 1000)
     .option('--seconds <number>', 'how long the partition lasts', integer(1, 120), 5)
-    .option('-s, --seed <number>', 'start of all random choices', integer(0, 2 ** 32 - 1), 1)
+    .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
     .action(async (options: AntiEntropyOptions) => {
@@ -259,7 +259,7 @@ class Show {
     this.#terminal.heading('Death certificates', 'a deleted key is remembered until every live member has seen it');
     const fromMs = performance.now();
     const tombstones = this.#maps[0]?.stats.tombstones ?? 0;
-    await this.#until('all tombstones being let go of', () => this.#maps.every(({ stats }) => stats.tombstones === 0));
+    await this.#until('all tombstones being collected', () => this.#maps.every(({ stats }) => stats.tombstones === 0));
     const dormant = this.#maps.reduce((sum, { stats }) => sum + stats.dormant, 0);
     this.#terminal.at(
       performance.now() - fromMs,

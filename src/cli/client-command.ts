@@ -16,7 +16,7 @@ export interface ClientFlags {
 export function clientCommand(name: string, description: string, examples: string): Command {
   return new Command(name)
     .description(description)
-    .addOption(new Option('--format <format>', 'how the answer is printed').choices(['text', 'json']).default('text'))
+    .addOption(new Option('--format <format>', 'output format').choices(['text', 'json']).default('text'))
     .addOption(agentOption('--agent <name>', 'ask this agent of this machine instead of the first', 'HEARSAY_AGENT'))
     .addOption(agentOption('--http-addr <address>', 'ask the agent at this address', 'HEARSAY_HTTP_ADDR'))
     .addOption(

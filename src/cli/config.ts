@@ -9,7 +9,7 @@ import { many } from './terminal.ts';
 
 export function configCommand(): Command {
   const check = new Command('check')
-    .description('Finds mistakes in the settings, without starting anything. Takes the flags of `hearsay agent`.')
+    .description('Validates the settings, without starting anything. Takes the flags of `hearsay agent`.')
     .addHelpText('after', '\nExample:\n  hearsay config check /etc/hearsay')
     .action(async (files: readonly string[], flags: AgentFlags) => {
       const { verifiedSettings } = await import('../agent/settings/verify.ts');
@@ -26,7 +26,7 @@ export function configCommand(): Command {
       'Shows the settings that an agent would have, and where each is from. Takes the flags of `hearsay agent`.',
     )
     .addHelpText('after', '\nExample:\n  hearsay config show /etc/hearsay')
-    .addOption(new Option('--format <format>', 'how they are printed').choices(['text', 'json']).default('text'))
+    .addOption(new Option('--format <format>', 'output format').choices(['text', 'json']).default('text'))
     .action((files: readonly string[], flags: AgentFlags) => {
       const settings = readSettings(sourcesOf(flags, files));
       const shown = shownSettings(settings);

@@ -31,7 +31,7 @@ agent.json        the agent: its state, counters and settings; keys and tokens a
 members.json      all members as it sees them, with addresses and tags
 services.json     registered services
 suspicions.json   why members were declared dead, in the last hour
-traffic.json      what it sent, received and dropped, in the last quarter of an hour
+traffic.json      what it sent, received and dropped, in the last 15 minutes
 metrics.txt       all its metrics
 log.txt           its latest log lines at level debug, and those that came meanwhile
 events.txt        what happened to members meanwhile, one JSON on each line

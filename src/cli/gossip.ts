@@ -59,7 +59,7 @@ Examples:
         .default(DEFAULT_PROFILE),
     )
     .option('-l, --loss <share>', 'packets to lose, as 0.05 or 5%', ratio(0.9), 0)
-    .option('-s, --seed <number>', 'start of all random choices', integer(0, 2 ** 32 - 1), 1)
+    .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .addOption(new Option('--udp <kind>', 'UDP sockets').choices(['auto', 'dgram', 'batched']).default('auto'))
     .option('--json <file>', 'write what was measured and predicted to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')

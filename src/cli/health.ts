@@ -7,7 +7,7 @@ import { printJson } from './output.ts';
 export function healthCommand(): Command {
   return clientCommand(
     'health',
-    'Tells whether the agent is ready, for health checks of containers. Ends with 0 when it is, with 1 before that, while it leaves and while the others do not reach it, and with 3 when it does not answer.',
+    'Checks whether the agent is ready, for container health checks. Exits with 0 when it is, with 1 before that, while it leaves and while the others do not reach it, and with 3 when it does not answer.',
     'HEALTHCHECK CMD hearsay health',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);

@@ -18,7 +18,7 @@ const IN_SETTINGS =
 export function keysCommand(): Command {
   const list = clientCommand(
     'list',
-    'Lists the keys by fingerprint: how many members have each, and how many encrypt with it. Ends with 1 when a member does not answer.',
+    'Lists the keys by fingerprint: how many members have each, and how many encrypt with it. Exits with 1 when a member does not answer.',
     'hearsay keys list',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);
@@ -40,7 +40,7 @@ export function keysCommand(): Command {
         'rotate',
         'file',
         `Gives all members a new key, and removes the old ones. At every moment each member can read all others.
-Ends with 1 when a member has not followed. Then all keep the old key too, and you can do it again.
+Exits with 1 when a member has not followed. Then all keep the old key too, and you can do it again.
 ${IN_SETTINGS}`,
         'hearsay keygen > new.key\nhearsay keys rotate new.key',
       ),
@@ -49,7 +49,7 @@ ${IN_SETTINGS}`,
       step(
         'install',
         'file',
-        'All members accept another key: the first step of a rotation by hand.',
+        'Installs a key on all members: the first step of a manual rotation.',
         'hearsay keys install new.key',
       ),
     )
@@ -57,7 +57,7 @@ ${IN_SETTINGS}`,
       step(
         'use',
         'fingerprint',
-        'All members encrypt with a key that all have: the second step.',
+        'Makes an installed key the primary one: the second step.',
         'hearsay keys use 0c1d2e3f40516273',
       ),
     )
@@ -65,7 +65,7 @@ ${IN_SETTINGS}`,
       step(
         'remove',
         'fingerprint',
-        'All members forget a key that none encrypts with: the last step.',
+        'Removes a key that no member encrypts with: the last step.',
         'hearsay keys remove 0c1d2e3f40516273',
       ),
     );

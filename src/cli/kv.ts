@@ -27,7 +27,7 @@ export function kvCommand(): Command {
     });
   const put = clientCommand(
     'put',
-    'Writes the value of a key. All agents have it within a second. The later of two writes stays.',
+    'Writes the value of a key. All agents have it within a second. The last writer wins.',
     'hearsay kv put app/limit 100\nhearsay kv put app/banner - < banner.txt',
   )
     .argument('<key>', 'the key')
@@ -38,8 +38,8 @@ export function kvCommand(): Command {
       await agent.text('PUT', pathOf(key), { body });
       if (flags.format === 'json') printJson({ written: key });
     });
-  const list = clientCommand('list', 'Lists the keys, or those that begin so.', 'hearsay kv list app/')
-    .argument('[beginning]', 'what they begin with', '')
+  const list = clientCommand('list', 'Lists all keys, or those with a prefix.', 'hearsay kv list app/')
+    .argument('[beginning]', 'key prefix', '')
     .action(async (beginning: string, flags: ClientFlags) => {
       const agent = await connect(flags);
       const keys = await agent
@@ -57,14 +57,14 @@ export function kvCommand(): Command {
     'hearsay kv delete app/limit\nhearsay kv delete app/ --recurse',
   )
     .argument('<key>', 'the key')
-    .option('--recurse', 'all keys that begin so')
+    .option('--recurse', 'all keys with this prefix')
     .action(async (key: string, flags: ClientFlags & { readonly recurse?: boolean }) => {
       const agent = await connect(flags);
       await agent.text('DELETE', pathOf(key), { query: { recurse: flags.recurse ? '' : undefined } });
       if (flags.format === 'json') printJson({ deleted: key });
     });
   return new Command('kv')
-    .description('Reads and writes keys and values that all agents share.')
+    .description('Reads and writes the replicated KV store.')
     .addHelpText('after', '\nExample:\n  hearsay kv put app/limit 100\n  hearsay kv get app/limit')
     .addCommand(get)
     .addCommand(put)

@@ -65,11 +65,8 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
       integer(1, 3600),
       20,
     )
-    .option('--settle <seconds>', 'rest before anything happens', integer(1, 600), 5)
-    .option(
-      '--no-rehearsal',
-      'do not let some nodes fail and come back before anything is measured, while the code for it is compiled',
-    )
+    .option('--settle <seconds>', 'idle time before the scenario starts', integer(1, 600), 5)
+    .option('--no-rehearsal', 'skip the JIT warm-up, in which some nodes fail and return')
     .addOption(
       new Option('--profile <name>', 'settings of all nodes').choices(['fast', 'lan', 'wan', 'local']).default('fast'),
     )
@@ -79,7 +76,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
         .default('acquainted'),
     )
     .addOption(
-      new Option('--backend <name>', 'kernels of the nodes (default: what HEARSAY_BACKEND says)').choices([
+      new Option('--backend <name>', 'native addon or JS fallback (default: what HEARSAY_BACKEND says)').choices([
         'native',
         'js',
       ]),
@@ -92,7 +89,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
         'run the same scenario in the simulator, in virtual time and on the network of a LAN',
       ).conflicts(['shards', 'udp']),
     )
-    .option('-s, --seed <number>', 'start of all random choices', integer(0, 2 ** 32 - 1), 1)
+    .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the report to this file ("-": standard output)', outputFile)
     .option('--html <file>', 'write the report with plots to this file', outputFile)
     .option('-q, --quiet', 'print nothing but errors')

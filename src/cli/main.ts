@@ -17,19 +17,19 @@ interface Entry {
 const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   'Every day:': {
     agent: {
-      summary: 'run a member of the cluster that the other commands can ask',
+      summary: 'run a member as a daemon, which serves the other commands',
       load: async () => (await import('./agent.ts')).agentCommand(version),
     },
     members: {
-      summary: 'list the members: who is there, who failed, who left',
+      summary: 'list the members and their status',
       load: async () => (await import('./members.ts')).membersCommand(),
     },
     zones: {
-      summary: 'list the datacenters, and the lines between them',
+      summary: 'list the datacenters, and the WAN links between them',
       load: async () => (await import('./zones.ts')).zonesCommand(),
     },
     shards: {
-      summary: 'list shards and singletons: who has what, and what is moving',
+      summary: 'list shards and singletons, with their owners and handoffs',
       load: async () => (await import('./shards.ts')).shardsCommand(),
     },
     top: {
@@ -41,7 +41,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./actions.ts')).joinCommand(),
     },
     leave: {
-      summary: 'leave the cluster, and end the agent',
+      summary: 'leave the cluster, and stop the agent',
       load: async () => (await import('./actions.ts')).leaveCommand(),
     },
     info: {
@@ -49,7 +49,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./info.ts')).infoCommand(),
     },
     services: {
-      summary: 'list the services, and their instances with a problem',
+      summary: 'list the services, and their unhealthy instances',
       load: async () => (await import('./services.ts')).servicesCommand(),
     },
     register: {
@@ -57,7 +57,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./register.ts')).registerCommand(),
     },
     deregister: {
-      summary: 'remove it again',
+      summary: 'deregister a service',
       load: async () => (await import('./register.ts')).deregisterCommand(),
     },
     drain: {
@@ -65,7 +65,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./services.ts')).drainCommand(),
     },
     watch: {
-      summary: 'list the instances of a service, then tell each change',
+      summary: 'list the instances of a service, then stream each change',
       load: async () => (await import('./watch.ts')).watchCommand(),
     },
     monitor: {
@@ -91,7 +91,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./keys.ts')).keysCommand(),
     },
     kv: {
-      summary: 'read and write keys and values that all agents share',
+      summary: 'read and write the replicated KV store',
       load: async () => (await import('./kv.ts')).kvCommand(),
     },
     debug: {
@@ -99,11 +99,11 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./debug.ts')).debugCommand(),
     },
     broadcast: {
-      summary: 'send a text to the programs of all members',
+      summary: 'broadcast a text to all members',
       load: async () => (await import('./actions.ts')).broadcastCommand(),
     },
     keygen: {
-      summary: 'make a key for a cluster',
+      summary: 'generate an encryption key',
       load: async () => (await import('./keygen.ts')).keygenCommand(),
     },
     config: {
@@ -111,11 +111,11 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./config.ts')).configCommand(),
     },
     completion: {
-      summary: 'let your shell complete commands, flags and names of members',
+      summary: 'print a shell completion script',
       load: async () => (await import('./completion.ts')).completionCommand(),
     },
     health: {
-      summary: 'tell whether the agent is ready, for health checks',
+      summary: 'check whether the agent is ready, for health checks',
       load: async () => (await import('./health.ts')).healthCommand(),
     },
   },
@@ -137,7 +137,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./loadtest.ts')).loadTestCommand(),
     },
     sim: {
-      summary: 'run one simulated cluster drawn from a seed, and check its promises',
+      summary: 'run one simulated cluster drawn from a seed, and check its invariants',
       load: async () => (await import('./sim.ts')).simCommand(),
     },
     'sim-swarm': {

@@ -49,7 +49,7 @@ hearsay members --tag role=web --format json
 hearsay members --watch
 hearsay members --seed 10.0.0.1`,
   )
-    .option('-w, --watch', 'then tell each change, one on a line')
+    .option('-w, --watch', 'then stream each change, one per line')
     .option(
       '--status <pattern>',
       'only members with this status; a regular expression, as the next ones',

@@ -31,7 +31,7 @@ programs gets it. Faults are injected between the nodes and their sockets.
 Exit code 0: everything happened as expected; 1: something did not; 2: wrong
 arguments.`,
     )
-    .option('-s, --seed <number>', 'start of all random choices', integer(0, 2 ** 32 - 1), 1)
+    .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
     .action(async (options: MembershipOptions) => {

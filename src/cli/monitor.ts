@@ -15,7 +15,7 @@ export function monitorCommand(): Command {
     'hearsay monitor --log-level debug',
   )
     .addOption(
-      new Option('-l, --log-level <level>', 'the least important lines to show')
+      new Option('-l, --log-level <level>', 'minimum log level')
         .choices(['debug', 'info', 'warn', 'error'])
         .default('info'),
     )

@@ -22,13 +22,13 @@ interface RegisterFlags extends ClientFlags {
   readonly file?: string;
 }
 
-const CHECK = 'How to check it, one of:';
+const CHECK = 'Health check, one of:';
 
 export function registerCommand(): Command {
   const check = (flags: string, help: string): Option => new Option(flags, help).helpGroup(CHECK);
   return clientCommand(
     'register',
-    'Registers a service that runs on this machine, so that all members find it. Without a check it counts as healthy as long as the agent runs.\nThe same again changes it.',
+    'Registers a service that runs on this machine, so that all members find it. Without a check it counts as healthy as long as the agent runs.\nRegistering it again updates it.',
     `hearsay register web --port 8080 --http http://127.0.0.1:8080/healthz
 hearsay register db --port 5432 --tcp 127.0.0.1:5432 --tag primary
 hearsay register --file service.json`,
@@ -37,19 +37,20 @@ hearsay register --file service.json`,
     .option('--port <port>', 'where it listens', integer(1, 65_535))
     .option('--id <id>', 'tells instances of one service at the same agent apart (default: the name)')
     .option('--address <host>', 'where it listens, when it is not the address of the agent')
-    .option('--tag <tag>', 'callers can ask for it; may be given several times', repeated)
-    .option('--meta <name=value>', 'more about it; may be given several times', parsedAs(PAIRS))
+    .option('--tag <tag>', 'tag that callers can filter by; may be given several times', repeated)
+    .option('--meta <name=value>', 'metadata; may be given several times', parsedAs(PAIRS))
     .addOption(new Option('--file <file>', 'definitions in JSON or HCL (docs/consul.md), or "-"'))
-    .addOption(check('--http <url>', 'it answers with 2xx'))
-    .addOption(check('--tcp <host:port>', 'it accepts connections'))
-    .addOption(check('--grpc <host:port/service>', 'it says that it serves'))
+    .addOption(check('--http <url>', 'HTTP check: passes on a 2xx status'))
+    .addOption(check('--tcp <host:port>', 'TCP check: passes when it connects'))
+    .addOption(check('--grpc <host:port/service>', 'gRPC health check'))
     .addOption(
-      check('--ttl <time>', 'it reports at least so often: PUT /v1/agent/check/pass/service:ID').argParser(
-        parsedAs(time(1000)),
-      ),
+      check(
+        '--ttl <time>',
+        'TTL check: the service reports this often with PUT /v1/agent/check/pass/service:ID',
+      ).argParser(parsedAs(time(1000))),
     )
     .addOption(
-      check('--every <time>', 'pause between two checks')
+      check('--every <time>', 'interval between checks')
         .argParser(parsedAs(time(1000)))
         .default(10_000, '10s'),
     )
@@ -115,6 +116,6 @@ export function deregisterCommand(): Command {
       const agent = await connect(flags);
       await agent.text('PUT', `/v1/agent/service/deregister/${encodeURIComponent(id)}`);
       if (flags.format === 'json') printJson({ deregistered: id });
-      else printLines([`${id} is not offered any more`]);
+      else printLines([`${id} is deregistered`]);
     });
 }

@@ -38,7 +38,7 @@ const TOLD_MAX = 20;
 const mapsOption = (): Option => new Option('--maps', 'a replicated map under faults, instead of membership alone');
 
 const zonesOption = (): Option =>
-  new Option('--zones', 'zones whose lines break, instead of a cluster in one place').conflicts('maps');
+  new Option('--zones', 'zones whose WAN links break, instead of a cluster in one place').conflicts('maps');
 
 const chaosOption = (): Option =>
   new Option('--chaos', 'up to 200 programs with default options that restart and are replaced').conflicts([
@@ -55,20 +55,20 @@ function subjectOf({ maps, zones, chaos }: Pick<SimOptions, 'maps' | 'zones' | '
 const backendOption = (): Option =>
   new Option(
     '--backend <name>',
-    'kernels of the nodes (default: what HEARSAY_BACKEND says, else native where built)',
+    'native addon or JS fallback (default: what HEARSAY_BACKEND says, else native where built)',
   ).choices(['native', 'js', 'mixed']);
 
 export function simCommand(): Command {
   return new Command('sim')
-    .description('run one simulated cluster, all of it drawn from a seed, and check what it promises')
+    .description('run one simulated cluster, all of it drawn from a seed, and check its invariants')
     .addHelpText(
       'after',
       `
 Virtual time, real engines. The same seed does the same on every machine and on
 either backend; the digest at the end is that of the trace.
-Exit code 0: all promises held; 1: one was broken; 2: wrong arguments.`,
+Exit code 0: all invariants held; 1: one was violated; 2: wrong arguments.`,
     )
-    .option('-s, --seed <number>', 'what everything is drawn from', integer(0, SEED_MAX), 1)
+    .option('-s, --seed <number>', 'random seed', integer(0, SEED_MAX), 1)
     .addOption(mapsOption())
     .addOption(zonesOption())
     .addOption(chaosOption())
@@ -102,7 +102,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
   if (report.boundMs > 0) {
     terminal.line(`  the healed core agreed after ${seconds(report.healMs)}, the bound is ${seconds(report.boundMs)}`);
   }
-  terminal.line(`  ${report.problem === undefined ? green('all promises held') : red(report.problem)}`);
+  terminal.line(`  ${report.problem === undefined ? green('all invariants held') : red(report.problem)}`);
   if (report.problem !== undefined && quiet) process.stderr.write(`hearsay: ${report.problem}\n`);
   return report.problem === undefined ? 0 : EXIT_FAILED;
 }

@@ -23,7 +23,7 @@ interface WatchFlags extends ClientFlags {
 export function watchCommand(): Command {
   return clientCommand(
     'watch',
-    'Lists the instances of a service, then tells each change, one on a line, until Ctrl-C.\nAn instance that has gone has the status gone.',
+    'Lists the instances of a service, then streams each change, one per line, until Ctrl-C.\nAn instance that has gone has the status gone.',
     `hearsay watch web
 hearsay watch web --passing --format json | while read -r instance; do ./update.sh "$instance"; done`,
   )

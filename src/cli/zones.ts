@@ -9,7 +9,7 @@ import { Terminal } from './terminal.ts';
 export function zonesCommand(): Command {
   return clientCommand(
     'zones',
-    'Lists the datacenters. For each other one: how far it is, for how long its members have known something else than ours, and what our relays send there and get from there.',
+    'Lists the datacenters. For each other one: the round trip, how long its member list has differed from ours, and the traffic of our relays on the WAN link.',
     'hearsay zones',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);

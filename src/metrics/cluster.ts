@@ -35,16 +35,16 @@ export function clusterMetrics({
     gauge('hearsay_members', 'Members that this node knows, itself included.', ['status', members]),
     gauge(
       'hearsay_members_checksum',
-      'Made of the names of all living members: equal on all members that see the same ones.',
+      'Hash of the names of all live members: equal on all members that see the same ones.',
       checksum,
     ),
-    gauge('hearsay_health_score', 'How badly this node runs, by its own account: 0 is well, 7 is the worst.', health),
+    gauge('hearsay_health_score', 'Local health score: 0 is healthy, 7 is the worst.', health),
     gauge('hearsay_queue_depth', 'Messages that wait to be sent, and events that wait for the program.', [
       'queue',
       { ...queued, events: events.waiting },
     ]),
-    counter('hearsay_member_events_total', 'What this node saw happen to members.', ['event', engine.memberEvents]),
-    counter('hearsay_probes_total', 'Probes of members, by what came of them.', [
+    counter('hearsay_member_events_total', 'Member events that this node saw.', ['event', engine.memberEvents]),
+    counter('hearsay_probes_total', 'Probes of members, by outcome.', [
       'outcome',
       {
         answered: direct,
@@ -66,8 +66,8 @@ export function clusterMetrics({
       engine.roundTrips.counts,
       engine.roundTrips.sumMs / 1000,
     ),
-    counter('hearsay_refutations_total', 'Times that others suspected this node and it answered.', engine.refutations),
-    counter('hearsay_conflicts_total', 'Times that two nodes claimed one name.', engine.conflicts),
+    counter('hearsay_refutations_total', 'Suspicions of this node that it refuted.', engine.refutations),
+    counter('hearsay_conflicts_total', 'Name conflicts.', engine.conflicts),
     counter(
       'hearsay_verdicts_deferred_total',
       'Dead declarations that this node postponed because it was paused itself.',
@@ -94,7 +94,7 @@ export function clusterMetrics({
     ]),
     counter(
       'hearsay_zone_news_held_total',
-      'News that this node did not pass on to other zones at once, because there was too much of it.',
+      'Membership updates for other zones that a rate limit held back.',
       engine.zoneNewsHeld,
     ),
     counter(
@@ -118,7 +118,7 @@ export function clusterMetrics({
       'direction',
       { opened: transport.streamsOpened, accepted: transport.streamsAccepted },
     ]),
-    counter('hearsay_socket_faults_total', 'Failures of sockets that passed.', transport.faults),
+    counter('hearsay_socket_faults_total', 'Transient socket errors.', transport.faults),
     counter(
       'hearsay_dropped_messages_total',
       'Messages that were dropped because the program took them too slowly.',

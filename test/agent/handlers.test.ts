@@ -96,7 +96,7 @@ describe('a script', () => {
   test('that fails is a warning with its output, and the next event comes all the same', async () => {
     const { handlers, ran } = start('user=echo "no $SERF_USER_EVENT" >&2; exit 3');
     handlers.broadcast(bytesOf('one'));
-    expect(await ran()).toMatchObject({ level: 'warn', problem: 'it ended with code 3', output: 'no one' });
+    expect(await ran()).toMatchObject({ level: 'warn', problem: 'it exited with code 3', output: 'no one' });
     handlers.broadcast(bytesOf('two'));
     expect(await ran()).toMatchObject({ output: 'no two' });
     expect(handlers.metrics()[0]?.samples.map(({ value }) => value)).toEqual([0, 2]);

@@ -55,7 +55,7 @@ describe('a way to find members', () => {
       '10.0.0.2:99',
       '[::1]:7946',
     ]);
-    await expect(find('exec=echo no rights >&2; exit 4')).rejects.toThrow('it ended with code 4: no rights');
+    await expect(find('exec=echo no rights >&2; exit 4')).rejects.toThrow('it exited with code 4: no rights');
     await expect(find('exec=echo Error: denied')).rejects.toThrow('expected "host:port"');
   });
 });

@@ -106,8 +106,8 @@ describe('signals', () => {
     await watch.until(/ joined +b /);
     machine.write('agent.json', '// of Serf\n{ "tags": { "role": "db" }, "log_level": "debug", "label": "x" }');
     agent.signal('SIGHUP');
-    await agent.until('settings read again  changed="tags, logLevel"');
-    expect(agent.output).toContain('the new value of label counts after a restart');
+    await agent.until('settings reloaded  changed="tags, logLevel"');
+    expect(agent.output).toContain('the new value of label takes effect after a restart');
     await watch.until(/ updated +a /);
     machine.write('agent.json', '{ "tags": 3 }');
     agent.signal('SIGHUP');

@@ -18,7 +18,7 @@ it('a service that a command registers is listed and watched at another agent, u
   expect(registered).toEqual({ code: 0, output: 'web is registered. `hearsay services web` shows its health\n' });
   await watch.until(/^one {2}127\.0\.0\.1:80 {2}critical {2}v2$/m);
   expect((await run('services', 'web', ...there)).output).toContain('critical');
-  expect(await run('deregister', 'web')).toEqual({ code: 0, output: 'web is not offered any more\n' });
+  expect(await run('deregister', 'web')).toEqual({ code: 0, output: 'web is deregistered\n' });
   await watch.until(/^one {2}127\.0\.0\.1:80 {2}gone {2}v2$/m);
   watch.signal('SIGINT');
   expect(await watch.ended()).toBe(0);

@@ -155,7 +155,7 @@ test.each([
       expect(await run('node', [file], options)).toEqual({ stdout: `2 2 ${backend}\n`, stderr: '' });
     }
     const { stdout } = await run('npx', ['--no', 'hearsay', 'sim', '--seed', '1'], options);
-    expect(stdout).toContain('all promises held');
+    expect(stdout).toContain('all invariants held');
   },
   600_000,
 );

@@ -18,7 +18,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/leave',
       access: 'write',
-      summary: 'Leaves the cluster, and ends the agent.',
+      summary: 'Leaves the cluster, and stops the agent.',
       handle: () => {
         log.info({}, 'leaving the cluster, as asked over HTTP');
         // The answer has to go out first.
@@ -30,14 +30,14 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/reload',
       access: 'write',
-      summary: 'Reads the settings again. Answers which have changed.',
+      summary: 'Reloads the settings, and returns those that changed.',
       handle: () => refusing(async () => json({ changed: await agent.reload() })),
     },
     {
       method: 'POST',
       path: '/v1/hearsay/broadcast',
       access: 'write',
-      summary: 'Sends the body to the programs of all members. Answers how many have it.',
+      summary: 'Broadcasts the body, and returns the delivery count.',
       handle: ({ body }) => refusing(async () => json(await agent.broadcast(body))),
     },
   ];

@@ -38,7 +38,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       method: 'POST',
       path: '/v1/hearsay/reachability',
       access: 'read',
-      summary: 'Pings all members, and asks them whether they see the same members as the agent.',
+      summary: 'Pings all members, and compares their member lists.',
       handle: () =>
         refusing(async () => {
           reaching ??= reach().finally(() => {
@@ -62,8 +62,8 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       method: 'POST',
       path: '/v1/hearsay/prune',
       access: 'write',
-      summary: 'Prunes all failed members: everybody sees them as left. Tells its progress, a JSON on each line.',
-      query: { olderThanMs: 'Only members that have failed so long ago.' },
+      summary: 'Marks all failed members as left. Streams its progress as JSON lines.',
+      query: { olderThanMs: 'Only members that failed at least this long ago.' },
       handle: ({ query, caller: { signal } }) => {
         const toMs = (text: string) => parseInteger(text, 0, Number.MAX_SAFE_INTEGER);
         return jsonLines(prune(parameter(query, 'olderThanMs', 'a whole number from 0 up', toMs) ?? 0, signal));
@@ -73,7 +73,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/force-leave/:node',
       access: 'write',
-      summary: 'Prunes one failed member: everybody sees it as left.',
+      summary: 'Marks one failed member as left.',
       handle: ({ params }) =>
         refusing(async () => {
           const name = memberNamed(params['node'] as string);
@@ -108,7 +108,7 @@ export function adminRoutes({ cluster, log }: AgentContext): readonly Route[] {
     void admin
       .prune({ olderThanMs, signal, onProgress })
       .then((pruned) => lines.push({ ...last, pruned }))
-      .catch((err: unknown) => log.error({ err }, 'failed members could not be given up'))
+      .catch((err: unknown) => log.error({ err }, 'failed members could not be pruned'))
       .finally(() => lines.close());
     return lines;
   }

@@ -46,7 +46,7 @@ type Answer = HttpResponse & { readonly body: Uint8Array };
 
 /** For all answers that can wait. */
 export const BLOCKING = {
-  index: 'The X-Consul-Index of an earlier answer: wait until something is different.',
+  index: 'The X-Consul-Index of an earlier answer: block until the result changes.',
   wait: 'How long to wait, such as 30s. Default 5m, at most 10m.',
 };
 

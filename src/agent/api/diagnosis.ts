@@ -20,14 +20,14 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
       method: 'GET',
       path: '/v1/hearsay/network',
       access: 'read',
-      summary: 'Shows round trips between zones, which of them are lost, and all members on a plane.',
+      summary: 'Shows round trips between zones, lost zones, and 2D coordinates of members.',
       handle: () => refusing(async () => json(await network.read())),
     },
     {
       method: 'GET',
       path: '/v1/hearsay/suspicions',
       access: 'read',
-      summary: 'Tells why members were declared dead, or why not: the suspicions of the last hour.',
+      summary: 'Lists the suspicions of the last hour, and how each ended.',
       handle: () => refusing(async () => json((await admin.suspicions()).map((one) => view.withId(one)))),
     },
     {
@@ -59,7 +59,7 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
       path: '/v1/hearsay/spread',
       // It changes nothing, and there is one in two seconds at most.
       access: 'read',
-      summary: 'Sends a test rumor, of which no program hears, and shows how it reaches the members.',
+      summary: 'Sends a test rumor, which programs do not see, and shows how it spreads.',
       handle: () =>
         refusing(async () => {
           await spread.start();

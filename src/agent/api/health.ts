@@ -13,7 +13,7 @@ export function healthRoutes(agent: AgentContext): readonly Route[] {
       method: 'GET',
       path: '/healthz',
       access: 'open',
-      summary: 'Answers 200 as long as the process works. Further lines name the files that cannot be saved.',
+      summary: 'Liveness: 200. Further lines name files that cannot be saved.',
       handle: () => text(withProblems('ok')),
     },
     {
@@ -21,7 +21,7 @@ export function healthRoutes(agent: AgentContext): readonly Route[] {
       path: '/readyz',
       access: 'open',
       summary:
-        'Answers 200 when the agent is ready, also when it is alone. 503 before that, while it leaves, and while the others do not reach it at its advertised address.',
+        'Readiness: 200, also when alone. 503 while starting, leaving, or unreachable at the advertised address.',
       handle: () => {
         const state = agent.state === 'ready' && !agent.cluster.isReachable ? UNREACHABLE : agent.state;
         return text(withProblems(state), state === 'ready' ? 200 : 503);

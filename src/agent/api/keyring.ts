@@ -50,7 +50,7 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
       method: 'GET',
       path: PATH,
       access: 'write',
-      summary: 'Tells how many members have which key, by fingerprint. Keys themselves cannot be read.',
+      summary: 'Counts the members that have each key, by fingerprint. Keys cannot be read.',
       handle: () =>
         encrypted(async () => {
           const { keys: found, missing } = await keys.survey();
@@ -68,20 +68,15 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
           return json([ring]);
         }),
     },
-    change('POST', PATH, `Lets all members accept another key. ${BODY}`, (key, options) =>
-      keys.change('add', key, options),
-    ),
-    change('PUT', PATH, `Lets all members encrypt with a key that they have. ${BODY}`, (key, options) =>
+    change('POST', PATH, `Installs a key on all members. ${BODY}`, (key, options) => keys.change('add', key, options)),
+    change('PUT', PATH, `Makes an installed key the primary one on all members. ${BODY}`, (key, options) =>
       keys.change('use', key, options),
     ),
-    change('DELETE', PATH, `Lets all members forget a key. ${BODY}`, (key, options) =>
+    change('DELETE', PATH, `Removes a key from all members. ${BODY}`, (key, options) =>
       keys.change('remove', key, options),
     ),
-    change(
-      'POST',
-      '/v1/hearsay/keyring/rotate',
-      `Gives all members a new key, and removes the old ones: all three steps. ${BODY}`,
-      (key, options) => keys.rotate(key, options),
+    change('POST', '/v1/hearsay/keyring/rotate', `Rotates to a new key: all three steps. ${BODY}`, (key, options) =>
+      keys.rotate(key, options),
     ),
   ];
 }
@@ -99,7 +94,7 @@ function complaintOf({ missing }: KeyRotation): string {
     many,
     ...missing.map(({ name, why }) => printable(`  ${name}  ${why}`)),
     'Until they have, all members accept the old key too, so nobody is cut off. Do this again when they answer.',
-    'If members that failed will not come back, give them up first (hearsay prune), or use --force.',
+    'If members that failed will not come back, prune them first (hearsay prune), or use --force.',
   ].join('\n');
 }
 

@@ -44,7 +44,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       method: 'GET',
       path: '/v1/hearsay/maps',
       access: 'read',
-      summary: 'Lists the replicated maps that are open here, and whether the copies of other members are equal.',
+      summary: 'Lists the open replicated maps, and whether other replicas are equal.',
       handle: () =>
         refusing(async () => {
           const maps = cluster.mapNames().map((name) => cluster.map(name));
@@ -67,7 +67,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       path: '/v1/hearsay/maps/:name',
       // What it shows one may read anyway.
       access: 'read',
-      summary: 'Opens a replicated map of other members here, so that this member has a copy.',
+      summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
         refusing(async () => {
           if (cluster.mapNames().length >= OPENED_MAX)
@@ -83,7 +83,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       path: '/v1/hearsay/maps/:name',
       access: 'read',
       summary: 'Shows a hundred entries of a replicated map, in the order of their keys.',
-      query: { prefix: 'Only keys that begin with this.', after: 'Only keys after this one: the last of a page.' },
+      query: { prefix: 'Only keys with this prefix.', after: 'Only keys after this one: the last of a page.' },
       handle: ({ params, query }) => {
         const map = openMap(cluster, params['name'] as string);
         return json(pageOf(shownRecords(map), query.get('prefix') ?? '', query.get('after') ?? ''));

@@ -32,7 +32,7 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
       method: 'GET',
       path: '/v1/hearsay/services',
       access: 'read',
-      summary: 'Counts the instances of each service, and lists those with a problem, also those of failed members.',
+      summary: 'Counts the instances of each service, and lists unhealthy ones, also of failed members.',
       handle: () =>
         refusing(async () => {
           await catalog.open();
@@ -56,7 +56,7 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
       method: 'GET',
       path: '/v1/hearsay/check/:id',
       access: 'read',
-      summary: 'Asks the member of a service instance what its check said last. The id is member/name:port.',
+      summary: 'Fetches the latest check output of an instance. The id is member/name:port.',
       handle: ({ params }) =>
         refusing(async () => {
           const registry = await catalog.open();

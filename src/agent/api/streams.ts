@@ -40,15 +40,14 @@ export function streamRoutes({ cluster, catalog, log }: AgentContext): readonly 
       method: 'GET',
       path: '/v1/hearsay/events',
       access: 'read',
-      summary:
-        'Tells what happens to members and to the checks of services, and the messages of programs, as long as the client stays.',
+      summary: 'Streams member events, check events and messages of programs.',
       handle: ({ caller: { signal } }) => jsonLines(eventLines({ cluster, catalog }, signal)),
     },
     {
       method: 'GET',
       path: '/v1/agent/monitor',
       access: 'read',
-      summary: 'Shows the log: the latest lines, then each new one, as long as the client stays.',
+      summary: 'Streams the log, starting with its latest lines.',
       query: {
         loglevel: 'debug, info, warn or error. Default info, whatever the agent itself prints.',
         logjson: 'Each line is JSON.',

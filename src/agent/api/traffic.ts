@@ -10,7 +10,7 @@ export function trafficRoute({ cluster }: AgentContext, clock: Clock): Route {
     method: 'GET',
     path: '/v1/hearsay/traffic',
     access: 'read',
-    summary: 'Shows what this member sent, received and dropped in the last quarter of an hour.',
+    summary: 'Shows what this member sent, received and dropped in the last 15 minutes.',
     handle: () => {
       const { traffic } = recorder;
       if (!traffic) throw new HttpError(503, 'The agent has just started. Ask again in a second.');

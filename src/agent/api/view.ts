@@ -12,7 +12,7 @@ export function viewRoutes({ cluster, catalog }: AgentContext, view: View): read
       method: 'GET',
       path: '/v1/hearsay/snapshot',
       access: 'read',
-      summary: 'Gives all members and the latest events. The WebSocket /v1/hearsay/live tells what changes after it.',
+      summary: 'Returns all members and the latest events. The WebSocket /v1/hearsay/live streams later changes.',
       handle: async ({ headers }) => {
         const { etag, json: body, gzip } = view.snapshot();
         const common = { etag, 'cache-control': 'no-cache', vary: 'accept-encoding' };
@@ -26,7 +26,7 @@ export function viewRoutes({ cluster, catalog }: AgentContext, view: View): read
       method: 'GET',
       path: '/v1/hearsay/member/:name',
       access: 'read',
-      summary: 'Tells all about one member.',
+      summary: 'Describes one member.',
       handle: async ({ params }) => {
         const member = cluster.member(params['name'] as string);
         if (!member) throw new HttpError(404, `There is no member ${JSON.stringify(params['name'])}.`);

@@ -8,7 +8,7 @@ export function zonesRoute({ cluster }: AgentContext): Route {
     method: 'GET',
     path: '/v1/hearsay/zones',
     access: 'read',
-    summary: 'Lists the datacenters, and the lines to them: round trip, lag, and bytes.',
+    summary: 'Lists the datacenters, and the WAN links to them: round trip, lag, and bytes.',
     handle: async () => json(await cluster.zones()),
   };
 }

@@ -30,7 +30,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
     const outcome = services.report(id, status, output);
     if (outcome === 'done') return DONE;
     if (outcome === 'unknown') throw unknownCheck(id);
-    throw new HttpError(400, `${id} has no TTL: the agent finds out by itself how it is.`);
+    throw new HttpError(400, `${id} has no TTL: the agent runs this check itself.`);
   };
   const toService = (definition: ServiceDefinition) => toAgentService(definition, catalog.datacenterOf(cluster.name));
   /** `toBody` makes the JSON from an entry for each service. */
@@ -56,7 +56,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       path: '/v1/agent/service/register',
       access: 'local',
       summary: 'Registers a service that runs beside this agent, with its checks.',
-      query: { 'replace-existing-checks': 'Checks that the service had and has no more are removed.' },
+      query: { 'replace-existing-checks': 'Removes existing checks that the new definition lacks.' },
       handle: (request) =>
         refusing(async () => {
           const service = readService(bodyOf(request), author);
@@ -78,8 +78,8 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/service/maintenance/:id',
       access: 'local',
-      summary: 'Takes a service out of use, or back into it.',
-      query: { enable: 'true or false.', reason: 'Why, for people.' },
+      summary: 'Turns maintenance mode on or off for a service.',
+      query: { enable: 'true or false.', reason: 'A human-readable reason.' },
       handle: ({ params, query }) => {
         const id = params['id'] as string;
         if (services.setMaintenance(id, isEnabled(query), query.get('reason') ?? '')) return DONE;
@@ -90,8 +90,8 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/maintenance',
       access: 'local',
-      summary: 'Takes all services of this agent out of use, or back into it.',
-      query: { enable: 'true or false.', reason: 'Why, for people.' },
+      summary: 'Turns maintenance mode on or off for all services of this agent.',
+      query: { enable: 'true or false.', reason: 'A human-readable reason.' },
       handle: ({ query }) => {
         services.setMaintenance('', isEnabled(query), query.get('reason') ?? '');
         return DONE;
@@ -192,7 +192,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       path: '/v1/agent/health/service/id/:id',
       access: 'read',
       summary:
-        'Tells by its status how a service of this agent is: 200 passing, 429 warning, 503 critical, 404 unknown.',
+        'Returns the health of a local service as the status: 200 passing, 429 warning, 503 critical, 404 unknown.',
       query: { format: 'text: only the status.' },
       handle: (request) => {
         const found = services.service(request.params['id'] as string);

@@ -43,12 +43,12 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
       method: 'GET',
       path,
       access: 'read',
-      summary: 'Gives the value of a key, or all keys that begin so.',
+      summary: 'Returns the value of a key, or all keys with this prefix.',
       query: {
         raw: 'Only the value itself.',
-        recurse: 'All keys that begin so, with their values.',
+        recurse: 'All keys with this prefix, and their values.',
         keys: 'The same without values.',
-        separator: 'With keys: what comes behind this is left out, such as /.',
+        separator: 'With keys: list only up to this separator, such as /.',
         ...LISTED,
       },
       handle: async (request) => {
@@ -58,8 +58,8 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
         const map = await open();
         const answer = await answerList(context, request, isList ? listed(map, index, key, query) : single(map, key));
         if (answer.body.length === 0) {
-          const advice = 'Ask for a longer beginning, or for the names alone with ?keys';
-          throw new HttpError(413, `The keys that begin so have more than ${ANSWER_BYTES_MAX} bytes. ${advice}.`);
+          const advice = 'Ask for a longer prefix, or for the names alone with ?keys';
+          throw new HttpError(413, `The keys with this prefix have more than ${ANSWER_BYTES_MAX} bytes. ${advice}.`);
         }
         // As in Consul, the list of all keys exists even when it is empty.
         if (isEmptyList(answer) && !(key === '' && isOn(query, 'keys'))) return { ...answer, status: 404, body: '' };
@@ -90,7 +90,7 @@ export function kvRoutes(context: ConsulContext, clock: Clock): readonly Route[]
       path,
       access: 'local',
       summary: 'Deletes a key.',
-      query: { recurse: 'Deletes all keys that begin so.' },
+      query: { recurse: 'Deletes all keys with this prefix.' },
       handle: (request) =>
         refusing(async () => {
           refuseConsensus(request);

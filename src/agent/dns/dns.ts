@@ -38,7 +38,7 @@ export async function startDns(
       host,
       port,
       answer: (...question) => responder.answer(...question),
-      onFault: (err) => log.error({ err }, 'a fault of DNS'),
+      onFault: (err) => log.error({ err }, 'DNS server error'),
     });
     agent.metricSources.push(() => responder.metrics());
     log.info(

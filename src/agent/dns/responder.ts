@@ -63,9 +63,7 @@ export class Responder {
 
   metrics(): Metric[] {
     const results = [...this.#results].map(([result, count]) => [RESULT_NAMES[result], count]);
-    return [
-      counter('hearsay_dns_answers_total', 'Questions that DNS answered.', ['result', Object.fromEntries(results)]),
-    ];
+    return [counter('hearsay_dns_answers_total', 'DNS queries answered.', ['result', Object.fromEntries(results)])];
   }
 
   /** Writes the records. Returns the result. */

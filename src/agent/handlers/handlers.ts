@@ -100,7 +100,7 @@ export class Handlers {
   metrics(): Metric[] {
     const waiting = this.#lanes.reduce((sum, lane) => sum + lane.waiting, 0);
     return [
-      counter('hearsay_handler_runs_total', 'Runs of scripts for events.', ['outcome', this.#runs]),
+      counter('hearsay_handler_runs_total', 'Event handler runs.', ['outcome', this.#runs]),
       gauge('hearsay_handler_events_waiting', 'Events that wait for a script to end.', waiting),
       counter('hearsay_handler_events_dropped_total', 'Events dropped because scripts were too slow.', this.#dropped),
     ];

@@ -67,7 +67,7 @@ function run(
     child.once('exit', (code, killedBy) => {
       clearTimeout(timer);
       signal?.removeEventListener('abort', abort);
-      if (code !== 0) problem ??= killedBy ? `it was ended by ${killedBy}` : `it ended with code ${code}`;
+      if (code !== 0) problem ??= killedBy ? `it was ended by ${killedBy}` : `it exited with code ${code}`;
       const lingering = setTimeout(() => {
         child.stdout.destroy();
         child.stderr.destroy();

@@ -49,7 +49,7 @@ export function readCertificate({ certFile, keyFile }: Certificate): string {
     createSecureContext({ cert, key });
     return `${cert}\0${key}`;
   } catch (error) {
-    throw new HearsayError('ERR_CONFIG_INVALID', `http: the certificate is no use: ${(error as Error).message}`, {
+    throw new HearsayError('ERR_CONFIG_INVALID', `http: the certificate is unusable: ${(error as Error).message}`, {
       cause: error,
     });
   }

@@ -110,7 +110,7 @@ export class Dispatcher {
     if (from !== 'network') return () => undefined;
     const count = this.#busy.get(remote) ?? 0;
     if (count >= this.limits.perAddress) {
-      const advice = `${remote} has ${count} requests under way, and may not have more. Wait for one of them to end.`;
+      const advice = `${remote} has ${count} requests in flight, and may not have more. Wait for one of them to end.`;
       throw new HttpError(429, advice, { 'retry-after': '1' });
     }
     this.#busy.set(remote, count + 1);

@@ -17,16 +17,16 @@ export function compatMetrics(like: CompatName, stats: ClusterStats): Metric[] {
   const present = members.alive + members.suspect;
   if (like === 'alertmanager') {
     return [
-      gauge('alertmanager_cluster_members', 'Members that are there.', present),
+      gauge('alertmanager_cluster_members', 'Live members.', present),
       gauge('alertmanager_cluster_failed_peers', 'Members that failed.', members.dead),
-      gauge('alertmanager_cluster_health_score', 'How badly this node runs: 0 is well.', health),
+      gauge('alertmanager_cluster_health_score', 'Health score: 0 is healthy.', health),
       gauge('alertmanager_cluster_messages_queued', 'Messages that wait to be sent.', queued.news + queued.broadcasts),
     ];
   }
   const prefix = like === 'loki' ? 'loki_memberlist_client' : 'memberlist_client';
   return [
-    gauge(`${prefix}_cluster_members_count`, 'Members that are there.', present),
-    gauge(`${prefix}_cluster_node_health_score`, 'How badly this node runs: 0 is well.', health),
+    gauge(`${prefix}_cluster_members_count`, 'Live members.', present),
+    gauge(`${prefix}_cluster_node_health_score`, 'Health score: 0 is healthy.', health),
     gauge(`${prefix}_messages_in_broadcast_queue`, 'Broadcasts that wait to be sent.', queued.broadcasts),
   ];
 }
@@ -36,11 +36,11 @@ function hashicorpMetrics(prefix: string, { members, health, engine, transport }
   const { join, update, alive, suspect, dead, leave } = engine.memberEvents;
   const { counts, sumMs } = engine.roundTrips;
   return [
-    gauge(`${prefix}_memberlist_health_score`, 'How badly this node runs: 0 is well.', health),
+    gauge(`${prefix}_memberlist_health_score`, 'Health score: 0 is healthy.', health),
     gauge(`${prefix}_memberlist_node_instances`, 'Members by state.', ['node_state', members]),
-    counter(`${prefix}_memberlist_msg_alive`, 'News that a member is alive.', join + update + alive),
-    counter(`${prefix}_memberlist_msg_suspect`, 'News that a member is suspected.', suspect),
-    counter(`${prefix}_memberlist_msg_dead`, 'News that a member failed or left.', dead + leave),
+    counter(`${prefix}_memberlist_msg_alive`, 'Alive updates.', join + update + alive),
+    counter(`${prefix}_memberlist_msg_suspect`, 'Suspect updates.', suspect),
+    counter(`${prefix}_memberlist_msg_dead`, 'Dead and leave updates.', dead + leave),
     {
       name: `${prefix}_memberlist_probeNode`,
       type: 'summary',
@@ -52,8 +52,8 @@ function hashicorpMetrics(prefix: string, { members, health, engine, transport }
     },
     counter(`${prefix}_memberlist_udp_sent`, 'Bytes sent in packets.', transport.bytesSent),
     counter(`${prefix}_memberlist_udp_received`, 'Bytes received in packets.', transport.bytesReceived),
-    counter(`${prefix}_memberlist_tcp_connect`, 'Streams opened.', transport.streamsOpened),
-    counter(`${prefix}_memberlist_tcp_accept`, 'Streams accepted.', transport.streamsAccepted),
+    counter(`${prefix}_memberlist_tcp_connect`, 'TCP connections opened.', transport.streamsOpened),
+    counter(`${prefix}_memberlist_tcp_accept`, 'TCP connections accepted.', transport.streamsAccepted),
     counter(`${prefix}_serf_member_join`, 'Members that joined.', join),
     counter(`${prefix}_serf_member_failed`, 'Members that failed.', dead),
     counter(`${prefix}_serf_member_left`, 'Members that left.', leave),

@@ -34,14 +34,14 @@ export function metricsRoutes(context: AgentContext): Route[] {
       method: 'GET',
       path: '/metrics',
       access: 'read',
-      summary: 'Gives all metrics in the text format of Prometheus.',
+      summary: 'Returns all metrics in the Prometheus text format.',
       handle: text,
     },
     {
       method: 'GET',
       path: '/v1/agent/metrics',
       access: 'read',
-      summary: 'Gives all metrics as JSON, or in the text format of Prometheus.',
+      summary: 'Returns all metrics as JSON, or in the Prometheus text format.',
       query: { format: '`prometheus` for the text format.' },
       handle: async (request) =>
         wantsText(request)
@@ -71,7 +71,7 @@ function agentMetrics({ version, startedAt }: AgentContext): Metric[] {
       samples: [{ labels: { version, node: process.versions.node }, value: 1 }],
     },
     gauge('process_start_time_seconds', 'When the process started, in seconds since 1970.', startedAt / 1000),
-    counter('process_cpu_seconds_total', 'Processor time that the process used.', (user + system) / 1e6),
-    gauge('process_resident_memory_bytes', 'Memory that the process has.', process.memoryUsage.rss()),
+    counter('process_cpu_seconds_total', 'CPU time of the process.', (user + system) / 1e6),
+    gauge('process_resident_memory_bytes', 'Resident memory of the process.', process.memoryUsage.rss()),
   ];
 }

@@ -36,7 +36,7 @@ export class LiveSettings {
     for (const [name, { isLive }] of allSettings()) {
       if (JSON.stringify(values[name]) === JSON.stringify(next.values[name])) continue;
       if (isLive) live.push(name);
-      else this.#log.warn({}, `the new value of ${name} counts after a restart`);
+      else this.#log.warn({}, `the new value of ${name} takes effect after a restart`);
     }
     const pick = (from: Readonly<Record<SettingName, unknown>>): object =>
       Object.fromEntries(live.map((name) => [name, from[name]]));

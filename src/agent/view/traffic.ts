@@ -21,8 +21,8 @@ const ADVICE: Readonly<Record<string, string>> = {
   notEncrypted: 'The sender has no key. Give it the key of the cluster.',
   labelMismatch: 'The sender has another label, or none. Members of one cluster need the same.',
   notMember: 'The sender has an address at which there is no member. A proxy or NAT may stand between.',
-  collision: 'Somebody makes up names of members. Use keys, so that non-members cannot.',
-  crcMismatch: 'Packets are damaged on the way.',
+  collision: 'A sender forges member names. Use keys, so that non-members cannot.',
+  crcMismatch: 'Packets are corrupted in transit.',
   packetsOverflowed: 'The system dropped packets, because they came faster than this member could take them.',
 };
 

@@ -68,7 +68,7 @@ export function openRegistry(
     tell(
       'HEARSAY_SLOW_REGISTRY',
       { profile },
-      `${JSON.stringify(cluster.name)} has the profile '${profile}', so the registry offers a crashed instance for 5 to 15 s; with profile: 'fast' on all members it is 1 s`,
+      `${JSON.stringify(cluster.name)} has the profile '${profile}', so a crashed instance stays in rotation for 5 to 15 s; with profile: 'fast' on all members it is 1 s`,
     );
   }
   return registry;

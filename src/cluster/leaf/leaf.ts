@@ -278,7 +278,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     if (this.#stopping) throw stopped();
     const { isDone, data } = await new Promise<{ isDone: boolean; data: Uint8Array | undefined }>((resolve, reject) => {
       if (!start(performance.now(), (isDone, data) => resolve({ isDone, data: data?.slice() })))
-        reject(new HearsayError('ERR_TIMEOUT', 'too many questions are under way; wait for one of them'));
+        reject(new HearsayError('ERR_TIMEOUT', 'too many requests are in flight; wait for one of them'));
       this.#plan();
     });
     if (this.#stopping) throw stopped();

@@ -94,7 +94,7 @@ export function shadeVersions(members: Members): Shaded {
 export function shadeApplications(members: Members): Shaded {
   const shades = [
     { colour: 'q1', text: 'runs' },
-    { colour: 'suspect', text: 'stuck' },
+    { colour: 'suspect', text: 'blocked' },
   ] as const;
   return shade(members, shades, (id) => (members.states[id] === 'b' ? 1 : 0));
 }

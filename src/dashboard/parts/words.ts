@@ -8,7 +8,7 @@ export const STATE_WORDS: Readonly<Record<StateLetter, string>> = {
   s: 'suspected',
   f: 'failed',
   l: 'left',
-  b: 'stuck',
+  b: 'blocked',
   '-': 'forgotten',
 };
 
@@ -20,9 +20,9 @@ export const SHORT_WORDS: Readonly<Record<LiveEventKind, string>> = {
   answered: 'answered',
   failed: 'failed',
   left: 'left',
-  blocked: 'application stuck',
+  blocked: 'event loop blocked',
   unblocked: 'works again',
-  conflict: 'name taken twice',
+  conflict: 'name conflict',
   passing: 'check passes',
   warning: 'check warns',
   critical: 'check fails',
@@ -38,7 +38,7 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   answered: 'answered: it is alive after all',
   failed: 'failed',
   left: 'left on purpose',
-  blocked: 'answers, but its application is stuck',
+  blocked: 'answers, but its event loop is blocked',
   unblocked: 'works again: its application runs',
   conflict: 'shares its name with another member',
   passing: 'check passes',
@@ -67,7 +67,7 @@ export function describeMember({ members, agent }: Picture, id: number, now: num
     case 'l':
       return `left ${since} ago`;
     case 'b':
-      return 'answers, but its application is stuck';
+      return 'answers, but its event loop is blocked';
     case '-':
       return 'is forgotten';
     default:

@@ -179,8 +179,8 @@ function Entries({ map }: { readonly map: MapSummary }) {
         <input
           class="search"
           type="search"
-          placeholder="Keys that begin with"
-          aria-label="Keys that begin with"
+          placeholder="Key prefix"
+          aria-label="Key prefix"
           value={prefix.value}
           onInput={({ currentTarget }) => {
             prefix.value = currentTarget.value;
@@ -189,7 +189,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
       </div>
       {trouble.value && <p class="warn">The contents did not come: {trouble.value}</p>}
       {entries.value.length === 0 && !trouble.value && (
-        <p class="soft">{prefix.value ? 'No key begins like that.' : 'The map is empty.'}</p>
+        <p class="soft">{prefix.value ? 'No key has this prefix.' : 'The map is empty.'}</p>
       )}
       {entries.value.length > 0 && (
         <table>

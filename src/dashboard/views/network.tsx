@@ -160,7 +160,7 @@ function Matrix({ network: { zones, trips, usual } }: { readonly network: Networ
 function Lines({ lines }: { readonly lines: readonly Line[] }) {
   return (
     <section>
-      <h2>Lines from here</h2>
+      <h2>WAN links from here</h2>
       <table class="small">
         {lines.map(({ zone, lagMs, sent, received, sentPerSecond, receivedPerSecond }) => (
           <tr key={zone}>

@@ -219,7 +219,7 @@ function Output({ id, member }: { readonly id: string; readonly member: string }
   const check = useAnswer<CheckOutput>(`check/${encodeURIComponent(id)}`, () => 10_000);
   return (
     <Part what={`What the check of ${member} said`} answer={check}>
-      {({ output }) => <pre>{output || 'Its check said nothing.'}</pre>}
+      {({ output }) => <pre>{output || 'Its check has no output.'}</pre>}
     </Part>
   );
 }

@@ -73,7 +73,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
   const [first] = blocked;
   if (first !== undefined) {
     lines.push(
-      <Line key="blocked" shape="blocked" end="stuck" onClick={open(first)}>
+      <Line key="blocked" shape="blocked" end="blocked" onClick={open(first)}>
         {blocked.length === 1 ? members.names[first] : many(blocked.length, 'application')}
       </Line>,
     );
@@ -90,7 +90,7 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
         <p class="small soft">And {many(lines.length - LINES_MAX, 'more cause')}. Choose a state above to see all.</p>
       )}
       {summary.health >= UNWELL && (
-        <p class="small warn">{agent.name} itself hears badly, so what it says of others may be wrong.</p>
+        <p class="small warn">{agent.name} itself is unhealthy, so its view of others may be wrong.</p>
       )}
     </section>
   );

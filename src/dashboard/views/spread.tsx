@@ -71,7 +71,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
       <div>
         <div class="bar">
           <Picks
-            label="Which news"
+            label="Which update"
             options={NEWS}
             chosen={news.value}
             choose={(next) => {

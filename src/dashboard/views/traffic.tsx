@@ -15,7 +15,7 @@ interface Line {
 }
 
 const QUEUES: Readonly<Record<string, string>> = {
-  news: 'News of members',
+  news: 'Membership updates',
   broadcasts: 'Broadcasts',
   events: 'Events for the program',
 };

@@ -141,7 +141,7 @@ test('a script passes with code 0, warns with 1, fails with others, and is kille
     expect(one.output.length).toBeLessThanOrEqual(4096);
   }
   const killed = ['critical', 'it took longe'.slice(0, 12)];
-  expect(results).toEqual([['passing', 'fine'], ['warning', 'careful'], ['critical', 'it ended wit'], killed]);
+  expect(results).toEqual([['passing', 'fine'], ['warning', 'careful'], ['critical', 'it exited wi'], killed]);
 });
 
 test('an alias is what it stands for', async () => {

@@ -313,7 +313,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
         const before = await TestViewer.connect(server, '/live?name=before');
         expect([await names(), server.renewCertificate()]).toEqual(['localhost', false]);
         writeFileSync(pem, 'half a fi');
-        expect(() => server.renewCertificate()).toThrow('the certificate is no use');
+        expect(() => server.renewCertificate()).toThrow('the certificate is unusable');
         expect(await names()).toBe('localhost');
         copyFileSync(new URL('../renewed.pem', import.meta.url), pem);
         expect([server.renewCertificate(), await names()]).toEqual([true, 'renewed']);

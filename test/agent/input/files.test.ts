@@ -233,7 +233,7 @@ describe('nothing is skipped in silence', () => {
   test.each([
     [{ http: '99999' }, '--http: expected'],
     [{ dataDir: join(sample('bom.json'), 'data') }, 'bom.json is no folder'],
-    [{ httpCertificate: sample('bom.json'), httpKey: sample('bom.json') }, 'the certificate is no use'],
+    [{ httpCertificate: sample('bom.json'), httpKey: sample('bom.json') }, 'the certificate is unusable'],
     [{ checks: { name: 'c', ttl: '1s', service_id: 'none' } }, 'there is no service none'],
     [{ services: { name: 'a'.repeat(200) } }, 'name, port and id: expected at most 256 bytes'],
     [{ services: { name: 'a', meta: { text: 'x'.repeat(2000) } } }, 'tags and meta: expected at most'],
