@@ -3,7 +3,13 @@ import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.i
 /**
  * The messages of Socket.IO servers, several at a time (docs/internals/wire.md §23):
  *
- *   length of the text u32 | text | attachments
+ *   length of the text u32 LE | text | attachments
+ *   text   [version 1, sender, sequence, entry, ...]
+ *   entry  [head, body, [path, length], ...]
+ *
+ * With the head 0, the body is a message of socket.io-adapter's cluster adapter. An event without
+ * acknowledgement has the head [uid, namespace, rooms, except, flags], and its arguments as the body. The
+ * head null repeats the one before. Attachments follow the text in the order of their paths.
  *
  * Values are JSON, as between Socket.IO and its clients. A binary value is null in the text, and is listed
  * by its path, so no value of a program can be mistaken for a placeholder.
@@ -11,7 +17,7 @@ import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.i
 export type Envelope = ClusterMessage | ClusterResponse;
 
 export interface Batch {
-  /** Identifies the sender's life. */
+  /** Random for each server, so it identifies the sender's life. */
   readonly sender: string;
   /** Counts the sender's broadcasts from 1. 0 for responses. */
   readonly sequence: number;

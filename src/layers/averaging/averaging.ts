@@ -48,7 +48,7 @@ export const averaging: LayerKind<undefined> = {
  * Exchanges may overlap without changing the sum: the member that answers says by how much its value rose,
  * and the member that asked reduces its own value by this amount, whatever it is by then. A lost push does no
  * harm. A lost answer makes the sum wrong by this amount, so packet loss makes the estimate less exact
- * (docs/internals/protocol.md §22 has figures).
+ * (`make papers PAPER=estimate` measures it).
  */
 class Averagings implements Layer {
   readonly #port: LayerPort;

@@ -20,6 +20,10 @@ export const LEAVES_LAYER = 7;
  *   part     session | frame, index and count u16 each | bytes
  *   got      session | frame, index
  *   bye      session
+ *
+ * `life` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
+ * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
+ * has received. An id takes two words, and a part has at most 1,200 bytes.
  */
 export const LEAF_MESSAGE = {
   hello: 0,
@@ -97,7 +101,7 @@ export const FRAME = {
   send: 1,
   /** "Where is the leaf with this name?" */
   find: 2,
-  /** A question to the program of the core member. */
+  /** A question to the program of the core member: length u32 | JSON | bytes. */
   ask: 3,
   /** Ids (two words each) of broadcasts that the leaf lacks. No answer. */
   want: 4,

@@ -9,7 +9,7 @@ import { ByteReader, ByteWriter } from '../../wire/binary.ts';
  *   rumor     2 | id f64
  *
  * `time` is what the asker's clock said when it sent the question. The answer repeats it, so the round trip
- * is known also when the question was sent twice.
+ * is known also when the question was sent twice. A member gossips a rumor when it first receives it.
  */
 export const REPORT = { question: 0, answer: 1, rumor: 2 } as const;
 

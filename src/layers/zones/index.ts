@@ -40,7 +40,7 @@ export interface ZoneLine {
 
 /**
  * The relays of the zones watch each other's zones, and exchange lists of members when these differ
- * (docs/internals/zones.md). All members of a zone hear when another zone can no longer be reached. Members
+ * (protocol §27). All members of a zone hear when another zone can no longer be reached. Members
  * with this layer have a zone.
  */
 export const zones: LayerKind<undefined> = {

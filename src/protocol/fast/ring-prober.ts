@@ -416,7 +416,7 @@ export class RingProber {
 
   /**
    * Others do not hear the member either. One that is only busy answers a little later. An accusation would
-   * be new for everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
+   * reach everybody, because it has to be refuted. So go on asking for a while, also over TCP, and
    * watch the next successor meanwhile.
    */
   #doubt(nowMs: number, probe: RingProbe): void {

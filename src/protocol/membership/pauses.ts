@@ -2,7 +2,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 
 /**
- * When a timer fires this late, the whole process has was paused, ms. The fast profile tolerates shorter
+ * When a timer fires this late, the whole process was paused, ms. The fast profile tolerates shorter
  * pauses anyway.
  */
 const PAUSE_MS = 400;
