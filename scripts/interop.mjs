@@ -9,7 +9,7 @@
 //                                           consul, bursts, postgres, ecosystem, adapters
 //     --except        all suites but those named
 //     --prepare       only install and build what the suites need
-//     --write         dns, consul: write their part of docs/interop.md
+//     --write         dns, consul: write their part of test/interop/recorded.md
 //     --no-build      use dist/ as it is
 //     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
 //     --mixed-ms N    how long the mixed cluster is watched (default 120000)

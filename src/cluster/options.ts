@@ -112,7 +112,7 @@ export interface ClusterOptions {
    * Path or file URL of the file from which hearsay's threads start. Default: the one in the package. Only an
    * application that was bundled into one file needs this: copy the file that
    * `require.resolve('hearsay/worker')` names next to the bundle, and pass its path here. See
-   * docs/bundlers.md.
+   * docs/production.md.
    */
   readonly workerFile?: string | URL;
   /**

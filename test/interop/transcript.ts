@@ -4,7 +4,7 @@ import { runChild } from './children.ts';
 /** Set by scripts/interop.mjs --write. */
 const IS_WANTED = process.env['INTEROP_WRITE'] === '1';
 
-/** What real programs were asked, and what they said. `--write` puts it into docs/interop.md. */
+/** What real programs were asked, and what they said. `--write` puts it into recorded.md. */
 export class Transcript {
   /** The lines of each program, by its title. */
   readonly #sections = new Map<string, string[]>();
@@ -37,7 +37,7 @@ export class Transcript {
     if (!IS_WANTED) return;
     const sections = [...this.#sections].map(([title, lines]) => [`${title}:`, '', '```console', ...lines, '```']);
     writeBetween(
-      'docs/interop.md',
+      'test/interop/recorded.md',
       marks,
       sections.flatMap((lines, i) => (i === 0 ? lines : ['', ...lines])),
     );

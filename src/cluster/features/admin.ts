@@ -234,9 +234,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Gives up failed members: all members then see them as left, and no longer try to reach them. This goes
+   * Prunes failed members: all members then see them as left, and no longer try to reach them. This goes
    * slowly, so that thousands cause no burst. If such a member is still alive, it comes back by itself.
-   * Returns how many were given up. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
+   * Returns how many were pruned. Rejects with ERR_ARGUMENT_INVALID when one of `names` has not failed.
    */
   async prune(options: PruneOptions = {}): Promise<number> {
     const { names, olderThanMs, signal, onProgress } = optionsArgument(options, {
