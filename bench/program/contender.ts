@@ -10,7 +10,8 @@ export class Contender {
   #errors = '';
 
   constructor([program = '', ...args]: readonly string[]) {
-    this.#child = spawn(program, args);
+    // Node reads these certificates before any script, which can triple the start of an empty process.
+    this.#child = spawn(program, args, { env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined } });
     this.#child.stderr.on('data', (text) => {
       this.#errors += text;
     });
