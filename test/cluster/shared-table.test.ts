@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { toMember } from '../../src/cluster/members/member.ts';
 import { RowCache } from '../../src/cluster/members/row-cache.ts';
 import type { SharedArenas } from '../../src/cluster/members/shared-arenas.ts';
 import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
@@ -11,6 +12,7 @@ import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { EXT, START_BIT } from '../../src/wire/constants.ts';
 import { encodeAlive } from '../../src/wire/messages.ts';
 import { text } from '../helpers/pair.ts';
 
@@ -64,17 +66,19 @@ async function sharedHost(backend: 'js' | 'auto') {
   stop = () => host.stop();
   await host.start(false);
   const out = new Uint8Array(1024);
+  const hear = (alive): void => {
+    transport.handlers?.packet(SELF, out.slice(0, encodeAlive(out, 0, alive)));
+    transport.handlers?.turn();
+  };
   const join = (from: number, to: number, incarnation = 1): void => {
     for (let i = from; i < to; i++) {
       const name = `member-${i}`;
       const addr = Uint8Array.of(10, 0, i >> 8, i & 255);
       const meta = text(name.padEnd(META_BYTES));
-      const alive = { incarnation, node: text(name), addr, port: 7946, meta, vsn: VSN };
-      transport.handlers?.packet(SELF, out.slice(0, encodeAlive(out, 0, alive)));
-      transport.handlers?.turn();
+      hear({ incarnation, node: text(name), addr, port: 7946, meta, vsn: VSN });
     }
   };
-  return { host, join, runs };
+  return { host, join, runs, hear };
 }
 
 for (const backend of ['js', 'auto'] as const) {
@@ -197,4 +201,23 @@ it('rows that stay do not keep the batches that they came in', async () => {
     rows.map((_, i) => `member-${i} ${i + 1}`),
   );
   expect(reader.find('member-7')).toBe(rows[7]);
+});
+
+it('a row gives the same Member as its plain value', async () => {
+  const { host, hear } = await sharedHost('js');
+  const usual = { incarnation: 2 ** 31 + 5, addr: Uint8Array.of(10, 0, 200, 7), port: 65_000, meta: null, vsn: VSN };
+  const started = { ext: EXT.present | EXT.stalled, layers: START_BIT, startedMs: 1_700_000_000_123 };
+  hear({ ...usual, node: text('plain') });
+  hear({ ...usual, ...started, node: text('größer'), meta: text('web') });
+  hear({ ...usual, ...started, node: text('six'), addr: parseAddress('[fd00::7]:1').ip });
+  const reader = new SharedTableReader(host.arenas());
+  expect(reader.read()).toHaveLength(4);
+  for (const row of reader.read()) expect(toMember(row, 'a')).toStrictEqual(toMember(row.toInfo(), 'a'));
+  expect(structuredClone(toMember(reader.find('größer'), 'a'))).toMatchObject({
+    address: '10.0.200.7:65000',
+    incarnation: 2 ** 31 + 5,
+    stalled: true,
+    startedAt: 1_700_000_000_123,
+    tags: { role: 'web' },
+  });
 });

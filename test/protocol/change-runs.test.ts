@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import { chooseBackend } from '../../src/kernels/backend.ts';
+import { lan } from '../../src/protocol/base/config.ts';
+import { GossipEngine } from '../../src/protocol/engine.ts';
+import { UPDATES_KEPT, UpdateMemory } from '../../src/protocol/table/update-memory.ts';
+import { textOf } from '../../src/util/bytes.ts';
+import { encodeAlive, encodeSuspect } from '../../src/wire/messages.ts';
+import { text } from '../helpers/pair.ts';
+import { compound } from '../kernels/packet-codec.fixtures.ts';
+
+const SELF = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };
+const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
+
+function message(encode) {
+  const out = new Uint8Array(256);
+  return out.slice(0, encode(out));
+}
+
+function alive(i, incarnation, meta) {
+  const fields = { node: text(`m${i}`), addr: Uint8Array.of(10, 1, 0, i), port: 7946, vsn: VSN };
+  return message((out) => encodeAlive(out, 0, { ...fields, incarnation, meta: text(meta) }));
+}
+
+describe.each(['js', 'auto'])('a run of metadata updates (%s)', (backend) => {
+  it('ends at each change with other effects, and all events keep their order', () => {
+    const kernels = chooseBackend(backend).createEngineKernels({ rngSeed: 1 });
+    const engine = new GossipEngine(lan({ name: 'a', address: SELF, compression: false }), kernels);
+    engine.start(0);
+    const hear = (...messages) => {
+      engine.addPacket(1, SELF, compound(...messages));
+      engine.handleInbox(1);
+      const events = [];
+      for (let event = engine.pollEvent(); event; event = engine.pollEvent())
+        events.push(`${event.type} ${event.member.name} ${textOf(event.member.meta)}`);
+      return events;
+    };
+    hear(...[1, 2, 3, 4, 5].map((i) => alive(i, 1, 'old')));
+    hear(message((out) => encodeSuspect(out, 0, { incarnation: 1, node: text('m3'), from: text('m1') })));
+    const changes = [alive(1, 2, 'new'), alive(2, 2, 'new'), alive(3, 2, 'new'), alive(4, 2, 'old')];
+    expect(hear(...changes, alive(6, 1, 'new'), alive(5, 2, 'new'))).toEqual([
+      'update m1 new',
+      'update m2 new',
+      'alive m3 new',
+      'update m3 new',
+      'join m6 new',
+      'update m5 new',
+    ]);
+    expect(engine.stats.memberEvents.update).toBe(4);
+  });
+});
+
+it('remembered updates keep their names when the slots are used again', () => {
+  let prefix = 'first';
+  const memory = new UpdateMemory({ name: (slot) => `${prefix}-${slot}` });
+  for (let slot = 0; slot < UPDATES_KEPT + 5; slot++) memory.noteChange(slot, 'dead', slot, -1);
+  memory.keepNames();
+  prefix = 'second';
+  memory.noteChange(100, 'join', UPDATES_KEPT + 4, 1);
+  const names = memory.list().map(({ about }) => about);
+  expect(names.slice(0, 2)).toEqual([`second-${UPDATES_KEPT + 4}`, `first-${UPDATES_KEPT + 4}`]);
+  expect(names.at(-1)).toBe('first-6');
+});
