@@ -23,7 +23,7 @@ export async function bundle(entry, name) {
     external: ['../../scripts/markers.mjs'],
     define: { 'import.meta.url': JSON.stringify(pathToFileURL(`${root}modules/kernels/${name}.js`).href) },
     // As in the published package.
-    plugins: [keptConstants],
+    plugins: [keptConstants()],
     logLevel: 'warning',
   });
   return outfile;

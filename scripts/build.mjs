@@ -30,6 +30,7 @@ function newest(path) {
 const inputs = [
   'src',
   'package.json',
+  'scripts/deferred-imports.ts',
   'scripts/lazy-builtins.ts',
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
@@ -45,6 +46,7 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
+const { entryForBundlers, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
 const esm = { format: 'esm' };
 const cjs = {
   format: 'cjs',
@@ -101,7 +103,13 @@ const sharedClasses = {
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 const bundles = [
-  { ...esm, entryPoints: { 'esm/index': 'src/index.ts' }, plugins: [lazyBuiltins] },
+  {
+    ...esm,
+    entryPoints: { 'esm/index': 'src/index.ts' },
+    splitting: true,
+    chunkNames: 'esm/part-[hash]',
+    plugins: [lazyBuiltins, entryForBundlers],
+  },
   {
     ...esm,
     entryPoints: {
@@ -117,11 +125,11 @@ const bundles = [
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     plugins: [importedBuiltins, sharedClasses],
   },
-  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins] },
+  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins], rewrite: withStaticImports },
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
-  { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' } },
-  { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' } },
+  { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
+  { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses] },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
   { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/socket-io/index.ts' } },
@@ -135,8 +143,8 @@ const bundles = [
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
-  bundles.map(({ plugins = [], ...bundle }) =>
-    build({ ...common, ...bundle, plugins: [...plugins, keptConstants], metafile: true, logLevel: 'warning' }),
+  bundles.map(({ plugins = [], rewrite, ...bundle }) =>
+    build({ ...common, ...bundle, plugins: [...plugins, keptConstants(rewrite)], metafile: true, logLevel: 'warning' }),
   ),
 );
 

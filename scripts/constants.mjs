@@ -14,7 +14,13 @@ const exportsByFile = new Map(await Promise.all(TABLE_FILES.map(async (file) => 
 
 /** Imports a file of TypeScript. */
 export async function exportsOf(file) {
-  const { outputFiles } = await build({ entryPoints: [file], bundle: true, format: 'esm', write: false });
+  const { outputFiles } = await build({
+    entryPoints: [file],
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    write: false,
+  });
   return import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
 }
 
@@ -48,14 +54,14 @@ function withConst(bundle) {
     .join('');
 }
 
-/** A plugin for esbuild. It also writes the files. */
-export const keptConstants = {
+/** A plugin for esbuild. It also writes the files. `rewrite` gets the text of each source. */
+export const keptConstants = (rewrite = (text) => text) => ({
   name: 'kept constants',
   setup(plugin) {
     plugin.initialOptions.write = false;
     plugin.onLoad({ filter: /\.ts$/ }, ({ path }) =>
       path.startsWith(sources)
-        ? { contents: withNumbers(path, withoutDocs(readFileSync(path, 'utf8'))), loader: 'ts' }
+        ? { contents: withNumbers(path, rewrite(withoutDocs(readFileSync(path, 'utf8')))), loader: 'ts' }
         : undefined,
     );
     plugin.onEnd(({ outputFiles = [] }) => {
@@ -65,4 +71,4 @@ export const keptConstants = {
       }
     });
   },
-};
+});

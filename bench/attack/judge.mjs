@@ -3,7 +3,7 @@ import { EVENT_LIMITS } from '../../modules/cluster/link/event-outbox.js';
 import { STREAM_BYTES_MAX } from '../../modules/driver/stream-budget.js';
 import { lan } from '../../modules/protocol/base/config.js';
 import { WAITING_BYTES_MAX } from '../../modules/protocol/sync/merger.js';
-import { STREAM_LIMITS } from '../../modules/wire/stream-body.js';
+import { STREAM_LIMITS } from '../../modules/wire/stream-limits.js';
 import { SYNC_BYTES_MAX } from '../../modules/wire/sync-message.js';
 
 const MIB = 2 ** 20;

@@ -8,7 +8,6 @@ import type { Services, ServicesOf } from '../registry/types.ts';
 import type { ShardsOptions, SingletonOptions } from '../shards/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
-import type { WarningCode } from '../util/errors.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
@@ -23,7 +22,7 @@ import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import type { ClusterMap } from './features/map.ts';
-import { driveMaps } from './features/map-host.ts';
+import type { MapWarning } from './features/map-host.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
@@ -45,6 +44,7 @@ import {
   tagsArgument,
   targetArgument,
 } from './input/arguments.ts';
+import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
@@ -89,7 +89,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #lastStats: Promise<ClusterStats> | undefined;
   #forgetSignal: () => void = () => {};
   #snapshot: MemberSnapshot;
-  readonly #driveMaps: () => MapDriver;
+  /** Set before a program gets the cluster. */
+  #driveMaps!: () => MapDriver;
+  readonly #warn: MapWarning = (code, fields, message) =>
+    warn(this.#logger, code, { cluster: this.name, ...fields }, message);
   #maps: ClusterMaps | undefined;
   readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
   #registry: Registry | undefined;
@@ -99,23 +102,21 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
   readonly #slices: EventBatcher<GossipEvent>;
 
-  private constructor(settings: ClusterSettings, logger: Logger, clock: Clock, drive?: () => MapDriver) {
+  private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
     this.#settings = settings;
     this.#snapshot = new MemberSnapshot(settings.name);
     this.#logger = logger;
     this.#clock = clock;
-    const tell = (code: WarningCode, fields: object, message: string): void =>
-      warn(logger, code, { cluster: this.name, ...fields }, message);
     this.#calls = new MemberCalls({
       clock,
       link: () => this.#require(),
       member: (name) => this.member(name),
       handler: (service) => (service === SERVICE.questions ? this.#questions.handler : this.#shards.handler(service)),
       events: (events, taken) => this.#slices.push(events, taken),
-      warn: (fields, message) => tell('HEARSAY_LINK_FAULT', fields, message),
+      warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
-    this.#shards = new ClusterShards(this, this.#calls, clock, tell);
+    this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
     this.#questions = new Questions((...command) => this.#call('layer', ...command), this.#calls, clock);
     const call: HostLink['call'] = (name, ...args) => this.#call(name, ...args);
     const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
@@ -140,12 +141,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       // Read after each event, and several times cheaper than the monotonic clock.
       () => clock.wallMs(),
     );
-    this.#driveMaps = drive ?? (() => driveMaps(this.name, clock, () => this.#require(), tell));
   }
 
   /** @internal Makes the Cluster of an engine that other code drives, for hearsay/sim. */
   static [ATTACH]({ settings, clock, openLink, driveMaps }: Attachment): Cluster {
-    const cluster = new Cluster(settings, silentLogger, clock, driveMaps);
+    const cluster = new Cluster(settings, silentLogger, clock);
+    cluster.#driveMaps = driveMaps;
     cluster.#link = openLink(cluster.#sink());
     cluster.#release();
     return cluster;
@@ -173,7 +174,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(options.logger), systemClock(settings.unref));
+    // map() is synchronous, so its code is loaded now, while the engine's thread starts.
+    const maps = import('./features/map-host.ts');
+    maps.catch(() => undefined);
     cluster.#link = await startHost(resolved, cluster.#sink(), cluster.#clock, signal);
+    const { driveMaps } = await maps.catch((error: unknown) => cluster.stop().then(() => Promise.reject(error)));
+    cluster.#driveMaps = () => driveMaps(cluster.name, cluster.#clock, () => cluster.#require(), cluster.#warn);
     cluster.#snapshot = new MemberSnapshot(cluster.name);
     if (signal?.aborted) {
       await cluster.stop();
@@ -329,7 +335,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * "ip:port". Rejects with ERR_TIMEOUT or ERR_MEMBER_UNKNOWN.
    */
   async ping(member: Member | string): Promise<number> {
-    return this.#call('ping', this.#nameOf('member', member));
+    return this.#call('ping', nameArgument(this, 'member', member));
   }
 
   /**
@@ -338,7 +344,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * another zone are as far as their zone.
    */
   async rtt(a: Member | string, b: Member | string = this.name): Promise<number | undefined> {
-    return roundTripOf(this, this.#nameOf('a', a), this.#nameOf('b', b));
+    return roundTripOf(this, nameArgument(this, 'a', a), nameArgument(this, 'b', b));
   }
 
   /**
@@ -565,14 +571,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     }
   }
 
-  /** The name of a member that is given as an object, a name or an address. */
-  #nameOf(field: string, member: Member | string): string {
-    const target = targetArgument(field, member);
-    return (
-      (this.member(target) ?? this.members({ all: true }).find(({ address }) => address === target))?.name ?? target
-    );
-  }
-
   #require(): HostLink {
     if (!this.#link) throw stopped();
     return this.#link;
@@ -583,7 +581,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       events: (events, taken) => this.#slices.push(events, taken),
       peerLinks: (events) => this.#calls.receive(events),
       log: (level, fields, message, code) => {
-        if (code) warn(this.#logger, code, { cluster: this.name, ...fields }, message);
+        if (code) this.#warn(code, fields, message);
         else this.#logger[level]({ cluster: this.name, ...fields }, message);
       },
       error: (error) => {

@@ -6,7 +6,8 @@ import { lzwBound, lzwCompress, lzwDecompress } from './lzw.ts';
 import { compressHeaderBytes, encodeCompress } from './messages.ts';
 import { MsgpackReader } from './msgpack.ts';
 import type { SealOptions } from './packet.ts';
-import { BodyScan, isStreamType, type StreamLimits } from './stream-body.ts';
+import { BodyScan, isStreamType } from './stream-body.ts';
+import type { StreamLimits } from './stream-limits.ts';
 
 /**
  * The part of reading or writing a stream message whose cost grows with its length. A job is plain data, so

@@ -6,7 +6,7 @@ import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
 import { encodeError } from './messages.ts';
 import type { SealOptions } from './packet.ts';
 import { Pieces } from './pieces.ts';
-import { BodyScan, isStreamType, STREAM_LIMITS, type StreamLimits } from './stream-body.ts';
+import { BodyScan, isStreamType } from './stream-body.ts';
 import {
   BODY_TEXT,
   LARGE_BYTES,
@@ -19,6 +19,7 @@ import {
   unknownType,
   unwrap,
 } from './stream-job.ts';
+import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
 
 /**
  * The layers of a stream (protocol §7.1 to §7.4), from outside to inside: label header (only from the

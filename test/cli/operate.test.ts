@@ -135,9 +135,13 @@ describe('commands for operators', () => {
 
 describe('what nobody asked for is not loaded', () => {
   it('importing hearsay loads no byte of the agent', () => {
-    const library = readFileSync(join(root, 'dist/esm/index.js'), 'utf8');
-    expect(importsOf(library).filter((name) => !name.startsWith('node:'))).toEqual([]);
-    expect(library).not.toContain('hearsay agent');
+    const files = new Set(['./index.js']);
+    for (const file of files) {
+      const library = readFileSync(join(root, 'dist/esm', file), 'utf8');
+      expect(library).not.toContain('hearsay agent');
+      for (const name of importsOf(library)) if (!name.startsWith('node:')) files.add(name);
+    }
+    expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(['./index.js']);
   });
 
   it('a command loads neither the library nor the agent', async () => {

@@ -1,9 +1,9 @@
 import { performance } from 'node:perf_hooks';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
-import { streamTimeoutMs } from '../../src/cluster/host/engine-config.ts';
 import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { OperatorWarnings } from '../../src/cluster/host/operator-warnings.ts';
+import { streamTimeoutMs } from '../../src/cluster/input/engine-options.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import type { HostSink } from '../../src/cluster/link/link.ts';
 import type { ClusterOptions } from '../../src/cluster/options.ts';

@@ -1,5 +1,6 @@
 // @module-tag slow
 // The build rewrites constants (scripts/constants.mjs). Most other tests run the sources.
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { expect, test } from 'vitest';
@@ -24,4 +25,27 @@ test("constants are constant in the engine's thread", () => {
   const text = readFileSync(new URL('../../dist/cjs/worker.cjs', import.meta.url), 'utf8');
   expect(text.includes('\nconst TIMER = ')).toBe(true);
   expect(text.includes('slot * ROW.stride')).toBe(false);
+});
+
+/** The classes that a program's own thread has loaded from the package after these statements. */
+function loadedClasses(statements: string): string[] {
+  const program = `import { Cluster } from 'hearsay'; ${statements}`;
+  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
+    cwd: new URL('../..', import.meta.url),
+    env: { ...process.env, NODE_DEBUG: 'esm' },
+    encoding: 'utf8',
+    maxBuffer: 1 << 28,
+  });
+  expect(status).toBe(0);
+  const files = new Set(stderr.match(/file:\S+\/dist\/esm\/[\w-]+\.js/g));
+  const code = [...files].map((file) => readFileSync(new URL(file), 'utf8')).join('');
+  return ['GossipEngine', 'LeafEngine', 'MapStore'].filter((name) => code.includes(`const ${name} = class`));
+}
+
+test('the import loads neither an engine nor the maps, and a member only what runs on its thread', () => {
+  const member = (thread: string): string =>
+    `await (await Cluster.start({ bind: '127.0.0.1:0', thread: '${thread}' })).stop();`;
+  expect(loadedClasses('')).toEqual([]);
+  expect(loadedClasses(member('worker'))).toEqual(['MapStore']);
+  expect(loadedClasses(member('inline'))).toEqual(['GossipEngine', 'MapStore']);
 });

@@ -89,8 +89,9 @@ import { STREAMS_ACCEPTED_MAX, STREAMS_FOR_MEMBERS, STREAMS_PER_HOST_MAX } from 
 import { COPIED_BYTES_MAX } from '../../src/util/bytes.ts';
 import { LINKS_MAX, RECORD_DATA_BYTES, WINDOW_BYTES } from '../../src/util/link-port.ts';
 import { MESSAGE, MESSAGES_MAX, NESTING_MAX, REJECT } from '../../src/wire/constants.ts';
-import { isStreamType, STREAM_LIMITS } from '../../src/wire/stream-body.ts';
+import { isStreamType } from '../../src/wire/stream-body.ts';
 import { LARGE_BYTES } from '../../src/wire/stream-job.ts';
+import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
 import { SYNC_BYTES_MAX } from '../../src/wire/sync-message.ts';
 import { createCodec, indexed } from '../kernels/packet-codec.fixtures.ts';
 

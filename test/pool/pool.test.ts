@@ -6,8 +6,8 @@ import { JobPool } from '../../src/pool/pool.ts';
 import { readCompress } from '../../src/wire/decode.ts';
 import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
-import { STREAM_LIMITS } from '../../src/wire/stream-body.ts';
 import { type OpenJob, type PackJob, pack } from '../../src/wire/stream-job.ts';
+import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
 import { text } from '../helpers/pair.ts';
 
 const BACKENDS: BackendName[] = loadNative().addon ? ['native', 'js'] : ['js'];

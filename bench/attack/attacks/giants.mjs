@@ -2,7 +2,7 @@
 // and compressed to some KB.
 import { MESSAGE } from '../../../modules/wire/constants.js';
 import { encodeUserHeader } from '../../../modules/wire/messages.js';
-import { STREAM_LIMITS } from '../../../modules/wire/stream-body.js';
+import { STREAM_LIMITS } from '../../../modules/wire/stream-limits.js';
 import { pack } from '../../../modules/wire/stream-job.js';
 import { listOf } from '../wire.mjs';
 

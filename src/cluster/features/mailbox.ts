@@ -1,4 +1,4 @@
-import { TOPIC_EVENT } from '../../layers/topics/index.ts';
+import { TOPIC_EVENT } from '../../layers/topics/frame.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { concatBytes } from '../../util/bytes.ts';

@@ -13,7 +13,8 @@ import type {
   SnapshotOptions,
 } from '../../state/replicated-map.ts';
 import type { ExchangeReport } from '../../state/replication/exchanges.ts';
-import { MAGIC_BYTES_MAX, newerVersionProblem, type RestoredSnapshot } from '../../state/store/snapshot.ts';
+import type { RestoredSnapshot } from '../../state/store/snapshot.ts';
+import { MAGIC_BYTES_MAX, newerVersionProblem } from '../../state/store/snapshot-version.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';

@@ -1,5 +1,4 @@
-import { parseFrame } from '../../layers/topics/frame.ts';
-import { TOPIC_EVENT } from '../../layers/topics/index.ts';
+import { parseFrame, TOPIC_EVENT } from '../../layers/topics/frame.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';

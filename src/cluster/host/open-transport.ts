@@ -3,10 +3,10 @@ import { NetTransport } from '../../transport/net-transport.ts';
 import type { Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { streamTimeoutMs } from '../input/engine-options.ts';
 import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
 import type { HostHooks, HostSettings } from '../options.ts';
 import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from './advertise.ts';
-import { streamTimeoutMs } from './engine-config.ts';
 import { knowsOtherMachines } from './local-seeds.ts';
 import { routeToSeeds } from './route.ts';
 

@@ -4,10 +4,9 @@ import type { ResolvedOptions } from '../input/resolve-options.ts';
 import { aborted, calledFromHere } from '../link/abort.ts';
 import type { HostLink, HostSink } from '../link/link.ts';
 import { PacedLink } from '../link/paced-link.ts';
-import { startInline } from './inline-link.ts';
 import { WorkerLink } from './worker-link.ts';
 
-/** Starts the host of a Cluster, on its own thread or on this one. */
+/** Starts the host of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
 export async function startHost(
   { settings, hooks, thread, requireJoin }: ResolvedOptions,
   sink: HostSink,
@@ -18,7 +17,7 @@ export async function startHost(
     const link =
       thread === 'worker'
         ? await WorkerLink.start(settings, requireJoin, sink, signal)
-        : await startInline(settings, hooks, requireJoin, sink, signal);
+        : await (await import('./inline-link.ts')).startInline(settings, hooks, requireJoin, sink, signal);
     return new PacedLink(link, clock);
   } catch (error) {
     throw signal?.aborted ? aborted(signal) : calledFromHere(error);

@@ -20,7 +20,6 @@ import { META_BYTES_MAX, NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
-import { engineOptions } from '../host/engine-config.ts';
 import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from '../options.ts';
 import {
   dataProblem,
@@ -36,6 +35,7 @@ import {
   seedProblems,
 } from './checks.ts';
 import { describe, invalidValue } from './describe.ts';
+import { engineOptions } from './engine-options.ts';
 import type { LayerModule } from './layer-modules.ts';
 import { BACKENDS, OPTIONS, THREADS, TRANSPORTS } from './option-tables.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, NOT_LINK_LOCAL, parseHostPort } from './resolve.ts';

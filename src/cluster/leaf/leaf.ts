@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { FRAME, textField } from '../../layers/leaves/message.ts';
-import { type LeafAnswerer, LeafEngine, type LeafEvent, type LeafStats } from '../../leaf/engine.ts';
+import type { LeafAnswerer, LeafEngine, LeafEvent, LeafStats } from '../../leaf/engine.ts';
 import { DgramSocket } from '../../transport/udp-dgram.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
@@ -80,7 +80,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   );
   readonly #resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
 
-  private constructor(settings: LeafSettings, seeds: readonly Address[]) {
+  private constructor(settings: LeafSettings, seeds: readonly Address[], Engine: typeof LeafEngine) {
     super();
     this.name = settings.name;
     this.#settings = settings;
@@ -99,7 +99,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
         },
       },
     );
-    this.#engine = new LeafEngine(settings.name, seeds, sealOf(settings), {
+    this.#engine = new Engine(settings.name, seeds, sealOf(settings), {
       random: Math.random,
       send: (to, bytes) => this.#socket.send(to, bytes),
       emit: (event) => this.#onEvent(event),
@@ -115,7 +115,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     const settings = leafSettings(options);
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);
-    const leaf = new Leaf(settings, await resolved(settings.seeds));
+    const engine = await import('../../leaf/engine.ts');
+    const leaf = new Leaf(settings, await resolved(settings.seeds), engine.LeafEngine);
     await leaf.#socket.open();
     if (settings.unref) leaf.#socket.unref();
     if (signal) leaf.#forgetSignal = whenAborted(signal, () => void leaf.stop());

@@ -3,7 +3,7 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Fifo } from '../../util/fifo.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
-import { STREAM_LIMITS } from '../../wire/stream-body.ts';
+import { STREAM_LIMITS } from '../../wire/stream-limits.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { HostCommandName, HostCommands, HostHello, HostLink } from './link.ts';
 

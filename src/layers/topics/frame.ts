@@ -3,6 +3,12 @@ import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
 /** Longest topic, in bytes of UTF-8. Its length has to fit into one byte. */
 export const TOPIC_BYTES_MAX = 255;
 
+/**
+ * An event of the layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
+ * of `tree` is a question or a progress event, as in the layer `broadcast`. The other two carry a frame.
+ */
+export const TOPIC_EVENT = { tree: 0, packet: 1, stream: 2 } as const;
+
 /** Data with its topic: length of the topic u8, never 0 | topic | data */
 export interface TopicFrame {
   readonly topic: string;

@@ -4,18 +4,12 @@ import { Fifo } from '../../util/fifo.ts';
 import { Broadcast, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
 import type { ProgramQueue } from '../broadcast/receiver.ts';
-import { isFrame } from './frame.ts';
+import { isFrame, TOPIC_EVENT } from './frame.ts';
 
 /** Ids of delivered broadcasts that are remembered, in case the tree has forgotten one that is repeated. */
 export const TOPIC_IDS_MAX = 16_384;
 /** Ten entries of a digest. The rest of an ack is left to the layers of programs. */
 const DIGEST_BYTES = 100;
-
-/**
- * An event of this layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
- * of `tree` is a question or a progress event, as in the layer `broadcast`. The other two carry a frame.
- */
-export const TOPIC_EVENT = { tree: 0, packet: 1, stream: 2 } as const;
 
 /** Argument of the command `deliver`: a message that the layer `messages` has received. */
 export interface TopicArrival {

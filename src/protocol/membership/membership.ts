@@ -42,7 +42,7 @@ export interface TableWatcher {
 export class Membership {
   readonly nameConflicts: NameConflicts;
   /**
-   * Runs of slots: the members that the last merge() took from a list, and that nobody needs to hear of from us.
+   * Runs of slots that the last merge() took from a list. Nobody needs to hear of these members from us.
    */
   readonly listed: Int32Array[] = [];
   readonly #context: Context;

@@ -4,7 +4,7 @@ import { MESSAGE, START_BIT } from '../../wire/constants.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
 import { encodeRumor, type Rumor, rumorPrefixBytes } from '../../wire/rumor.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../../wire/sender-tag.ts';
-import { STREAM_LIMITS } from '../../wire/stream-body.ts';
+import { STREAM_LIMITS } from '../../wire/stream-limits.ts';
 import { UDP_BUFFER_BYTES_MAX } from '../base/tuning.ts';
 import type { SendOptions } from '../layer.ts';
 import type { Context } from '../table/context.ts';

@@ -8,6 +8,7 @@ import type { MapStore } from './map-store.ts';
 import { readPurged, writePurged } from './purged-tombstones.ts';
 import { decodeValue, parseKey, SPACE } from './record.ts';
 import { KIND } from './record-table.ts';
+import { MAGIC, newerVersionProblem } from './snapshot-version.ts';
 import type { Dormant } from './store-types.ts';
 
 /**
@@ -18,10 +19,6 @@ import type { Dormant } from './store-types.ts';
  *   "hearsay map 1\n"
  *   { kind u8 | length u32 LE | body | XXH3 of all bytes of the file before it, u64 LE } ...
  */
-const SNAPSHOT_VERSION = 1;
-const MAGIC = bytesOf(`hearsay map ${SNAPSHOT_VERSION}\n`);
-/** The first line of a snapshot of any version is at most this long. */
-export const MAGIC_BYTES_MAX = 32;
 const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, purged: 6 } as const;
 const HEAD_BYTES = 5;
 const HASH_BYTES = 8;
@@ -128,14 +125,6 @@ function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
     if (store.table.find(entry.key) < 0 && store.lacks(entry, key)) size.records++;
   }
   if (size.records > store.table.size - store.tombstones) checkRoom(store.limits, size);
-}
-
-/** Says why a file that begins with these bytes is left alone; undefined unless it is of a newer version. */
-export function newerVersionProblem(start: Uint8Array): string | undefined {
-  const version = Number(/^hearsay map (\d+)\n/.exec(latin1(start.subarray(0, MAGIC_BYTES_MAX)))?.[1]);
-  return version > SNAPSHOT_VERSION
-    ? `it was written by a newer version of hearsay (format ${version}; this version reads ${SNAPSHOT_VERSION}), so upgrade hearsay or move the file away`
-    : undefined;
 }
 
 interface Contents {

@@ -1,0 +1,28 @@
+import { type EngineOptions, PROFILES } from '../../protocol/base/config.ts';
+import type { Address } from '../../util/address.ts';
+import type { HostSettings } from '../options.ts';
+
+/** What the options of a program say about the engine: the changes to its profile. */
+export function engineOptions(settings: HostSettings, address: Address): EngineOptions {
+  return {
+    ...settings.tuning,
+    name: settings.name,
+    address,
+    meta: settings.meta,
+    rngSeed: settings.rngSeed,
+    protocolVersion: settings.protocolVersion,
+    delegateProtocolMin: settings.delegateVersions.min,
+    delegateProtocolMax: settings.delegateVersions.max,
+    delegateProtocolVersion: settings.delegateVersions.current,
+    label: settings.label,
+    verifyIncoming: settings.verifyIncoming,
+    verifyOutgoing: settings.verifyOutgoing,
+    allowedCidrs: settings.allowedCidrs,
+    probeEvents: settings.probeEvents,
+  };
+}
+
+/** Time limit for a whole stream exchange, from the tuning or the profile. */
+export function streamTimeoutMs({ profile, tuning }: Pick<HostSettings, 'profile' | 'tuning'>): number {
+  return PROFILES[profile]({ ...tuning, name: '', address: { ip: new Uint8Array(4), port: 0 } }).tcpTimeoutMs;
+}
