@@ -4,8 +4,9 @@
 //
 // Real members run in some processes on this machine. One process, a "rack" of six databases, is killed.
 // Chromium (CHROMIUM names it, else /usr/bin/chromium) then takes the pictures in both schemes:
-// docs/pictures/*.png. Run it on an idle machine: members that are starved of CPU declare each other dead.
-import { spawn } from 'node:child_process';
+// docs/pictures/*.png. pngquant reduces them to a third, because they are in the package.
+// Run it on an idle machine: members that are starved of CPU declare each other dead.
+import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,12 +85,6 @@ try {
   await processes[3].kill();
   await counted(watch, RACK, 'failed');
   await counted(watch, 0, 'suspected');
-  await watch.goto(`${agent.url}/#spread`);
-  await watch.getByRole('button', { name: 'Send a test rumor' }).click();
-  await watch
-    .getByText(/knew after \d/)
-    .first()
-    .waitFor({ timeout: PATIENCE_MS });
 
   // The agent asks all but itself.
   const survivors = Number(values.members) - RACK - 1;
@@ -99,11 +94,13 @@ try {
       viewport: { width: 1200, height: 680 },
       colorScheme: scheme,
     });
-    for (const view of ['members', 'failures', 'spread']) {
+    for (const view of ['members', 'failures']) {
       await page.goto(`${agent.url}/#${view}`);
       await page.getByText(`${survivors} of ${survivors} asked agree`).waitFor({ timeout: PATIENCE_MS });
       await page.waitForFunction(() => !/Reading|Asking/.test(document.body.textContent ?? ''));
-      await page.screenshot({ path: join(folder, `${view}-${scheme}.png`) });
+      const path = join(folder, `${view}-${scheme}.png`);
+      await page.screenshot({ path });
+      execFileSync('pngquant', ['--force', '--nofs', '--output', path, path]);
       console.log(`docs/pictures/${view}-${scheme}.png`);
     }
   }

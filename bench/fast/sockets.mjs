@@ -90,7 +90,7 @@ async function detection() {
     if (peer === undefined || nodes !== PEER_NODES) continue;
     const { perNode } = await loadTest(['--nodes', `${nodes}`, '--scenario', 'steady', '--duration', '10']);
     const traffic = (packets, bytes) => `${number(packets, 1)} packets and ${number(bytes)} bytes`;
-    idle.push('', `At rest each of ${nodes} members sends ${traffic(perNode.packets.mean, perNode.bytes.mean)} of UDP payload per second. With memberlist it is ${traffic(peer.idlePackets, peer.idleBytes)}.`);
+    idle.push('', `When idle, each of ${nodes} members sends ${traffic(perNode.packets.mean, perNode.bytes.mean)} of UDP payload per second. With memberlist it is ${traffic(peer.idlePackets, peer.idleBytes)}.`);
   }
   return [...table(['members', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows), ...idle];
 }

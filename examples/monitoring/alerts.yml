@@ -16,7 +16,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has run badly for five minutes (health score {{ $value }}).'
-          description: Its process stands still now and then, or its packets are lost. Look at its processor and memory.
+          description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
 
       - alert: HearsayMembersFailed
         expr: |

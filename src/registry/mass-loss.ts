@@ -11,7 +11,7 @@ export interface MassLossOptions {
   readonly share?: number;
   /** Time in which they must disappear, ms. Default 60,000. */
   readonly withinMs?: number;
-  /** How long the instances of these members are still offered, ms. Default 60,000. */
+  /** How long the instances of these members stay in rotation, ms. Default 60,000. */
   readonly keepMs?: number;
 }
 

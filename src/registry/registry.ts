@@ -294,7 +294,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
         host.warn(
           'HEARSAY_MASS_LOSS',
           { lost, keepMs },
-          `${lost} members disappeared within seconds, so the network of ${JSON.stringify(host.node)} may have a fault. Their services are still offered for ${keepMs / 1000} s, marked isStale`,
+          `${lost} members disappeared within seconds, so the network of ${JSON.stringify(host.node)} may have a fault. Their instances stay in rotation for ${keepMs / 1000} s, marked isStale`,
         ),
     });
   }

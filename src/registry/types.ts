@@ -7,7 +7,7 @@ export type Services = Record<string, Meta>;
 export type ServicesOf<S> = { readonly [N in keyof S]: object };
 
 /**
- * 'passing' and 'warning' are offered to callers, 'critical' and 'draining' are not. It is the worst of
+ * 'passing' and 'warning' are in rotation, 'critical' and 'draining' are not. It is the worst of
  * three: the status from the program, the result of its check, and the state of its member. If the member is
  * suspected or its event loop is blocked, 'passing' becomes 'warning'.
  */
@@ -43,7 +43,7 @@ export interface Instance<M = Meta> {
   readonly isStale: boolean;
 }
 
-/** The changes since the last time, and all instances that are offered now. */
+/** The changes since the last time, and all instances that are in rotation now. */
 export interface InstanceChange<M = Meta> {
   readonly added: readonly Instance<M>[];
   readonly removed: readonly Instance<M>[];

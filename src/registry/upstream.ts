@@ -127,13 +127,13 @@ export class Upstream<M = Meta> {
 
   /**
    * The URL of an instance for fetch(): `http://host:port/path`. Throws ERR_SERVICE_UNAVAILABLE when none is
-   * offered.
+   * in rotation.
    */
   url(path = '/', options: PickOptions = {}): string {
     return urlOf(this.#protocol, this.#choose('url()', options), path);
   }
 
-  /** Chooses an instance for one call. Throws ERR_SERVICE_UNAVAILABLE when none is offered. */
+  /** Chooses an instance for one call. Throws ERR_SERVICE_UNAVAILABLE when none is in rotation. */
   pick(options: PickOptions = {}): Call<M> {
     return this.#begin(this.#choose('pick()', options));
   }
@@ -191,7 +191,7 @@ export class Upstream<M = Meta> {
     if (all.length === 0) {
       throw new HearsayError(
         'ERR_SERVICE_UNAVAILABLE',
-        `no instance of ${JSON.stringify(this.#name)} is offered; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
+        `no instance of ${JSON.stringify(this.#name)} is in rotation; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
       );
     }
     return key === undefined ? this.#balance(all) : (chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>);

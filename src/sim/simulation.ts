@@ -271,7 +271,7 @@ export class Simulation {
   /**
    * Makes all running nodes know each other at once, without joining. Use it to start a large experiment that
    * is not about joining (10,000 joins mean 10^8 rows to merge). Every node then knows all others as alive,
-   * and has no new to pass on.
+   * and has no update to pass on.
    */
   acquaint(): void {
     acquaint(this.up.map(({ kernels }) => kernels));
@@ -308,7 +308,7 @@ export class Simulation {
   }
 
   /**
-   * Stops a process for a while (garbage collection, SIGSTOP, no processor time). Packets and timers wait in
+   * Stops a process for a while (garbage collection, SIGSTOP, no CPU time). Packets and timers wait in
    * the meantime.
    */
   pause(name: string, ms: number): void {
@@ -316,7 +316,7 @@ export class Simulation {
   }
 
   /**
-   * Gives a node a slow processor until the returned function is called: each step takes `stepMs`, and the
+   * Gives a node a slow CPU until the returned function is called: each step takes `stepMs`, and the
    * next one has to wait.
    */
   starve(name: string, stepMs: number): () => void {

@@ -85,7 +85,7 @@ describe('the npm package', () => {
     const broken = paths()
       .filter((path) => path.endsWith('.md'))
       .flatMap((path) =>
-        [...readFileSync(join(root, path), 'utf8').matchAll(/\]\((?![a-z]+:|#)([^)#\s]+)/g)]
+        [...readFileSync(join(root, path), 'utf8').matchAll(/(?:\]\(|\bsrc(?:set)?=")(?![a-z]+:|#)([^)"#\s]+)/g)]
           .map(([, link = '']) => posix.join(posix.dirname(path), link))
           .filter((target) => !isThere(target))
           .map((target) => `${path}: ${target}`),

@@ -54,9 +54,9 @@ export class BoundsChecker implements Checker {
       const transmits = u32[(at + QUEUE_ENTRY.transmits) >>> 2] as number;
       // An entry that has reached its limit must have left the queue.
       if (transmits >= limit)
-        this.#fail(node, `news was sent ${transmits} times and is still queued; the limit is ${limit}`);
+        this.#fail(node, `an update was sent ${transmits} times and is still queued; the limit is ${limit}`);
       const key = u32[(at + QUEUE_ENTRY.key) >>> 2] as number;
-      if (key !== 0 && keys.has(key)) this.#fail(node, `two pieces of news about one member are queued`);
+      if (key !== 0 && keys.has(key)) this.#fail(node, `two updates about one member are queued`);
       keys.add(key);
     }
   }

@@ -43,7 +43,7 @@ export class SimNode {
   startedMs = 0;
   /** Until this time, everything that arrives has to wait. */
   pausedUntilMs = 0;
-  /** Processor time for each step, ms. */
+  /** CPU time for each step, ms. */
   stepMs = 0;
   /** When the engine has to be called, on the node's clock. */
   dueMs = -1;

@@ -147,7 +147,7 @@ class ZoneTrial implements Playable {
     for (const [i, { name, events }] of simulation.up.entries()) {
       const event = events.slice(joined[i]).find(({ type }) => type === 'suspect' || type === 'dead');
       if (event && 'member' in event)
-        throw new Error(`calm: ${name} reported ${event.type} ${event.member.name}, but only lines had failed`);
+        throw new Error(`calm: ${name} reported ${event.type} ${event.member.name}, but only WAN links had failed`);
     }
   }
 
@@ -190,7 +190,7 @@ class ZoneTrial implements Playable {
           if (!simulation.node(name).isUp) this.#restart(name);
         };
       case 5:
-        tell(`${name} stands still`);
+        tell(`${name} is paused`);
         if (simulation.node(name).isUp) simulation.pause(name, Math.min(lastsMs, 10_000));
         return () => {};
       default: {

@@ -48,4 +48,4 @@ tests:
           - exp_labels: { severity: warning, job: web, instance: b }
             exp_annotations:
               summary: b has run badly for five minutes (health score 4).
-              description: Its process stands still now and then, or its packets are lost. Look at its processor and memory.
+              description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
