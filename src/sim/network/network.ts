@@ -71,7 +71,7 @@ const REORDER_FACTOR = 10;
 
 /**
  * The network between simulated nodes. Rules are asked in the order in which they were added, and the first
- * verdict counts.
+ * answer counts.
  */
 export class Network {
   options: NetworkOptions;
