@@ -45,8 +45,8 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
   /** Share of the calls for this instance, compared with others, 1 to 65535. Default 1. */
   readonly weight?: number;
   /**
-   * Checks regularly whether the instance works. While the check fails, the instance is out of rotation. Default
-   * none: it works as long as this process runs.
+   * Checks regularly whether the instance works. While the check fails, the instance is out of rotation.
+   * Default none: it works as long as this process runs.
    */
   readonly check?: Check;
 } & (Record<string, never> extends M ? { readonly meta?: M } : { readonly meta: M });
