@@ -46,7 +46,7 @@ const tsc = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin
 if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
-const { entryForBundlers, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
+const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
 const esm = { format: 'esm' };
 const cjs = {
   format: 'cjs',
@@ -108,7 +108,7 @@ const bundles = [
     entryPoints: { 'esm/index': 'src/index.ts' },
     splitting: true,
     chunkNames: 'esm/part-[hash]',
-    plugins: [lazyBuiltins, entryForBundlers],
+    plugins: [lazyBuiltins, deferredModule],
   },
   {
     ...esm,

@@ -1,7 +1,7 @@
 // The library defers its large parts with import(): the engine, which usually runs on another thread, the
 // maps and the leaf's engine. Only the ES module is split there.
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 
 /**
@@ -19,20 +19,27 @@ export function withStaticImports(source: string): string {
 }
 
 /**
- * Writes the entry of the export condition "module", which only bundlers use. It imports the deferred parts
- * at once, so an application can still be bundled into one file.
+ * Moves the import() calls of a split bundle into the module `#deferred`. For the condition "module", which
+ * only bundlers use, package.json names a version with static imports. So an application can still be bundled
+ * into one file.
  */
-export const entryForBundlers: Plugin = {
-  name: 'entry for bundlers',
+export const deferredModule: Plugin = {
+  name: 'deferred module',
   setup(plugin) {
-    plugin.onEnd(({ metafile }) => {
-      const deferred = Object.values(metafile?.outputs ?? {})
-        .flatMap(({ imports }) => imports)
-        .filter(({ kind, external }) => kind === 'dynamic-import' && !external)
-        .map(({ path }) => `import './${basename(path)}';\n`);
+    plugin.onEnd(({ outputFiles = [] }) => {
+      const loaders: string[] = [];
+      for (const file of outputFiles) {
+        const first = loaders.length;
+        const text = file.text.replace(/\bimport\("(\.[^"]+)"\)/g, (_, path: string) => {
+          loaders.push(`export const load${loaders.length} = () => import('${path}');\n`);
+          return `deferred.load${loaders.length - 1}()`;
+        });
+        if (loaders.length > first) file.contents = Buffer.from(`import * as deferred from "#deferred";\n${text}`);
+      }
       const folder = join(plugin.initialOptions.outdir as string, 'esm');
       mkdirSync(folder, { recursive: true });
-      writeFileSync(join(folder, 'for-bundlers.js'), `export * from './index.js';\n${deferred.join('')}`);
+      writeFileSync(join(folder, 'deferred.js'), loaders.join(''));
+      writeFileSync(join(folder, 'deferred-static.js'), withStaticImports(loaders.join('')));
     });
   },
 };

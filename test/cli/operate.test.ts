@@ -135,13 +135,13 @@ describe('commands for operators', () => {
 
 describe('what nobody asked for is not loaded', () => {
   it('importing hearsay loads no byte of the agent', () => {
-    const files = new Set(['./index.js']);
+    const files = new Set(['./index.js', './deferred.js']);
     for (const file of files) {
       const library = readFileSync(join(root, 'dist/esm', file), 'utf8');
       expect(library).not.toContain('hearsay agent');
-      for (const name of importsOf(library)) if (!name.startsWith('node:')) files.add(name);
+      for (const name of importsOf(library)) if (!name.startsWith('node:') && name !== '#deferred') files.add(name);
     }
-    expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(['./index.js']);
+    expect([...files].filter((name) => !name.startsWith('./part-'))).toEqual(['./index.js', './deferred.js']);
   });
 
   it('a command loads neither the library nor the agent', async () => {
