@@ -4,7 +4,7 @@ import { AS_IS, choice, readOptions } from '../util/options.ts';
 import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
 import { CallSignals } from './call-signals.ts';
-import type { Distances } from './distances.ts';
+import type { Distance, Distances } from './distances.ts';
 import type { InstanceFilter, ZonedHost } from './host.ts';
 import type { Instance, Meta } from './types.ts';
 import { WeightedDraws, WeightedTurns } from './weighted.ts';
@@ -94,6 +94,10 @@ export class Upstream<M = Meta> {
         readonly abroad: ReadonlySet<string>;
         readonly list: readonly Instance<M>[];
       }
+    | undefined;
+  /** The last result of #near(), and what it was chosen from. */
+  #nearest:
+    | { readonly from: readonly Instance<M>[]; readonly to: Distance; readonly list: readonly Instance<M>[] }
     | undefined;
 
   /** @internal Created by Registry.upstream(). */
@@ -242,8 +246,10 @@ export class Upstream<M = Meta> {
 
   #near(all: readonly Instance<M>[]): readonly Instance<M>[] {
     const to = this.#distances.reader();
+    if (this.#nearest?.from === all && this.#nearest.to === to) return this.#nearest.list;
     const limitMs = NEAR_FACTOR * Math.min(...all.map(({ member }) => to(member))) + NEAR_MS;
-    return all.filter(({ member }) => to(member) <= limitMs);
+    this.#nearest = { from: all, to, list: all.filter(({ member }) => to(member) <= limitMs) };
+    return this.#nearest.list;
   }
 
   /**

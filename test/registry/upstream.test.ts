@@ -112,7 +112,7 @@ describe('an upstream', () => {
   });
 });
 
-it.each(['round-robin', 'two-choices'])('%s looks at few of a thousand instances per call', (pick) => {
+it.each(['round-robin', 'two-choices', 'nearest'])('%s looks at few of a thousand instances per call', (pick) => {
   let reads = 0;
   const count = { get: (target, field) => ++reads && target[field] };
   const api = upstream(
