@@ -271,9 +271,8 @@ export class Replica {
   #handle(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#sharers.isStranger(from)) return;
     const body = message.subarray(1);
-    if (message[0] === BODY.unknown) this.#sharers.exclude(nowMs, from);
-    else this.#sharers.include(from);
-    this.#followZones();
+    const isChange = message[0] === BODY.unknown ? this.#sharers.exclude(nowMs, from) : this.#sharers.include(from);
+    if (isChange) this.#followZones();
     switch (message[0]) {
       case BODY.rumors:
         this.#hear(nowMs, from, body);

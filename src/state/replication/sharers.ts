@@ -10,7 +10,6 @@ export class Sharers {
   readonly near = new PeerSet();
   /** The other zones that have any. */
   readonly abroad = new Map<string, PeerSet>();
-  size = 0;
   readonly #peers: ReadonlyMap<string, Peer>;
   readonly #isLocal: boolean;
   /** Members that have said that they do not have the map, the earliest first. */
@@ -21,6 +20,12 @@ export class Sharers {
   constructor(peers: ReadonlyMap<string, Peer>, isLocal: boolean) {
     this.#peers = peers;
     this.#isLocal = isLocal;
+  }
+
+  get size(): number {
+    let { size } = this.near;
+    for (const set of this.abroad.values()) size += set.size;
+    return size;
   }
 
   /** The same array until something changes. */
@@ -50,16 +55,18 @@ export class Sharers {
     return did;
   }
 
-  /** A member has said that it does not have the map. */
-  exclude(nowMs: number, name: string): void {
+  /** A member has said that it does not have the map. Returns true when it counted as a sharer. */
+  exclude(nowMs: number, name: string): boolean {
     this.#unknownUntil.delete(name);
     this.#unknownUntil.set(name, nowMs + UNKNOWN_MS);
-    this.#remove(name, this.#peers.get(name));
+    return this.#remove(name, this.#peers.get(name));
   }
 
-  /** A member has shown that it has the map. */
-  include(name: string): void {
-    if (this.#unknownUntil.delete(name)) this.#add(name);
+  /** A member has shown that it has the map. Returns true when it was excluded. */
+  include(name: string): boolean {
+    if (!this.#unknownUntil.delete(name)) return false;
+    this.#add(name);
+    return true;
   }
 
   /** Tries again those that did not have the map a while ago. */
@@ -77,7 +84,6 @@ export class Sharers {
     if (set.has(name)) return;
     if (peer.zone !== undefined) this.abroad.set(peer.zone, set);
     set.add(name);
-    this.size++;
     this.#names = undefined;
   }
 
@@ -85,7 +91,6 @@ export class Sharers {
     const set = this.#setOf(peer);
     if (!set?.delete(name)) return false;
     if (set.size === 0 && peer?.zone !== undefined) this.abroad.delete(peer.zone);
-    this.size--;
     this.#names = undefined;
     return true;
   }
