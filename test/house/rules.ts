@@ -134,8 +134,8 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/wire/crypto.ts': ['node:crypto'],
   'src/transport/proc-drops.ts': ['node:fs'],
   // It hashes single keys. A call into C++ pays only for many at once.
-  'src/state/reconcile/hashes.ts': ['../../kernels/js/hash64.ts', '../../kernels/js/map-records.ts'],
-  'src/state/reconcile/codec.ts': ['../../kernels/js/map-records.ts'],
+  'src/state/reconcile/hashes.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
+  'src/state/reconcile/codec.ts': ['../../kernels/js/fingerprint.ts', '../../kernels/js/map-records.ts'],
   'src/state/store/snapshot.ts': ['../../kernels/js/hash64.ts'],
   'src/state/replication/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.

@@ -1,6 +1,8 @@
 import type { MapRecords } from '../../kernels/contract.ts';
-import { JS_MAP_RECORDS, numberAt } from '../../kernels/js/map-records.ts';
+import { numberAt } from '../../kernels/js/fingerprint.ts';
+import { JS_MAP_RECORDS } from '../../kernels/js/map-records.ts';
 import { MAP_LIMIT, MAP_RECORD } from '../../kernels/layout.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { asciiOf, bytesOf, textOf } from '../../util/bytes.ts';
 import { REJECT } from '../../wire/constants.ts';
 import { HashedEntry } from './hashes.ts';
@@ -103,105 +105,21 @@ export class MessageWriter {
   }
 }
 
-/**
- * Reads with bounds checks. After the first failure every read returns 0 or nothing, and `refused` contains
- * the reason.
- */
-export class MessageReader {
-  readonly #bytes: Uint8Array;
-  #at = 0;
-  refused: Refused | undefined;
-
+/** Reads a message of a map. */
+export class MessageReader extends ByteReader<Refused> {
   constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-    if (bytes.length > MESSAGE_BYTES_MAX) this.refused = REFUSED.oversized;
+    super(bytes);
+    if (bytes.length > MESSAGE_BYTES_MAX) this.fail(REFUSED.oversized);
   }
 
-  get left(): number {
-    return this.refused === undefined ? this.#bytes.length - this.#at : 0;
-  }
-
-  fail(why: Refused): void {
-    this.refused ??= why;
-  }
-
-  byte(): number {
-    if (!this.#has(1)) return 0;
-    return this.#bytes[this.#at++] as number;
-  }
-
-  word(): number {
-    if (!this.#has(4)) return 0;
-    const at = this.#at;
-    const bytes = this.#bytes;
-    this.#at += 4;
-    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16);
-    return (low | ((bytes[at + 3] as number) << 24)) >>> 0;
-  }
-
-  /** Refuses values above `max`. */
-  varint(max = Number.MAX_SAFE_INTEGER): number {
-    let value = 0;
-    let scale = 1;
-    for (let i = 0; i < 8; i++) {
-      const byte = this.byte();
-      value += (byte & 127) * scale;
-      if (byte < 128) {
-        if (value <= max) return this.refused === undefined ? value : 0;
-        break;
-      }
-      scale *= 128;
-    }
-    this.fail(REFUSED.malformed);
-    return 0;
-  }
-
-  signed(): number {
-    const value = this.varint();
-    return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
-  }
-
-  /** A view. */
-  bytes(length: number): Uint8Array {
-    if (!this.#has(length)) return EMPTY;
-    this.#at += length;
-    return this.#bytes.subarray(this.#at - length, this.#at);
-  }
-
-  /** Has a kernel read records into `fields`. Returns the message, to which their offsets refer. */
-  index(kernel: MapRecords, count: number, fields: Int32Array): Uint8Array {
-    const end = this.refused === undefined ? kernel.index(this.#bytes, this.#at, count, fields) : this.#at;
-    if (end >= 0) this.#at = end;
+  /** Has a kernel read records into `fields`, with offsets in `source`. */
+  index(kernel: MapRecords, count: number, fields: Int32Array): void {
+    if (this.refused !== undefined) return;
+    const end = kernel.index(this.source, this.at, count, fields);
+    if (end >= 0) this.at = end;
     else this.fail(end === -REJECT.truncated ? REFUSED.truncated : REFUSED.malformed);
-    return this.#bytes;
-  }
-
-  /**
-   * A number of things that need at least `bytesEach` bytes each. It is refused when the message is too short
-   * for them, so an unknown sender cannot cause a large allocation.
-   */
-  count(bytesEach: number): number {
-    const count = this.varint();
-    if (count * bytesEach <= this.left) return count;
-    this.fail(REFUSED.truncated);
-    return 0;
-  }
-
-  /** True when everything was read without a failure and nothing remains. */
-  isWhole(): boolean {
-    if (this.refused === undefined && this.#at !== this.#bytes.length) this.fail(REFUSED.malformed);
-    return this.refused === undefined;
-  }
-
-  #has(length: number): boolean {
-    if (this.refused !== undefined) return false;
-    if (length <= this.#bytes.length - this.#at) return true;
-    this.fail(REFUSED.truncated);
-    return false;
   }
 }
-
-const EMPTY = new Uint8Array(0);
 
 /** Begins a message with its first three bytes: strategy, format version, flags. */
 export function beginMessage(strategy: number, flags: number, capacity: number): MessageWriter {
@@ -304,8 +222,8 @@ export const ENTRY_BYTES_MIN = 8;
 const VERSION_BYTES_MIN = 4;
 const COVER_BYTES_MIN = 3;
 
-/** All readers of a thread use this, each during one call. */
-const FIELDS = new Int32Array(MAP_LIMIT.records * MAP_RECORD.words);
+/** All readers of a thread use this, each during one call. It grows with the messages. */
+let fields = new Int32Array(0);
 
 interface Writer {
   readonly name: string;
@@ -330,21 +248,25 @@ export class EntryReader {
     const input = this.#in;
     const count = input.count(ENTRY_BYTES_MIN);
     if (count > MAP_LIMIT.records) input.fail(REFUSED.oversized);
-    const message = count > 0 ? input.index(hash?.kernel ?? JS_MAP_RECORDS, count, FIELDS) : undefined;
+    else if (count > 0) {
+      if (fields.length < count * MAP_RECORD.words) fields = new Int32Array(2 * count * MAP_RECORD.words);
+      input.index(hash?.kernel ?? JS_MAP_RECORDS, count, fields);
+    }
     if (input.left > REST_BYTES_MAX) input.fail(REFUSED.oversized);
-    if (message === undefined || input.refused !== undefined) return [];
+    if (input.refused !== undefined) return [];
+    const message = input.source;
     const writers: Writer[] = [];
     for (let at = 0; at < count * MAP_RECORD.words; at += MAP_RECORD.words) {
-      const writer = this.#writers[FIELDS[at + MAP_RECORD.writer] as number] ?? this.#addWriter(message, at);
-      writer.sequence = numberAt(FIELDS, at + MAP_RECORD.sequenceLow);
+      const writer = this.#writers[fields[at + MAP_RECORD.writer] as number] ?? this.#addWriter(message, at);
+      writer.sequence = numberAt(fields, at + MAP_RECORD.sequenceLow);
       if (isWanted?.(writer.name, writer.sequence) === false) continue;
       const to = (writers.push(writer) - 1) * MAP_RECORD.words;
-      if (to < at) FIELDS.copyWithin(to, at, at + MAP_RECORD.words);
+      if (to < at) fields.copyWithin(to, at, at + MAP_RECORD.words);
     }
-    if (writers.length > 0) hash?.ofMessage(message, writers.length, FIELDS);
+    if (writers.length > 0) hash?.ofMessage(message, writers.length, fields);
     return writers.map(
       ({ name, isAscii }, i) =>
-        new HashedEntry(message, FIELDS, i * MAP_RECORD.words, name, isAscii ? hash : undefined),
+        new HashedEntry(message, fields, i * MAP_RECORD.words, name, isAscii ? hash : undefined),
     );
   }
 
@@ -384,7 +306,7 @@ export class EntryReader {
     const number = this.#in.varint();
     if (number === 0) {
       const length = this.#in.varint(WRITER_BYTES_MAX);
-      const writer = { name: textOf(this.#in.bytes(length)), sequence: 0 };
+      const writer = { name: this.#in.text(length), sequence: 0 };
       if (length === 0) this.#in.fail(REFUSED.malformed);
       this.#writers.push(writer);
       return writer;
@@ -396,8 +318,8 @@ export class EntryReader {
   }
 
   #addWriter(message: Uint8Array, at: number): Writer {
-    const start = FIELDS[at + MAP_RECORD.writerAt] as number;
-    const end = start + (FIELDS[at + MAP_RECORD.writerBytes] as number);
+    const start = fields[at + MAP_RECORD.writerAt] as number;
+    const end = start + (fields[at + MAP_RECORD.writerBytes] as number);
     const ascii = asciiOf(message, start, end);
     const writer = { name: ascii ?? textOf(message.subarray(start, end)), isAscii: ascii !== undefined, sequence: 0 };
     this.#writers.push(writer);

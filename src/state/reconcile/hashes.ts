@@ -1,6 +1,6 @@
 import type { MapRecords } from '../../kernels/contract.ts';
-import { Hash64 } from '../../kernels/js/hash64.ts';
-import { FINGERPRINT, JS_MAP_RECORDS, numberAt, setNumber } from '../../kernels/js/map-records.ts';
+import { Fingerprint, type Halves, numberAt, setNumber } from '../../kernels/js/fingerprint.ts';
+import { JS_MAP_RECORDS } from '../../kernels/js/map-records.ts';
 import { MAP_RECORD } from '../../kernels/layout.ts';
 import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
@@ -8,12 +8,9 @@ import type { MessageHash, StateEntry } from './port.ts';
 
 /** Most writers whose hashes are kept. A store has about as many writers as the cluster has had nodes. */
 const WRITERS_MAX = 65_536;
-
-/** Signed, because V8 stores those in the object itself. */
-interface Halves {
-  readonly low: number;
-  readonly high: number;
-}
+/** The words that the hash of a version is made of: the writer's hash, `max` and `gc`. */
+const VERSION = new Int32Array(6);
+const VERSION_BYTES = new Uint8Array(VERSION.buffer);
 
 /** A record of a message, with its hashes as signed words. A changed copy of it is a plain object. */
 export class HashedEntry implements StateEntry {
@@ -63,30 +60,24 @@ export class StateHash implements MessageHash {
   /** Fingerprint of the last hashed record or version. */
   low = 0;
   high = 0;
-  /** The last key, and its hash. */
+  /** The key that is in #fingerprint and in `position`. */
   #hashed: Uint8Array | undefined;
-  #keyLow = 0;
-  #keyHigh = 0;
   /** Shows whether another map uses the same key, without revealing it, u32. */
   readonly keyId: number;
   /** For the records of a message, which it hashes at once. */
   readonly kernel: MapRecords;
-  readonly #key: Uint32Array;
   readonly #keyWords: Int32Array;
-  readonly #hash = new Hash64();
-  readonly #words = new Int32Array(FINGERPRINT.words);
-  readonly #bytes = new Uint8Array(this.#words.buffer);
+  readonly #fingerprint: Fingerprint;
+  /** Signed, because V8 stores those in the object itself. */
   readonly #writers = new Map<string, Halves>();
 
   /** `key` has four u32 words. Every node of a cluster must use the same one. It is never sent. */
   constructor(key: Uint32Array, kernel = JS_MAP_RECORDS) {
     assert(key.length === 4, `the key of a map's hashes has four words, got ${key.length}`);
     this.kernel = kernel;
-    this.#key = key.slice();
-    this.#keyWords = new Int32Array(this.#key.buffer);
-    const label = bytesOf('hearsay state key id');
-    this.#hash.siphash24(label, 0, label.length, this.#key);
-    this.keyId = this.#hash.high;
+    this.#keyWords = new Int32Array(key);
+    this.#fingerprint = new Fingerprint(key.slice());
+    this.keyId = this.#fingerprint.keyed(bytesOf('hearsay state key id')).high;
   }
 
   /** Adds the hashes to the first MAP_RECORD fields of a message. */
@@ -96,19 +87,15 @@ export class StateHash implements MessageHash {
 
   /** Calculates `position` for the key of a record. */
   ofKeyOf(entry: StateEntry): void {
-    if (this.#hasHashed(entry)) this.position = entry.position >>> 0;
+    if (this.#hasHashed(entry)) this.#takePosition(entry);
     else this.ofKey(entry.key);
   }
 
-  /** Calculates `position` for a key. */
+  /** Calculates `position` for a key, and its hash in `low` and `high`. */
   ofKey(key: Uint8Array): void {
-    this.#hash.siphash24(key, 0, key.length, this.#key);
-    this.low = this.#hash.low;
-    this.high = this.#hash.high;
-    this.#hashed = key;
-    this.#keyLow = this.low;
-    this.#keyHigh = this.high;
+    this.#take(this.#fingerprint.setKey(key, 0, key.length));
     this.position = this.high;
+    this.#hashed = key;
   }
 
   /**
@@ -117,57 +104,49 @@ export class StateHash implements MessageHash {
    */
   ofRecord(entry: StateEntry): void {
     if (this.#hasHashed(entry)) {
-      this.position = entry.position >>> 0;
+      this.#takePosition(entry);
       this.low = entry.low >>> 0;
       this.high = entry.high >>> 0;
       return;
     }
-    const words = this.#words;
+    const fingerprint = this.#fingerprint;
     // A record is usually stored right after a search for its key.
     if (entry.key !== this.#hashed) this.ofKey(entry.key);
     this.#hashed = undefined;
-    words[FINGERPRINT.key] = this.#keyLow;
-    words[FINGERPRINT.key + 1] = this.#keyHigh;
-    this.position = this.#keyHigh;
-    const writer = this.#ofWriter(entry.writer);
-    words[FINGERPRINT.writer] = writer.low;
-    words[FINGERPRINT.writer + 1] = writer.high;
-    setNumber(words, FINGERPRINT.sequence, entry.sequence);
-    setNumber(words, FINGERPRINT.time, entry.timeMs);
-    words[FINGERPRINT.counter] = entry.counter;
-    words[FINGERPRINT.kind] = entry.kind;
-    this.#hash.xxh3(entry.value, 0, entry.value.length, this.#key[0] as number, this.#key[1] as number);
-    words[FINGERPRINT.value] = this.#hash.low;
-    words[FINGERPRINT.value + 1] = this.#hash.high;
-    this.#finish(FINGERPRINT.words);
+    fingerprint.setWriter(this.#ofWriter(entry.writer));
+    fingerprint.setWrite(entry.sequence, entry.timeMs, entry.counter, entry.kind);
+    this.#take(fingerprint.finish(entry.value, 0, entry.value.length));
   }
 
   /** Calculates `low` and `high` for a writer's version. */
   ofVersion(name: string, max: number, gc: number): void {
     const writer = this.#ofWriter(name);
-    this.#words[0] = writer.low;
-    this.#words[1] = writer.high;
-    setNumber(this.#words, 2, max);
-    setNumber(this.#words, 4, gc);
-    this.#finish(6);
+    VERSION[0] = writer.low;
+    VERSION[1] = writer.high;
+    setNumber(VERSION, 2, max);
+    setNumber(VERSION, 4, gc);
+    this.#take(this.#fingerprint.keyed(VERSION_BYTES));
   }
 
   #hasHashed(entry: StateEntry): entry is HashedEntry {
     return entry instanceof HashedEntry && entry.hashedBy === this;
   }
 
-  #finish(words: number): void {
-    this.#hash.siphash24(this.#bytes, 0, 4 * words, this.#key);
-    this.low = this.#hash.low;
-    this.high = this.#hash.high;
+  #takePosition({ position }: HashedEntry): void {
+    this.position = position >>> 0;
+    this.#hashed = undefined;
+  }
+
+  #take({ low, high }: Halves): void {
+    this.low = low;
+    this.high = high;
   }
 
   #ofWriter(name: string): Halves {
     const known = this.#writers.get(name);
     if (known) return known;
-    const bytes = bytesOf(name);
-    this.#hash.siphash24(bytes, 0, bytes.length, this.#key);
-    const halves = { low: this.#hash.low | 0, high: this.#hash.high | 0 };
+    const { low, high } = this.#fingerprint.keyed(bytesOf(name));
+    const halves = { low: low | 0, high: high | 0 };
     if (this.#writers.size >= WRITERS_MAX) this.#writers.clear();
     this.#writers.set(name, halves);
     return halves;
