@@ -1,5 +1,6 @@
 import { type Address, socketHost } from '../util/address.ts';
 import { STATUS, type Status } from '../wire/constants.ts';
+import { InstanceList } from './instance-list.ts';
 import { decodeRecord, INSTANCES_MAX, type ServiceRecord, worse } from './record.ts';
 import type { Instance } from './types.ts';
 
@@ -29,16 +30,20 @@ interface Owner {
 interface Entry {
   readonly owner: Owner;
   readonly key: string;
-  readonly id: string;
-  record: ServiceRecord;
-  /** Made at the first request, and again after the member has changed. */
+  readonly service: Service;
+  /** undefined: it was deleted. */
+  record: ServiceRecord | undefined;
+  /** What stands for it in the list of its service. */
   instance: Instance | undefined;
 }
 
 interface Service {
-  /** In the order of their ids, apart from new ones while `isSorted` is false. */
-  entries: Set<Entry>;
-  isSorted: boolean;
+  readonly name: string;
+  /** Number of its records. */
+  size: number;
+  readonly instances: InstanceList;
+  /** Entries that have changed since `instances` was last read. */
+  readonly changed: Set<Entry>;
   /** Results of instances(), by tag. Every change empties it. */
   readonly lists: Map<string | undefined, readonly Instance[]>;
 }
@@ -115,7 +120,7 @@ export class Directory {
 
   /** Names of the services that a member has registered. */
   servicesOf(member: string): Set<string> {
-    return new Set(this.#owners.get(member)?.entries.map(({ record }) => record.name));
+    return new Set(this.#owners.get(member)?.entries.map(({ service }) => service.name));
   }
 
   /**
@@ -127,10 +132,10 @@ export class Directory {
     if (!service) return NONE;
     const known = service.lists.get(tag);
     if (known) return known;
-    if (!service.isSorted) service.entries = new Set([...service.entries].sort((a, b) => (a.id < b.id ? -1 : 1)));
-    service.isSorted = true;
     const list =
-      tag === undefined ? offered(this.all(name)) : this.list(name, undefined).filter(({ tags }) => tags.includes(tag));
+      tag === undefined
+        ? this.#instancesOf(service).offered()
+        : this.list(name, undefined).filter(({ tags }) => tags.includes(tag));
     // A program that asks for many different tags must not fill the memory.
     if (service.lists.size >= LISTS_MAX) service.lists.clear();
     service.lists.set(tag, Object.freeze(list));
@@ -139,13 +144,23 @@ export class Directory {
 
   /** Instances of live members, whatever their status. */
   all(name: string): Instance[] {
-    const instances: Instance[] = [];
-    for (const entry of this.#services.get(name)?.entries ?? []) {
-      const { member } = entry.owner;
-      if (!member || isOfOtherLife(entry.record, member)) continue;
-      entry.instance ??= toInstance(entry.id, entry.record, member, this.#isStale(member));
-      instances.push(entry.instance);
+    const service = this.#services.get(name);
+    return service ? this.#instancesOf(service).all() : [];
+  }
+
+  #instancesOf({ instances, changed }: Service): InstanceList {
+    if (changed.size === 0) return instances;
+    const [removed, added]: [Instance[], Instance[]] = [[], []];
+    for (const entry of changed) {
+      const { key, record, owner } = entry;
+      const { member } = owner;
+      if (entry.instance) removed.push(entry.instance);
+      const isListed = record && member && !isOfOtherLife(record, member);
+      entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#isStale(member)) : undefined;
+      if (entry.instance) added.push(entry.instance);
     }
+    changed.clear();
+    instances.update(removed, added);
     return instances;
   }
 
@@ -168,40 +183,43 @@ export class Directory {
 
   /** The key names the service, so a record stays in its service. */
   #put(owner: Owner, key: string, record: ServiceRecord, before: Entry | undefined): void {
-    if (before) {
-      before.record = record;
-      before.instance = undefined;
-    } else {
-      const entry: Entry = { owner, key, id: `${owner.name}/${key}`, record, instance: undefined };
+    const entry = before ?? { owner, key, service: this.#service(record.name), record, instance: undefined };
+    entry.record = record;
+    if (!before) {
       owner.entries = owner.entries.concat([entry]);
-      const service = this.#services.get(record.name) ?? { entries: new Set(), isSorted: false, lists: new Map() };
-      this.#services.set(record.name, service);
-      service.entries.add(entry);
-      service.isSorted = false;
+      entry.service.size++;
     }
-    this.#touch(record.name);
+    this.#touch(entry);
+  }
+
+  #service(name: string): Service {
+    let service = this.#services.get(name);
+    if (service === undefined) {
+      service = { name, size: 0, instances: new InstanceList(), changed: new Set(), lists: new Map() };
+      this.#services.set(name, service);
+    }
+    return service;
   }
 
   #remove(entry: Entry): void {
-    const { owner, record } = entry;
+    const { owner, service } = entry;
     owner.entries = owner.entries.filter((other) => other !== entry);
-    const service = this.#services.get(record.name);
-    service?.entries.delete(entry);
-    if (service?.entries.size === 0) this.#services.delete(record.name);
-    this.#touch(record.name);
+    entry.record = undefined;
+    if (--service.size === 0) this.#services.delete(service.name);
+    this.#touch(entry);
   }
 
   #touchOwner({ entries }: Owner): void {
-    for (const entry of entries) {
-      entry.instance = undefined;
-      this.#touch(entry.record.name);
-    }
+    for (const entry of entries) this.#touch(entry);
   }
 
-  #touch(name: string): void {
-    const lists = this.#services.get(name)?.lists;
+  #touch(entry: Entry): void {
+    const { name, changed, lists } = entry.service;
+    // Records that come and go while nobody reads the list must not fill the memory.
+    if (entry.record || entry.instance) changed.add(entry);
+    else changed.delete(entry);
     // clear() allocates, even when there is nothing to clear.
-    if (lists?.size) lists.clear();
+    if (lists.size > 0) lists.clear();
     this.#changed(name);
   }
 }
@@ -233,26 +251,4 @@ function toInstance(
     since: record.since,
     isStale,
   });
-}
-
-/**
- * The instances that accept calls, each address from one member only. Two
- * members can have the same address when a process has restarted under another name, and the old member is
- * not yet declared dead. Then the member that registered last counts.
- */
-function offered(all: readonly Instance[]): Instance[] {
-  const accepting = all.filter(({ status }) => status !== 'critical' && status !== 'draining');
-  // By host and port. Neither key has to be made, which would cost more than the rest.
-  const latest = new Map<string, Map<number, Instance>>();
-  let hasDoubles = false;
-  for (const instance of accepting) {
-    const ports = latest.get(instance.host) ?? new Map<number, Instance>();
-    const other = ports.get(instance.port);
-    hasDoubles ||= other !== undefined;
-    if (!other || other.since < instance.since || (other.since === instance.since && other.id < instance.id))
-      latest.set(instance.host, ports.set(instance.port, instance));
-  }
-  return hasDoubles
-    ? accepting.filter(({ host, member, port }) => latest.get(host)?.get(port)?.member === member)
-    : accepting;
 }

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Directory } from '../../src/registry/directory.ts';
 import { encodeRecord, INSTANCES_MAX } from '../../src/registry/record.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 
 const member = (name: string, last = 1) => ({
@@ -26,6 +27,31 @@ describe('the directory', () => {
     expect(directory.list('web', undefined).map(({ id }) => id)).toEqual(['young/web:1']);
     directory.removeMember('young');
     expect(directory.list('web', undefined).map(({ id }) => id)).toEqual(['old/web:1']);
+  });
+
+  it('a list that has followed changes equals one that is made from their result', () => {
+    const prng = new Prng(1);
+    const followed = new Directory(() => {});
+    const latest = new Map<string, (directory: Directory) => void>();
+    for (let step = 0; step < 3000; step++) {
+      const [name, key] = [`m${prng.below(6)}`, `web:${prng.below(8)}`];
+      const [isMember, isGone, host] = [prng.below(5) === 0, prng.below(3) === 0, prng.below(20)];
+      const value = bytesOf(JSON.stringify({ b: prng.below(3), s: prng.below(4) }));
+      const change = (directory: Directory): void => {
+        if (!isMember) directory.write(name, key, isGone ? undefined : value);
+        else if (isGone) directory.removeMember(name);
+        else directory.setMember(member(name, host));
+      };
+      change(followed);
+      latest.set(isMember ? name : `${name}/${key}`, change);
+      if (prng.below(8) > 0) continue;
+      const fresh = new Directory(() => {});
+      for (const again of latest.values()) again(fresh);
+      const ids = followed.all('web').map(({ id }) => id);
+      expect(ids).toEqual(ids.toSorted());
+      expect(followed.all('web')).toEqual(fresh.all('web'));
+      expect(followed.list('web', undefined)).toEqual(fresh.list('web', undefined));
+    }
   });
 
   it('the directory keeps as many instances of a member as are allowed, however many it lists', () => {
