@@ -3,11 +3,12 @@ import { textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS } from '../../util/options.ts';
 import type { Tags } from '../../wire/tags.ts';
-import { isZoneName, STARTED_TAG, ZONE_TAG, zoneOf } from '../../wire/zone.ts';
+import { isZoneName, STARTED_TAG, ZONE_TAG, type ZoneTags, zoneOf } from '../../wire/zone.ts';
 import { dataArgument, optionsArgument } from '../input/arguments.ts';
 import { isRecord } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
 import type { Member } from '../members/member.ts';
+import { chooseMembers } from '../members/member-reader.ts';
 
 /** A zone as this node sees it. */
 export interface ZoneInfo {
@@ -44,29 +45,76 @@ export interface OldestOptions {
   readonly zone?: string;
 }
 
+function wantedTags(tag: unknown = {}): [name: string, value: unknown][] {
+  if (isRecord(tag)) return Object.entries(tag);
+  throw new HearsayError('ERR_ARGUMENT_INVALID', "tag: expected an object such as { role: 'web' }");
+}
+
 /** Members that have all these tags. Throws ERR_ARGUMENT_INVALID. */
-export function withTags(members: readonly Member[], tag: unknown = {}): readonly Member[] {
-  if (!isRecord(tag)) throw new HearsayError('ERR_ARGUMENT_INVALID', "tag: expected an object such as { role: 'web' }");
-  const wanted = Object.entries(tag);
+export function withTags(members: readonly Member[], tag?: unknown): readonly Member[] {
+  const wanted = wantedTags(tag);
   if (wanted.length === 0) return members;
   return members.filter(({ tags }) => wanted.every(([name, value]) => tags[name] === value));
 }
 
-/** The oldest of some members. Throws ERR_ARGUMENT_INVALID. */
-export function oldestOf(members: readonly Member[], options: OldestOptions): Member | undefined {
+/** What is known about one list of members. Each part is made when it is first needed. */
+interface Census {
+  readonly living: readonly Member[];
+  /** By the options of oldestOf(). */
+  readonly oldest: Map<string, Member | undefined>;
+  zones?: { readonly own: string | undefined; readonly counts: readonly (readonly [string, number])[] };
+}
+
+/** Most answers of oldestOf() that are kept for a list. */
+const ANSWERS_MAX = 100;
+
+/**
+ * Answers belong to the list that members() reads, and do not follow events. Those come later, and until then
+ * a member that has just joined would take itself for the oldest.
+ */
+const censuses = new WeakMap<readonly Member[], Census>();
+/** A Member stays the same object until it changes. */
+const places = new WeakMap<Member, ZoneTags | undefined>();
+
+function censusOf(all: readonly Member[]): Census {
+  const census = censuses.get(all) ?? { living: chooseMembers(all, {}), oldest: new Map() };
+  censuses.set(all, census);
+  return census;
+}
+
+function placeOf(member: Member): ZoneTags | undefined {
+  if (!places.has(member)) places.set(member, zoneOf(member.meta));
+  return places.get(member);
+}
+
+/** The oldest living member. `all` is the same array until a member changes. Throws ERR_ARGUMENT_INVALID. */
+export function oldestOf(all: readonly Member[], options: OldestOptions): Member | undefined {
   const { tag, zone } = optionsArgument(options, { tag: AS_IS, zone: AS_IS });
   if (zone !== undefined && typeof zone !== 'string')
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('zone', zone, 'the name of a zone'));
-  // Older releases announce their start only together with a zone, in seconds.
-  const startedMs = ({ startedAt, meta }: Member): number =>
-    startedAt ?? 1000 * (zoneOf(meta)?.startedS ?? Number.MAX_SAFE_INTEGER);
-  const [first, ...others] = withTags(members, tag).filter(
-    ({ meta }) => zone === undefined || zoneOf(meta)?.name === zone,
-  );
-  return others.reduce((oldest, member) => {
-    const difference = startedMs(member) - startedMs(oldest as Member);
-    return difference < 0 || (difference === 0 && member.name < (oldest as Member).name) ? member : oldest;
-  }, first);
+  const { living, oldest } = censusOf(all);
+  // Tags are texts: undefined asks for the absence of one, and no member has any other value.
+  const wanted = wantedTags(tag).map(([name, value]) => [
+    name,
+    typeof value === 'string' ? value : value === undefined,
+  ]);
+  const question = JSON.stringify([zone, wanted]);
+  if (!oldest.has(question)) {
+    if (oldest.size >= ANSWERS_MAX) oldest.clear();
+    const chosen = withTags(living, tag).filter((member) => zone === undefined || placeOf(member)?.name === zone);
+    oldest.set(question, chosen.length === 0 ? undefined : chosen.reduce(older));
+  }
+  return oldest.get(question);
+}
+
+function older(a: Member, b: Member): Member {
+  const difference = startedMs(b) - startedMs(a);
+  return difference < 0 || (difference === 0 && b.name < a.name) ? b : a;
+}
+
+/** Older releases announce their start only together with a zone, in seconds. */
+function startedMs(member: Member): number {
+  return member.startedAt ?? 1000 * (placeOf(member)?.startedS ?? Number.MAX_SAFE_INTEGER);
 }
 
 /** The bytes of new metadata. Throws ERR_ARGUMENT_INVALID when they would replace the zone of this node. */
@@ -90,16 +138,12 @@ export function keepZone(tags: Tags, self: Member): Tags {
 /**
  * Combines the list of members with what the layer `zones` answers. Members without a zone do not have it.
  */
-export async function zonesOf(members: readonly Member[], askLayer: () => Promise<unknown>): Promise<ZoneInfo[]> {
-  const counts = new Map<string, number>();
-  for (const { meta } of members) {
-    const name = zoneOf(meta)?.name;
-    if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
-  }
-  const self = members.find(({ isSelf }) => isSelf);
-  const own = self && zoneOf(self.meta)?.name;
+export async function zonesOf(all: readonly Member[], askLayer: () => Promise<unknown>): Promise<ZoneInfo[]> {
+  const census = censusOf(all);
+  census.zones ??= countZones(census.living);
+  const { own, counts } = census.zones;
   const lines = own === undefined ? [] : ((await askLayer()) as readonly ZoneLine[]);
-  return [...counts].sort().map(([name, count]) => {
+  return counts.map(([name, count]) => {
     const line = lines.find(({ zone }) => zone === name);
     const { roundTripMs, lagMs, sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = line?.report ?? {};
     return {
@@ -112,6 +156,16 @@ export async function zonesOf(members: readonly Member[], askLayer: () => Promis
       traffic: line?.report && { sent, received, sentPerSecond, receivedPerSecond },
     };
   });
+}
+
+function countZones(members: readonly Member[]): NonNullable<Census['zones']> {
+  const counts = new Map<string, number>();
+  for (const member of members) {
+    const name = placeOf(member)?.name;
+    if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
+  const self = members.find(({ isSelf }) => isSelf);
+  return { own: self && placeOf(self)?.name, counts: [...counts].sort() };
 }
 
 /** Reads an event of the layer `zones`. */
