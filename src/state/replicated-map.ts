@@ -445,14 +445,15 @@ const SPACE_NAMES: Record<number, MapChange['space']> = {
   [SPACE.register]: 'register',
 };
 
-function toMapChange({ space, group, rest, type, payload, previous, node, isLocal }: StoreChange): MapChange {
+function toMapChange({ key, type, payload, previous, node, isLocal }: StoreChange): MapChange {
+  const { space } = key;
   const isKeyed = space === SPACE.shared || space === SPACE.own;
-  const element = space === SPACE.set ? MapSet.elementIn(rest) : undefined;
+  const element = space === SPACE.set ? MapSet.elementIn(key.rest.slice()) : undefined;
   return {
     type,
     space: SPACE_NAMES[space] as MapChange['space'],
-    key: textOf(isKeyed ? rest : group),
-    owner: space === SPACE.own ? textOf(group) : undefined,
+    key: isKeyed ? textOf(key.rest) : key.groupText,
+    owner: space === SPACE.own ? key.groupText : undefined,
     value:
       element && type === 'set'
         ? element

@@ -1,5 +1,3 @@
-import { asciiOf, textOf } from './bytes.ts';
-
 const EMPTY = new Uint8Array(0);
 
 /**
@@ -59,12 +57,6 @@ export class ByteReader<Why extends string = never> {
   /** A view. */
   bytes(length: number): Uint8Array {
     return this.skip(length) ? this.source.subarray(this.at - length, this.at) : EMPTY;
-  }
-
-  /** So many bytes of UTF-8. */
-  text(length: number): string {
-    const { at, source } = this;
-    return this.skip(length) ? (asciiOf(source, at, this.at) ?? textOf(source.subarray(at, this.at))) : '';
   }
 
   /** Returns false when it has failed. */

@@ -46,9 +46,8 @@ export class Fingerprint {
     return this.#hash;
   }
 
-  /** `name` is keyed() of the writer's name. */
-  setWriter(name: Halves): void {
-    this.#set(PART.writer, name);
+  setWriter(bytes: Uint8Array, at = 0, length = bytes.length): void {
+    this.#set(PART.writer, this.keyed(bytes, at, length));
   }
 
   setWrite(sequence: number, timeMs: number, counter: number, kind: number): void {

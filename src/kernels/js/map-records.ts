@@ -52,7 +52,7 @@ class JsMapRecords implements MapRecords {
       fields[record + MAP_RECORD.position] = key.high;
       if (writer !== field(MAP_RECORD.writerAt)) {
         writer = field(MAP_RECORD.writerAt);
-        fingerprint.setWriter(fingerprint.keyed(message, writer, field(MAP_RECORD.writerBytes)));
+        fingerprint.setWriter(message, writer, field(MAP_RECORD.writerBytes));
       }
       fingerprint.setWrite(
         numberAt(fields, record + MAP_RECORD.sequenceLow),

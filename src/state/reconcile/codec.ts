@@ -3,7 +3,8 @@ import { numberAt } from '../../kernels/js/fingerprint.ts';
 import { JS_MAP_RECORDS } from '../../kernels/js/map-records.ts';
 import { MAP_LIMIT, MAP_RECORD } from '../../kernels/layout.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { asciiOf, bytesOf, textOf } from '../../util/bytes.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
+import { recurringAscii, recurringText } from '../../util/recurring-text.ts';
 import { REJECT } from '../../wire/constants.ts';
 import { HashedEntry } from './hashes.ts';
 import {
@@ -54,7 +55,7 @@ export class MessageWriter {
   varint(value: number): void {
     this.#room(8);
     let rest = value;
-    for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.length++] = (rest % 128) | 128;
+    for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.length++] = (rest & 127) | 128;
     this.#bytes[this.length++] = rest;
   }
 
@@ -112,6 +113,11 @@ export class MessageReader extends ByteReader<Refused> {
     if (bytes.length > MESSAGE_BYTES_MAX) this.fail(REFUSED.oversized);
   }
 
+  /** The name of a writer, of so many bytes. */
+  name(length: number): string {
+    return this.skip(length) ? recurringText(this.source, this.at - length, this.at) : '';
+  }
+
   /** Has a kernel read records into `fields`, with offsets in `source`. */
   index(kernel: MapRecords, count: number, fields: Int32Array): void {
     if (this.refused !== undefined) return;
@@ -162,6 +168,7 @@ export class EntryWriter {
   readonly #out: MessageWriter;
   /** Number of each writer, from 1 up, and its last written sequence. */
   readonly #writers = new Map<string, { readonly number: number; sequence: number }>();
+  #named = 0;
   #timeMs = 0;
 
   constructor(out: MessageWriter) {
@@ -185,7 +192,8 @@ export class EntryWriter {
 
   /** Writes a version with at most `runs` of its runs. */
   version({ writer, max, gc, ahead }: WriterVersion, runs = 0): void {
-    this.writer(writer);
+    // A writer has one version, after its records, so keeping its name would hardly ever pay.
+    this.#name(writer);
     this.#out.varint(max);
     this.#out.varint(gc);
     const numbers = Math.min(ahead.length, 2 * runs);
@@ -204,16 +212,21 @@ export class EntryWriter {
   }
 
   writer(name: string): { sequence: number } {
-    const known = this.#writers.get(name);
-    if (known) {
-      this.#out.varint(known.number);
-      return known;
-    }
-    this.#out.varint(0);
-    this.#out.text(name);
-    const added = { number: this.#writers.size + 1, sequence: 0 };
+    const known = this.#name(name);
+    if (known) return known;
+    const added = { number: this.#named, sequence: 0 };
     this.#writers.set(name, added);
     return added;
+  }
+
+  /** Writes the number of a known writer and returns it, or else the name. */
+  #name(name: string): { sequence: number } | undefined {
+    const known = this.#writers.get(name);
+    this.#out.varint(known?.number ?? 0);
+    if (known) return known;
+    this.#out.text(name);
+    this.#named++;
+    return undefined;
   }
 }
 
@@ -306,7 +319,7 @@ export class EntryReader {
     const number = this.#in.varint();
     if (number === 0) {
       const length = this.#in.varint(WRITER_BYTES_MAX);
-      const writer = { name: this.#in.text(length), sequence: 0 };
+      const writer = { name: this.#in.name(length), sequence: 0 };
       if (length === 0) this.#in.fail(REFUSED.malformed);
       this.#writers.push(writer);
       return writer;
@@ -320,7 +333,7 @@ export class EntryReader {
   #addWriter(message: Uint8Array, at: number): Writer {
     const start = fields[at + MAP_RECORD.writerAt] as number;
     const end = start + (fields[at + MAP_RECORD.writerBytes] as number);
-    const ascii = asciiOf(message, start, end);
+    const ascii = recurringAscii(message, start, end);
     const writer = { name: ascii ?? textOf(message.subarray(start, end)), isAscii: ascii !== undefined, sequence: 0 };
     this.#writers.push(writer);
     return writer;

@@ -66,7 +66,7 @@ export function versionsToTell(
     chosen.push(version);
   };
   for (const writer of first) take(log.version(writer));
-  const others = left < 0 ? [] : [...log.versions()].filter(({ writer }) => !first.has(writer));
+  const others = left < 0 ? [] : log.versions().filter(({ writer }) => !first.has(writer));
   for (let i = 0; i < others.length && left >= 0; i++) take(others[(i + salt) % others.length]);
   return chosen;
 }

@@ -6,8 +6,6 @@ import { assert } from '../../util/assert.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { MessageHash, StateEntry } from './port.ts';
 
-/** Most writers whose hashes are kept. A store has about as many writers as the cluster has had nodes. */
-const WRITERS_MAX = 65_536;
 /** The words that the hash of a version is made of: the writer's hash, `max` and `gc`. */
 const VERSION = new Int32Array(6);
 const VERSION_BYTES = new Uint8Array(VERSION.buffer);
@@ -68,8 +66,8 @@ export class StateHash implements MessageHash {
   readonly kernel: MapRecords;
   readonly #keyWords: Int32Array;
   readonly #fingerprint: Fingerprint;
-  /** Signed, because V8 stores those in the object itself. */
-  readonly #writers = new Map<string, Halves>();
+  /** The writer that is in #fingerprint. */
+  #writer: string | undefined;
 
   /** `key` has four u32 words. Every node of a cluster must use the same one. It is never sent. */
   constructor(key: Uint32Array, kernel = JS_MAP_RECORDS) {
@@ -113,16 +111,21 @@ export class StateHash implements MessageHash {
     // A record is usually stored right after a search for its key.
     if (entry.key !== this.#hashed) this.ofKey(entry.key);
     this.#hashed = undefined;
-    fingerprint.setWriter(this.#ofWriter(entry.writer));
+    if (entry.writer !== this.#writer) fingerprint.setWriter(bytesOf(entry.writer));
+    this.#writer = entry.writer;
     fingerprint.setWrite(entry.sequence, entry.timeMs, entry.counter, entry.kind);
     this.#take(fingerprint.finish(entry.value, 0, entry.value.length));
   }
 
-  /** Calculates `low` and `high` for a writer's version. */
-  ofVersion(name: string, max: number, gc: number): void {
-    const writer = this.#ofWriter(name);
-    VERSION[0] = writer.low;
-    VERSION[1] = writer.high;
+  /** Calculates `low` and `high` for a writer's name. */
+  ofName(name: string): void {
+    this.#take(this.#fingerprint.keyed(bytesOf(name)));
+  }
+
+  /** Calculates `low` and `high` for a writer's version, from those of its name. */
+  ofVersion(nameLow: number, nameHigh: number, max: number, gc: number): void {
+    VERSION[0] = nameLow;
+    VERSION[1] = nameHigh;
     setNumber(VERSION, 2, max);
     setNumber(VERSION, 4, gc);
     this.#take(this.#fingerprint.keyed(VERSION_BYTES));
@@ -140,16 +143,6 @@ export class StateHash implements MessageHash {
   #take({ low, high }: Halves): void {
     this.low = low;
     this.high = high;
-  }
-
-  #ofWriter(name: string): Halves {
-    const known = this.#writers.get(name);
-    if (known) return known;
-    const { low, high } = this.#fingerprint.keyed(bytesOf(name));
-    const halves = { low: low | 0, high: high | 0 };
-    if (this.#writers.size >= WRITERS_MAX) this.#writers.clear();
-    this.#writers.set(name, halves);
-    return halves;
   }
 }
 

@@ -179,7 +179,7 @@ export interface WriterLogView {
    */
   readonly isGappy: boolean;
   version(writer: string): WriterVersion | undefined;
-  versions(): IterableIterator<WriterVersion>;
+  versions(): readonly WriterVersion[];
   /** Number of records of this writer with a sequence above `after`. */
   countAfter(writer: string, after: number): number;
   /**

@@ -271,7 +271,9 @@ function readWords(input: MessageReader, count: number): Uint32Array {
     input.fail(REFUSED.truncated);
     return new Uint32Array(0);
   }
-  return Uint32Array.from({ length: count }, () => input.word());
+  const words = new Uint32Array(count);
+  for (let i = 0; i < count; i++) words[i] = input.word();
+  return words;
 }
 
 function checked(input: MessageReader, range: Range): Range {

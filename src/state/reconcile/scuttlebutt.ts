@@ -107,7 +107,7 @@ export class ScuttlebuttConversation implements Conversation {
 
   begin(_nowMs: number): Uint8Array {
     const digest: WriterVersion[] = [];
-    const all = [...this.#store.log.versions()];
+    const all = this.#store.log.versions();
     let room = this.#turns.budgetBytes - HEAD_BYTES;
     // Not everything fits, so start at a different place each time.
     const start = all.length > 0 && bytesOfAll(all) > room ? this.#salt % all.length : 0;
@@ -153,10 +153,12 @@ export class ScuttlebuttConversation implements Conversation {
   #read({ digest, flags, step }: Message): void {
     const { log } = this.#store;
     const named = new Set<string>();
+    let unnamed = log.writers;
     for (const theirs of digest) {
       if (named.has(theirs.writer)) continue;
       named.add(theirs.writer);
       const mine = log.version(theirs.writer);
+      if (mine) unnamed--;
       const missing = uncovered(mine, theirs);
       this.#owe(theirs.writer, missing, mine?.gc ?? 0);
       // Only an opening is answered with a digest.
@@ -174,7 +176,7 @@ export class ScuttlebuttConversation implements Conversation {
       }
       return;
     }
-    for (const mine of log.versions()) {
+    for (const mine of unnamed > 0 ? log.versions() : []) {
       const missing = named.has(mine.writer) ? [] : uncovered(mine, undefined);
       this.#owe(mine.writer, missing, mine.gc);
       if (missing.length > 0 && mine.gc > 0) this.needsFull = true;

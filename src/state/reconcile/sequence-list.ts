@@ -3,10 +3,8 @@ const BLOCK_MAX = 256;
 /** Two neighbouring blocks with no more records than this are merged. */
 const MERGE_MAX = 128;
 
-interface Block {
-  readonly sequences: number[];
-  readonly slots: number[];
-}
+/** Sequence and slot of each record in turn. */
+type Block = number[];
 
 const NO_BLOCKS: Block[] = [];
 
@@ -35,34 +33,29 @@ export class SequenceList {
       return;
     }
     if (this.#onlySequence !== 0) {
-      this.#blocks = [{ sequences: [this.#onlySequence], slots: [this.#onlySlot] }];
+      this.#blocks = [[this.#onlySequence, this.#onlySlot]];
       this.#onlySequence = 0;
     }
     const index = Math.min(this.#blockOf(sequence), this.#blocks.length - 1);
     let block = this.#blocks[index] as Block;
     let at = placeIn(block, sequence);
-    if (at < block.slots.length && block.sequences[at] === sequence) {
-      block.slots[at] = slot;
+    if (at < block.length && block[at] === sequence) {
+      block[at + 1] = slot;
       return;
     }
-    if (block.slots.length === BLOCK_MAX) {
+    if (block.length === 2 * BLOCK_MAX) {
       // A writer usually appends. Then keep the full block and begin a new one, instead of splitting it into
       // two halves.
-      const keep = at === BLOCK_MAX && index === this.#blocks.length - 1 ? BLOCK_MAX : BLOCK_MAX >> 1;
-      const rest = { sequences: block.sequences.splice(keep), slots: block.slots.splice(keep) };
+      const keep = at === block.length && index === this.#blocks.length - 1 ? block.length : BLOCK_MAX;
+      const rest = block.splice(keep);
       this.#blocks.splice(index + 1, 0, rest);
       if (at >= keep) {
         block = rest;
         at -= keep;
       }
     }
-    if (at === block.slots.length) {
-      block.sequences.push(sequence);
-      block.slots.push(slot);
-    } else {
-      block.sequences.splice(at, 0, sequence);
-      block.slots.splice(at, 0, slot);
-    }
+    if (at === block.length) block.push(sequence, slot);
+    else block.splice(at, 0, sequence, slot);
     this.#length++;
   }
 
@@ -77,11 +70,13 @@ export class SequenceList {
     const block = this.#blocks[index];
     if (!block) return false;
     const at = placeIn(block, sequence);
-    if (at >= block.slots.length || block.sequences[at] !== sequence) return false;
-    block.sequences.splice(at, 1);
-    block.slots.splice(at, 1);
+    if (block[at] !== sequence) return false;
+    // splice() would make an array of what it removes.
+    for (let i = at + 2; i < block.length; i++) block[i - 2] = block[i] as number;
+    block.pop();
+    block.pop();
     this.#length--;
-    if (block.slots.length === 0) this.#blocks.splice(index, 1);
+    if (block.length === 0) this.#blocks.splice(index, 1);
     else if (!this.#merge(index) && index > 0) this.#merge(index - 1);
     return true;
   }
@@ -92,7 +87,7 @@ export class SequenceList {
     const block = this.#blocks[this.#blockOf(sequence)];
     if (!block) return -1;
     const at = placeIn(block, sequence);
-    return at < block.slots.length && block.sequences[at] === sequence ? (block.slots[at] as number) : -1;
+    return block[at] === sequence ? (block[at + 1] as number) : -1;
   }
 
   countAfter(after: number): number {
@@ -100,9 +95,9 @@ export class SequenceList {
     let index = this.#blockOf(after + 1);
     const first = this.#blocks[index];
     if (!first) return 0;
-    let count = first.slots.length - placeIn(first, after + 1);
-    for (index++; index < this.#blocks.length; index++) count += (this.#blocks[index] as Block).slots.length;
-    return count;
+    let count = first.length - placeIn(first, after + 1);
+    for (index++; index < this.#blocks.length; index++) count += (this.#blocks[index] as Block).length;
+    return count / 2;
   }
 
   /** In ascending order, until `visit` returns false. Do not change the list in the meantime. */
@@ -110,8 +105,8 @@ export class SequenceList {
     if (this.#onlySequence > after) visit(this.#onlySequence, this.#onlySlot);
     for (let index = this.#blockOf(after + 1); index < this.#blocks.length; index++) {
       const block = this.#blocks[index] as Block;
-      for (let i = placeIn(block, after + 1); i < block.slots.length; i++) {
-        if (!visit(block.sequences[i] as number, block.slots[i] as number)) return;
+      for (let i = placeIn(block, after + 1); i < block.length; i += 2) {
+        if (!visit(block[i] as number, block[i + 1] as number)) return;
       }
     }
   }
@@ -127,7 +122,7 @@ export class SequenceList {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const block = this.#blocks[middle] as Block;
-      if ((block.sequences[block.slots.length - 1] as number) < sequence) low = middle + 1;
+      if ((block[block.length - 2] as number) < sequence) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -136,9 +131,8 @@ export class SequenceList {
   #merge(index: number): boolean {
     const left = this.#blocks[index];
     const right = this.#blocks[index + 1];
-    if (!left || !right || left.slots.length + right.slots.length > MERGE_MAX) return false;
-    left.sequences.push(...right.sequences);
-    left.slots.push(...right.slots);
+    if (!left || !right || left.length + right.length > 2 * MERGE_MAX) return false;
+    left.push(...right);
     this.#blocks.splice(index + 1, 1);
     return true;
   }
@@ -147,11 +141,11 @@ export class SequenceList {
 /** Index of the first sequence that is not below this one. */
 function placeIn(block: Block, sequence: number): number {
   let low = 0;
-  let high = block.slots.length;
+  let high = block.length >>> 1;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((block.sequences[middle] as number) < sequence) low = middle + 1;
+    if ((block[2 * middle] as number) < sequence) low = middle + 1;
     else high = middle;
   }
-  return low;
+  return 2 * low;
 }

@@ -18,15 +18,28 @@ export const GAPS_MAX = 200;
 
 const NO_RUNS: number[] = [];
 
-interface Writer {
-  readonly list: SequenceList;
-  version: WriterVersion;
-  /** The value of version.ahead. */
-  ahead: number[];
-  /** The hash of this writer's version in the sum, as signed words; 0, 0 when it does not count. */
-  low: number;
-  high: number;
-  isDirty: boolean;
+/** The records of a writer, and its version. */
+class Writer extends SequenceList {
+  readonly name: string;
+  max = 0;
+  gc = 0;
+  ahead = NO_RUNS;
+  /** The hash of its version in the sum, as signed words; 0, 0 when it does not count. */
+  low = 0;
+  high = 0;
+  /** The hash of its name, as signed words; 0, 0 until it is needed. */
+  nameLow = 0;
+  nameHigh = 0;
+  isDirty = false;
+
+  constructor(name: string) {
+    super();
+    this.name = name;
+  }
+
+  get version(): WriterVersion {
+    return { writer: this.name, max: this.max, gc: this.gc, ahead: this.ahead };
+  }
 }
 
 /**
@@ -57,11 +70,11 @@ export class WriterLog implements WriterLogView {
 
   get sum(): RangeSum {
     for (const writer of this.#dirty) {
-      const { max, gc, writer: name } = writer.version;
+      const { max, gc } = writer;
       this.#count(writer, -1);
       // A writer with an empty version does not count.
       const isEmpty = max + gc === 0;
-      if (!isEmpty) this.#hash.ofVersion(name, max, gc);
+      if (!isEmpty) this.#hashVersion(writer);
       writer.low = isEmpty ? 0 : this.#hash.low | 0;
       writer.high = isEmpty ? 0 : this.#hash.high | 0;
       this.#count(writer, 1);
@@ -79,26 +92,30 @@ export class WriterLog implements WriterLogView {
     return this.#find(writer)?.version;
   }
 
-  *versions(): IterableIterator<WriterVersion> {
-    for (const { version } of this.#writers.values()) yield version;
+  versions(): WriterVersion[] {
+    const versions: WriterVersion[] = [];
+    for (const writer of this.#writers.values()) versions.push(writer.version);
+    return versions;
   }
 
   countAfter(writer: string, after: number): number {
-    return this.#find(writer)?.list.countAfter(after) ?? 0;
+    return this.#find(writer)?.countAfter(after) ?? 0;
   }
 
   visitAfter(writer: string, after: number, visit: (sequence: number, slot: number) => boolean): void {
-    this.#find(writer)?.list.visitAfter(after, visit);
+    this.#find(writer)?.visitAfter(after, visit);
   }
 
   /** The slot of a write; -1 when the store does not have it. */
   slotOf(writer: string, sequence: number): number {
-    return this.#find(writer)?.list.get(sequence) ?? -1;
+    return this.#find(writer)?.get(sequence) ?? -1;
   }
 
-  /** Adds a stored record. This does not change coverage. */
-  add(writer: string, sequence: number, slot: number): void {
-    this.#writer(writer).list.set(sequence, slot);
+  /** Adds a stored record. This does not change coverage. Returns the one copy of the name that is kept. */
+  add(name: string, sequence: number, slot: number): string {
+    const writer = this.#writer(name);
+    writer.set(sequence, slot);
+    return writer.name;
   }
 
   /**
@@ -106,7 +123,7 @@ export class WriterLog implements WriterLogView {
    * taken its name: a member that lies or has lost its memory uses one name twice.
    */
   remove(writer: string, sequence: number, slot: number): boolean {
-    const list = this.#find(writer)?.list;
+    const list = this.#find(writer);
     return list?.get(sequence) === slot && list.delete(sequence);
   }
 
@@ -114,7 +131,7 @@ export class WriterLog implements WriterLogView {
   isCovered(writer: string, sequence: number): boolean {
     const known = this.#find(writer);
     if (!known) return false;
-    if (sequence <= known.version.max) return true;
+    if (sequence <= known.max) return true;
     return sequence >= (known.ahead[runAt(known.ahead, sequence)] ?? Infinity);
   }
 
@@ -125,16 +142,12 @@ export class WriterLog implements WriterLogView {
   cover(name: string, from: number, to: number): void {
     if (this.#writers.size >= WRITERS_MAX && !this.#writers.has(name)) return;
     const writer = this.#writer(name);
-    const { version } = writer;
-    if (to <= version.max || to <= from) return;
-    if (writer.ahead.length === 0 && from <= version.max) {
-      this.#become(writer, to, version.gc);
+    if (to <= writer.max || to <= from) return;
+    if (writer.ahead.length === 0 && from <= writer.max) {
+      this.#become(writer, to, writer.gc);
       return;
     }
-    if (writer.ahead === NO_RUNS) {
-      writer.ahead = [];
-      writer.version = { ...version, ahead: writer.ahead };
-    }
+    if (writer.ahead === NO_RUNS) writer.ahead = [];
     const { ahead } = writer;
     let first = from + 1;
     let last = to;
@@ -146,7 +159,7 @@ export class WriterLog implements WriterLogView {
       last = Math.max(last, ahead[end + 1] as number);
     }
     ahead.splice(at, end - at, first, last);
-    let { max } = version;
+    let { max } = writer;
     while (ahead.length > 0 && (ahead[0] as number) <= max + 1) {
       max = Math.max(max, ahead[1] as number);
       ahead.splice(0, 2);
@@ -154,7 +167,7 @@ export class WriterLog implements WriterLogView {
     if (ahead.length > 2 * AHEAD_MAX) ahead.length = 2 * AHEAD_MAX;
     if (ahead.length >= 2 * GAPS_MAX) this.#gappy.add(name);
     else this.#gappy.delete(name);
-    if (max > version.max) this.#become(writer, max, version.gc);
+    if (max > writer.max) this.#become(writer, max, writer.gc);
   }
 
   /**
@@ -164,7 +177,7 @@ export class WriterLog implements WriterLogView {
   collect(name: string, gc: number): void {
     this.cover(name, gc - 1, gc);
     const writer = this.#writer(name);
-    if (gc > writer.version.gc) this.#become(writer, writer.version.max, gc);
+    if (gc > writer.gc) this.#become(writer, writer.max, gc);
   }
 
   /**
@@ -173,7 +186,7 @@ export class WriterLog implements WriterLogView {
    */
   forget(name: string): boolean {
     const writer = this.#writers.get(name);
-    if (!writer || writer.list.length > 0) return false;
+    if (!writer || writer.length > 0) return false;
     this.#become(writer, 0, 0);
     this.#writers.delete(name);
     this.#lastName = undefined;
@@ -193,24 +206,28 @@ export class WriterLog implements WriterLogView {
   #writer(name: string): Writer {
     const known = this.#find(name);
     if (known) return known;
-    const writer: Writer = {
-      list: new SequenceList(),
-      version: { writer: name, max: 0, gc: 0, ahead: NO_RUNS },
-      ahead: NO_RUNS,
-      low: 0,
-      high: 0,
-      isDirty: false,
-    };
+    const writer = new Writer(name);
     this.#writers.set(name, writer);
     this.#last = writer;
     return writer;
   }
 
   #become(writer: Writer, max: number, gc: number): void {
-    writer.version = { writer: writer.version.writer, max, gc, ahead: writer.ahead };
+    writer.max = max;
+    writer.gc = gc;
     if (writer.isDirty) return;
     writer.isDirty = true;
     this.#dirty.push(writer);
+  }
+
+  #hashVersion(writer: Writer): void {
+    const hash = this.#hash;
+    if (writer.nameLow === 0 && writer.nameHigh === 0) {
+      hash.ofName(writer.name);
+      writer.nameLow = hash.low | 0;
+      writer.nameHigh = hash.high | 0;
+    }
+    hash.ofVersion(writer.nameLow, writer.nameHigh, writer.max, writer.gc);
   }
 
   #count({ low, high }: Writer, sign: 1 | -1): void {

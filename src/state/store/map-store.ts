@@ -143,9 +143,9 @@ export class MapStore implements ReconcileStore {
     checkValue(limits, payload.length);
     const slot = this.table.find(key);
     if (slot < 0) {
-      const { space, group } = parseKey(key) as RecordKey;
+      const parsed = parseKey(key) as RecordKey;
       checkRoom(limits, {
-        ownRecords: space === SPACE.own ? this.group(space, group).size + 1 : 0,
+        ownRecords: parsed.space === SPACE.own ? this.#sets.groupSize(parsed) + 1 : 0,
         records: this.table.size + 1,
         totalBytes: this.table.bytes + key.length + payload.length + VALUE_HEAD_BYTES,
       });
@@ -194,8 +194,8 @@ export class MapStore implements ReconcileStore {
   }
 
   /** True when the owner of a new record already has as many as one may have. */
-  #ownsTooMuch({ space, group }: RecordKey): boolean {
-    return space === SPACE.own && this.group(space, group).size >= this.#options.limits.ownRecords;
+  #ownsTooMuch(key: RecordKey): boolean {
+    return key.space === SPACE.own && this.#sets.groupSize(key) >= this.#options.limits.ownRecords;
   }
 
   // Reading
@@ -296,10 +296,11 @@ export class MapStore implements ReconcileStore {
   }
 
   /** True when only this node may write this record: one that it owns, or its part of a counter. */
-  #isOursAlone({ space, group, rest }: RecordKey): boolean {
-    if (space === SPACE.own) return textOf(group) === this.node;
-    if (space === SPACE.horizon) return textOf(rest) === this.node;
-    return space === SPACE.counter && this.#writers.has(writerOfPart(rest));
+  #isOursAlone(key: RecordKey): boolean {
+    const { space } = key;
+    if (space === SPACE.own) return key.groupText === this.node;
+    if (space === SPACE.horizon) return textOf(key.rest) === this.node;
+    return space === SPACE.counter && this.#writers.has(writerOfPart(key.rest));
   }
 
   /**
@@ -437,7 +438,7 @@ export class MapStore implements ReconcileStore {
     }
     // Nothing of this owner is left, so forget its writers. When the owner comes back, all its records are
     // new.
-    for (const version of [...this.log.versions()]) {
+    for (const version of this.log.versions()) {
       if (version.writer.endsWith('!') && nodeOf(version.writer) === node) writers.add(version.writer);
     }
     for (const writer of writers) this.table.log.forget(writer);
@@ -560,27 +561,18 @@ export class MapStore implements ReconcileStore {
   }
 
   #reportChange(
-    { space, group, rest }: RecordKey,
+    key: RecordKey,
     type: StoreChange['type'],
     slot: number,
     previous: Uint8Array | undefined,
     writer: string,
     isLocal: boolean,
   ): void {
-    if (!this.#isWatched || space === SPACE.horizon) return;
+    if (!this.#isWatched || key.space === SPACE.horizon) return;
     // A tombstone for a value that nobody here has seen is no change.
     if (type === 'delete' && previous === undefined) return;
     const payload = type === 'set' ? payloadOf(this.read(slot)) : undefined;
-    this.#options.changed?.({
-      space,
-      group: group.slice(),
-      rest: rest.slice(),
-      type,
-      payload,
-      previous,
-      node: nodeOf(writer),
-      isLocal,
-    });
+    this.#options.changed?.({ key, type, payload, previous, node: nodeOf(writer), isLocal });
   }
 }
 

@@ -16,7 +16,6 @@ const MASK = PAGE - 1;
 /** The fields of a record fill one cache line. Indexes in `numbers` of its row, and in `words`. */
 const NUMBER = { sequence: 0, timeMs: 1, stride: 8 } as const;
 const WORD = {
-  writer: 4,
   heapPage: 5,
   heapAt: 6,
   position: 7,
@@ -32,6 +31,7 @@ const WORD = {
 class Page {
   readonly numbers = new Float64Array(PAGE * NUMBER.stride);
   readonly words = new Uint32Array(this.numbers.buffer);
+  readonly writers: string[] = [];
 }
 
 /**
@@ -45,11 +45,6 @@ export class RecordTable {
   readonly recent = new RecentList();
   readonly #pages: Page[] = [];
   readonly #heap = new ByteHeap();
-  readonly #writers: string[] = [];
-  readonly #writerNumbers = new Map<string, number>();
-  /** Number of records per writer number. A number without records is reused. */
-  readonly #writerRecords: number[] = [];
-  readonly #freeWriters: number[] = [];
   readonly #free: number[] = [];
   #slots = 0;
   /** Bytes of keys and values. */
@@ -103,14 +98,14 @@ export class RecordTable {
 
   /** The record in a slot. Key and value are views that are valid until the table changes. */
   read(slot: number): StateEntry {
-    const { numbers, words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const { numbers, words, writers } = this.#pages[slot >>> PAGE_BITS] as Page;
     const at = (slot & MASK) * WORD.stride;
     const heap = this.#heap.bytes(words[at + WORD.heapPage] as number);
     const from = words[at + WORD.heapAt] as number;
     const middle = from + (words[at + WORD.keyLength] as number);
     return {
       key: heap.subarray(from, middle),
-      writer: this.#writers[words[at + WORD.writer] as number] as string,
+      writer: writers[slot & MASK] as string,
       sequence: numbers[(at >> 1) + NUMBER.sequence] as number,
       timeMs: numbers[(at >> 1) + NUMBER.timeMs] as number,
       counter: words[at + WORD.counter] as number,
@@ -124,7 +119,7 @@ export class RecordTable {
   }
 
   writer(slot: number): string {
-    return this.#writers[this.#pages[slot >>> PAGE_BITS]?.words[(slot & MASK) * WORD.stride + WORD.writer] ?? -1] ?? '';
+    return this.#pages[slot >>> PAGE_BITS]?.writers[slot & MASK] ?? '';
   }
 
   timeMs(slot: number): number {
@@ -161,14 +156,12 @@ export class RecordTable {
     const { key, value } = entry;
     const target = slot >= 0 ? slot : (this.#free.pop() ?? this.#slots++);
     while (target >>> PAGE_BITS >= this.#pages.length) this.#pages.push(new Page());
-    const { numbers, words } = this.#pages[target >>> PAGE_BITS] as Page;
+    const { numbers, words, writers } = this.#pages[target >>> PAGE_BITS] as Page;
     const at = (target & MASK) * WORD.stride;
-    // First, so that a writer who replaces its last record keeps its number.
-    const writer = this.#writerNumber(entry.writer);
     if (slot >= 0) {
       // The key is the same, and with it the position.
       this.index.replace(slot, position, low, high);
-      this.#releaseWriter(words[at + WORD.writer] as number, numbers[(at >> 1) + NUMBER.sequence] as number, slot);
+      this.log.remove(this.writer(slot), this.sequence(slot), slot);
       this.#releaseBytes(words, at);
     } else this.index.add(target, position, low, high);
     this.#heap.allocate(key.length + value.length);
@@ -180,7 +173,6 @@ export class RecordTable {
     words[at + WORD.heapAt] = this.#heap.at;
     words[at + WORD.keyLength] = key.length;
     words[at + WORD.valueLength] = value.length;
-    words[at + WORD.writer] = writer;
     numbers[(at >> 1) + NUMBER.sequence] = entry.sequence;
     numbers[(at >> 1) + NUMBER.timeMs] = entry.timeMs;
     words[at + WORD.counter] = entry.counter;
@@ -188,7 +180,7 @@ export class RecordTable {
     words[at + WORD.position] = position;
     words[at + WORD.low] = low;
     words[at + WORD.high] = high;
-    this.log.add(entry.writer, entry.sequence, target);
+    writers[target & MASK] = this.log.add(entry.writer, entry.sequence, target);
     this.recent.touch(target);
     return target;
   }
@@ -214,10 +206,11 @@ export class RecordTable {
   }
 
   #release(slot: number): void {
-    const { numbers, words } = this.#pages[slot >>> PAGE_BITS] as Page;
+    const { words, writers } = this.#pages[slot >>> PAGE_BITS] as Page;
     const at = (slot & MASK) * WORD.stride;
     this.index.remove(slot, words[at + WORD.position] as number);
-    this.#releaseWriter(words[at + WORD.writer] as number, numbers[(at >> 1) + NUMBER.sequence] as number, slot);
+    this.log.remove(this.writer(slot), this.sequence(slot), slot);
+    writers[slot & MASK] = '';
     this.recent.remove(slot);
     this.#releaseBytes(words, at);
   }
@@ -226,27 +219,5 @@ export class RecordTable {
     const length = (words[at + WORD.keyLength] as number) + (words[at + WORD.valueLength] as number);
     this.#heap.free(words[at + WORD.heapPage] as number, words[at + WORD.heapAt] as number, length);
     this.bytes -= length;
-  }
-
-  #writerNumber(name: string): number {
-    const number = this.#writerNumbers.get(name) ?? this.#freeWriters.pop() ?? this.#writers.length;
-    if (this.#writers[number] !== name) {
-      this.#writers[number] = name;
-      this.#writerNumbers.set(name, number);
-      this.#writerRecords[number] = 0;
-    }
-    this.#writerRecords[number] = (this.#writerRecords[number] as number) + 1;
-    return number;
-  }
-
-  #releaseWriter(number: number, sequence: number, slot: number): void {
-    const name = this.#writers[number] as string;
-    this.log.remove(name, sequence, slot);
-    const left = (this.#writerRecords[number] as number) - 1;
-    this.#writerRecords[number] = left;
-    if (left > 0) return;
-    this.#writerNumbers.delete(name);
-    this.#writers[number] = '';
-    this.#freeWriters.push(number);
   }
 }

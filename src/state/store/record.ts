@@ -1,4 +1,5 @@
 import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
+import { recurringLatin1, recurringText } from '../../util/recurring-text.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { Stamp } from './clock.ts';
@@ -21,15 +22,43 @@ export const SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horiz
 export type Space = (typeof SPACE)[keyof typeof SPACE];
 
 const LENGTH_BYTES = 2;
+const GROUP_AT = 1 + LENGTH_BYTES;
 const EMPTY = new Uint8Array(0);
 
-/** The parts of a key, as views. */
-export interface RecordKey {
-  readonly space: Space;
+/** The parts of a key. It is a view of the key's bytes, and so are the parts. */
+export class RecordKey {
+  declare readonly space: Space;
+  declare private readonly bytes: Uint8Array;
+  declare private readonly restAt: number;
+
+  constructor(bytes: Uint8Array, restAt: number) {
+    this.space = bytes[0] as Space;
+    this.bytes = bytes;
+    this.restAt = restAt;
+  }
+
   /** The owner, or the name of a counter, set or register. Empty in the shared space. */
-  readonly group: Uint8Array;
+  get group(): Uint8Array {
+    return this.space === SPACE.shared ? EMPTY : this.bytes.subarray(GROUP_AT, this.restAt);
+  }
+
+  get groupText(): string {
+    return this.space === SPACE.shared ? '' : recurringText(this.bytes, GROUP_AT, this.restAt);
+  }
+
+  /** An id for all records of its group, as the key of a Map. */
+  get groupId(): string {
+    return recurringLatin1(this.bytes, 0, this.restAt);
+  }
+
   /** Key within the group. */
-  readonly rest: Uint8Array;
+  get rest(): Uint8Array {
+    return this.bytes.subarray(this.restAt);
+  }
+
+  get hasRest(): boolean {
+    return this.bytes.length > this.restAt;
+  }
 }
 
 export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Uint8Array {
@@ -40,19 +69,16 @@ export function recordKey(space: Space, group: Uint8Array, rest: Uint8Array): Ui
 /** Returns undefined when this is no valid key of a map. */
 export function parseKey(key: Uint8Array): RecordKey | undefined {
   const space = key[0] as Space;
-  if (space === SPACE.shared) return { space, group: EMPTY, rest: key.subarray(1) };
-  if (space > SPACE.horizon || key.length < 1 + LENGTH_BYTES) return undefined;
-  const groupAt = 1 + LENGTH_BYTES;
-  const restAt = groupAt + ((key[1] as number) | ((key[2] as number) << 8));
-  if (restAt > key.length) return undefined;
-  return { space, group: key.subarray(groupAt, restAt), rest: key.subarray(restAt) };
+  if (space === SPACE.shared) return new RecordKey(key, 1);
+  if (space > SPACE.horizon || key.length < GROUP_AT) return undefined;
+  const restAt = GROUP_AT + ((key[1] as number) | ((key[2] as number) << 8));
+  return restAt > key.length ? undefined : new RecordKey(key, restAt);
 }
 
-/** An id for all records of one group, as the key of a Map. */
-export function groupId(space: Space, group: Uint8Array): string {
-  return space === SPACE.shared
-    ? String.fromCharCode(space)
-    : String.fromCharCode(space, group.length & 255, group.length >>> 8, ...group);
+/** The first key of a group, which names it. */
+export function groupKey(space: Space, group: Uint8Array): RecordKey {
+  const key = recordKey(space, group, EMPTY);
+  return new RecordKey(key, key.length);
 }
 
 /**
@@ -63,9 +89,16 @@ export function writerOf(node: string, generation: number, isOwn: boolean): stri
   return `${node}#${generation.toString(36)}${isOwn ? '!' : ''}`;
 }
 
+/** The last call of nodeOf(). Each rule that a record passes asks again. */
+const last = { writer: '', node: '' };
+
 /** The node of a writer. */
 export function nodeOf(writer: string): string {
-  return writer.slice(0, Math.max(0, writer.lastIndexOf('#')));
+  if (writer !== last.writer) {
+    last.writer = writer;
+    last.node = writer.slice(0, Math.max(0, writer.lastIndexOf('#')));
+  }
+  return last.node;
 }
 
 /** The generation of a writer; NaN when it has none. */
@@ -103,21 +136,21 @@ export function parseElement(rest: Uint8Array): { readonly element: Uint8Array; 
  * part of a counter, and the writer of a tag the record with this tag. Everybody may delete a record with a
  * tag.
  */
-export function mayWrite({ space, group, rest }: RecordKey, writer: string, isTombstone: boolean): boolean {
+export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): boolean {
   const isOwn = writer.endsWith('!');
-  switch (space) {
+  switch (key.space) {
     case SPACE.shared:
-      return !isOwn && rest.length > 0;
+      return !isOwn && key.hasRest;
     case SPACE.own:
-      return isOwn && rest.length > 0 && textOf(group) === nodeOf(writer);
+      return isOwn && key.hasRest && key.groupText === nodeOf(writer);
     case SPACE.horizon:
-      return isOwn && textOf(rest) === nodeOf(writer);
+      return isOwn && textOf(key.rest) === nodeOf(writer);
     case SPACE.counter:
       // The same node under a later writer name may write it too, because it may have to defend its earlier
       // writes.
-      return !isOwn && nodeOf(textOf(rest)) === nodeOf(writer);
+      return !isOwn && nodeOf(textOf(key.rest)) === nodeOf(writer);
     default: {
-      const tag = space === SPACE.set ? parseElement(rest)?.tag : rest;
+      const tag = key.space === SPACE.set ? parseElement(key.rest)?.tag : key.rest;
       return !isOwn && tag !== undefined && (isTombstone || dotOf(tag).writer === writer);
     }
   }

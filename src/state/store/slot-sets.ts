@@ -1,6 +1,6 @@
 import { latin1 } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
-import { expiryOf, groupId, parseElement, parseKey, type RecordKey, SPACE, type Space } from './record.ts';
+import { expiryOf, groupKey, parseElement, parseKey, type RecordKey, SPACE, type Space } from './record.ts';
 import { KIND } from './record-table.ts';
 
 /** Expiry times are grouped by second. */
@@ -18,6 +18,11 @@ class SlotsBy<Id> {
   get(id: Id): ReadonlySet<number> {
     const slots = this.#sets.get(id);
     return typeof slots === 'number' ? new Set([slots]) : (slots ?? NONE);
+  }
+
+  size(id: Id): number {
+    const slots = this.#sets.get(id);
+    return typeof slots === 'number' ? 1 : (slots?.size ?? 0);
   }
 
   add(id: Id, slot: number): void {
@@ -51,22 +56,27 @@ export class SlotSets {
 
   /** Slots of a group, with tombstones. */
   group(space: Space, group: Uint8Array): ReadonlySet<number> {
-    return this.#groups.get(groupId(space, group));
+    return this.#groups.get(groupKey(space, group).groupId);
+  }
+
+  /** Number of slots in the group of a key. */
+  groupSize({ groupId }: RecordKey): number {
+    return this.#groups.size(groupId);
   }
 
   /** Slots of the values of a register, or of the tags of one element of a set. */
   versions(space: Space, group: Uint8Array, element?: Uint8Array): ReadonlySet<number> {
-    return this.#versions.get(groupId(space, group) + (element ? latin1(element) : ''));
+    return this.#versions.get(groupKey(space, group).groupId + (element ? latin1(element) : ''));
   }
 
-  /** The groupId() of all groups. */
+  /** The RecordKey.groupId of all groups. */
   groupIds(): IterableIterator<string> {
     return this.#groups.ids();
   }
 
   /** A record was stored in a slot. */
   add(slot: number, key: RecordKey, { kind, value }: Pick<StateEntry, 'kind' | 'value'>): void {
-    if (key.space !== SPACE.shared) this.#groups.add(groupId(key.space, key.group), slot);
+    if (key.space !== SPACE.shared) this.#groups.add(key.groupId, slot);
     if (kind === KIND.value && hasVersions(key)) this.#versions.add(versionsId(key), slot);
     if (kind === KIND.tombstone) this.#tombstones.add(slot);
     else if (expiryOf(value) > 0) this.#endings.add(secondOf(value), slot);
@@ -76,7 +86,7 @@ export class SlotSets {
   remove(slot: number, { key, kind, value }: StateEntry): void {
     if (key[0] !== SPACE.shared) {
       const parsed = parseKey(key) as RecordKey;
-      this.#groups.remove(groupId(parsed.space, parsed.group), slot);
+      this.#groups.remove(parsed.groupId, slot);
       if (kind === KIND.value && hasVersions(parsed)) this.#versions.remove(versionsId(parsed), slot);
     }
     if (kind === KIND.tombstone) this.#tombstones.delete(slot);
@@ -99,9 +109,9 @@ function hasVersions({ space }: RecordKey): boolean {
   return space === SPACE.set || space === SPACE.register;
 }
 
-function versionsId({ space, group, rest }: RecordKey): string {
+function versionsId({ space, groupId, rest }: RecordKey): string {
   const element = space === SPACE.set ? parseElement(rest)?.element : undefined;
-  return groupId(space, group) + (element ? latin1(element) : '');
+  return groupId + (element ? latin1(element) : '');
 }
 
 function secondOf(value: Uint8Array): number {

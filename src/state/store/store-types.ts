@@ -2,13 +2,12 @@ import type { MapRecords } from '../../kernels/contract.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import type { Stamp } from './clock.ts';
 import type { MapLimits } from './limits.ts';
-import type { Space } from './record.ts';
+import type { RecordKey } from './record.ts';
 
-/** A change. Bytes are copies. */
+/** A change. Values are copies. */
 export interface StoreChange {
-  readonly space: Space;
-  readonly group: Uint8Array;
-  readonly rest: Uint8Array;
+  /** Valid during the call that reports the change. */
+  readonly key: RecordKey;
   /** 'expire': its time to live is over, or its owner is gone. */
   readonly type: 'set' | 'delete' | 'expire';
   /** The new value; undefined unless `type` is 'set'. */

@@ -96,7 +96,8 @@ describe('keys and values', () => {
     const bytes = fc.uint8Array({ minLength: 1, maxLength: 50 });
     fc.assert(
       fc.property(fc.constantFrom(2, 3, 4, 5, 6), bytes, bytes, (space, group, rest) => {
-        expect(parseKey(recordKey(space as 2, group, rest))).toEqual({ space, group, rest });
+        const key = parseKey(recordKey(space as 2, group, rest));
+        expect([key?.space, key?.group, key?.rest]).toEqual([space, group, rest]);
       }),
     );
     fc.assert(
