@@ -1,7 +1,8 @@
 import type { MapRecords } from '../kernels/contract.ts';
-import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
+import { bytesOf, concatBytes } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
+import { recurringText } from '../util/recurring-text.ts';
 import { hmac } from '../wire/crypto.ts';
 import { type MapOptions, resolveMapOptions } from './map-options.ts';
 import type { StateEntry } from './reconcile/port.ts';
@@ -162,11 +163,12 @@ export class Replicator {
       { clock: this.#clock, peers: this.#peers },
       resolved,
       prng,
-      (to, kind, body, isReliable, ticket, isDense) => {
+      (peers, kind, body, isReliable, ticket, isDense) => {
         const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
         const parts = [prefix, Uint8Array.of(kind), body];
         if (isLaterKind(kind)) parts.unshift(Uint8Array.of(0, NOTE.map));
-        this.#push({ to, bytes: concatBytes(parts), isReliable, isDense, id });
+        const bytes = concatBytes(parts);
+        for (const to of peers) this.#push({ to, bytes, isReliable, isDense, id });
       },
     );
     const map = new ReplicatedMap(name, store, replica, now, wake, () => this.#maps.delete(name));
@@ -223,7 +225,7 @@ export class Replicator {
       return;
     }
     const body = message.subarray(1 + length);
-    const open = this.#maps.get(textOf(message.subarray(1, 1 + length)));
+    const open = this.#maps.get(recurringText(message, 1, 1 + length));
     if (open) {
       open.replica.receive(nowMs, from, body);
       open.map.writeMerged();

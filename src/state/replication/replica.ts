@@ -30,10 +30,11 @@ const SOON_MS = 1000;
 const RETRANSMIT_MULT = 4;
 const TOLD_ALL_MAX = 8;
 /**
- * With more waiting records than this, those of others are passed on only λ times. That misses e^-λ, 2 %, of
- * the members, and an exchange finds so many records for less than further copies cost.
+ * With more waiting records than this, those of others are passed on only so many times. That misses about
+ * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost.
  */
 const BURST_RECORDS = 128;
+const BURST_TIMES = 3;
 /** How often a new record is sent to each other zone, to another member each time. */
 const REMOTE_COPIES = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
@@ -72,7 +73,7 @@ export type PeerChange = readonly [peer: Peer, before: Peer | undefined];
 
 /** Sends a copy of a message. `kind` is of BODY. With `ticket` ≠ 0, sent() must be called afterwards. */
 export type Send = (
-  to: string,
+  to: readonly string[],
   kind: number,
   body: Uint8Array,
   isReliable: boolean,
@@ -196,15 +197,14 @@ export class Replica {
   /** A record was accepted here and should be sent to others. */
   spread(slot: number): void {
     const n = this.#sharers.near.size + 1;
-    const isCrowded = this.rumors.waiting > BURST_RECORDS && n > TOLD_ALL_MAX + 1;
-    const isOurs = (isCrowded || this.#abroad.size > 0) && nodeOf(this.store.table.writer(slot)) === this.store.node;
+    const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
     // The node that writes a record tells the other zones. Then it travels once over each line, and again if
     // that is lost.
     if (isOurs) for (const rumors of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2) return;
-    const isBurst = isCrowded && !isOurs;
     const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
-    if (!this.rumors.add(slot, isBurst ? RETRANSMIT_MULT : times) || isBurst) this.#exchangeSoon();
+    const least = isOurs || n <= TOLD_ALL_MAX + 1 ? times : BURST_TIMES;
+    if (!this.rumors.add(slot, least, times - least)) this.#exchangeSoon();
   }
 
   /** Peers of the node have changed. */
@@ -248,8 +248,8 @@ export class Replica {
 
   /** A message about this map from another member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
-    this.#held.push([from, message]);
-    if (this.#holds === 0 || this.#held.length > HELD_MAX) this.#handleHeld(nowMs);
+    if (this.#holds === 0) this.#handle(nowMs, from, message);
+    else if (this.#held.push([from, message]) > HELD_MAX) this.#handleHeld(nowMs);
   }
 
   /**
@@ -429,13 +429,13 @@ export class Replica {
     const { abroad, near } = this.#sharers;
     for (const [zone, rumors] of this.#abroad)
       if (rumors.waiting > 0) this.#tell(rumors, abroad.get(zone)?.draw(this.#prng, 1) ?? []);
+    if (this.rumors.waiting > BURST_RECORDS && this.rumors.shorten()) this.#exchangeSoon();
     if (this.rumors.waiting > 0 && near.size > 0) this.#tell(this.rumors, near.draw(this.#prng, this.#options.fanout));
   }
 
   #tell(rumors: Rumors, peers: readonly string[]): void {
-    for (const peer of peers)
-      rumors.pack(this.#options.packetBytes, PACKETS_MAX, (packet) => this.#say(peer, BODY.rumors, packet, false, 0));
-    rumors.sort();
+    const { packetBytes } = this.#options;
+    rumors.pack(packetBytes, PACKETS_MAX, peers, (to, packet) => this.#say(to, BODY.rumors, packet, false, 0));
   }
 
   #hasNews(): boolean {
@@ -530,9 +530,17 @@ export class Replica {
     if (peer !== this.store.node && this.#options.intervalMs > 0) this.exchange(nowMs, peer);
   }
 
-  #say(to: string, kind: number, body: Uint8Array, isReliable: boolean, ticket: number, isDense = false): void {
-    this.stats[isReliable ? 'streamsSent' : 'packetsSent']++;
-    this.stats[isReliable ? 'streamBytes' : 'packetBytes'] += 1 + body.length;
-    this.#send(to, kind, body, isReliable, ticket, isDense);
+  #say(
+    to: string | readonly string[],
+    kind: number,
+    body: Uint8Array,
+    isReliable: boolean,
+    ticket: number,
+    isDense = false,
+  ): void {
+    const peers = typeof to === 'string' ? [to] : to;
+    this.stats[isReliable ? 'streamsSent' : 'packetsSent'] += peers.length;
+    this.stats[isReliable ? 'streamBytes' : 'packetBytes'] += peers.length * (1 + body.length);
+    this.#send(peers, kind, body, isReliable, ticket, isDense);
   }
 }

@@ -17,7 +17,9 @@ const NAMES_MAX = 1024;
 interface Hot {
   readonly slot: number;
   readonly sequence: number;
+  /** Transmissions that are left, and how many of them a burst cancels. */
   left: number;
+  spare: number;
 }
 
 /** The name of a record. */
@@ -33,65 +35,78 @@ export interface RecordName {
  */
 export class Rumors {
   readonly #store: MapStore;
-  #hot: Hot[] = [];
-  /** Entries of #hot by slot, so that a newer update replaces an older one. */
-  readonly #slots = new Map<number, Hot>();
+  /** By slot, so that a newer update replaces an older one. */
+  readonly #hot = new Map<number, Hot>();
   /** Records that were left out because too many were waiting. */
   dropped = 0;
-  sent = 0;
 
   constructor(store: MapStore) {
     this.#store = store;
   }
 
   get waiting(): number {
-    return this.#slots.size;
-  }
-
-  /** Adds a new record, which will be sent `times` times. Returns false when too many are waiting. */
-  add(slot: number, times: number): boolean {
-    if (times < 1) return true;
-    if (this.#slots.size >= HOT_MAX && !this.#slots.has(slot)) {
-      this.dropped++;
-      return false;
-    }
-    const hot = { slot, sequence: this.#store.table.sequence(slot), left: times };
-    this.#slots.set(slot, hot);
-    this.#hot.push(hot);
-    if (this.#hot.length > 2 * HOT_MAX) this.#hot = [...this.#slots.values()];
-    return true;
+    return this.#hot.size;
   }
 
   /**
-   * Makes up to `most` packets for one member, with the records that were sent least often. `send` must copy
-   * them.
+   * Adds a new record, which will be sent `times` times, and `spare` times more unless shorten() is called.
+   * Returns false when too many are waiting.
    */
-  pack(room: number, most: number, send: (packet: Uint8Array) => void): void {
-    let left = most;
-    let draft = new Draft(room);
-    for (const hot of this.#hot) {
-      if (this.#slots.get(hot.slot) !== hot) continue;
-      if (this.#store.table.sequence(hot.slot) !== hot.sequence) {
-        this.#slots.delete(hot.slot);
-        continue;
-      }
-      const entry = this.#store.read(hot.slot);
-      if (!draft.add(entry)) {
-        send(draft.finish());
-        if (--left === 0) return;
-        draft = new Draft(room);
-        draft.add(entry);
-      }
-      this.sent++;
-      if (--hot.left <= 0) this.#slots.delete(hot.slot);
+  add(slot: number, times: number, spare = 0): boolean {
+    if (this.#hot.size >= HOT_MAX && !this.#hot.has(slot)) {
+      this.dropped++;
+      return false;
     }
-    if (!draft.isEmpty) send(draft.finish());
+    this.#hot.set(slot, { slot, sequence: this.#store.table.sequence(slot), left: times + spare, spare });
+    return true;
   }
 
-  /** Sorts the records, those that were sent least often first. Call it once per tick. */
-  sort(): void {
-    if (this.#hot.length === 0) return;
-    this.#hot = [...this.#slots.values()].sort((a, b) => b.left - a.left);
+  /** The waiting records go without their spare transmissions. Returns false when none had any. */
+  shorten(): boolean {
+    let isShorter = false;
+    for (const hot of this.#hot.values()) {
+      isShorter ||= hot.spare > 0;
+      this.#countDown(hot, hot.spare);
+      hot.spare = 0;
+    }
+    return isShorter;
+  }
+
+  /**
+   * Makes up to `most` packets for each of these members, first of the records with most transmissions left.
+   * A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
+   */
+  pack(
+    room: number,
+    most: number,
+    peers: readonly string[],
+    send: (to: readonly string[], packet: Uint8Array) => void,
+  ): void {
+    const store = this.#store;
+    const waiting: Hot[] = [];
+    for (const hot of this.#hot.values()) {
+      if (store.table.sequence(hot.slot) === hot.sequence) waiting.push(hot);
+      else this.#hot.delete(hot.slot);
+    }
+    waiting.sort((a, b) => b.left - a.left);
+    const packetsLeft = new Map(peers.map((peer) => [peer, most]));
+    for (let next = 0; next < waiting.length && packetsLeft.size > 0; ) {
+      const to = [...packetsLeft.keys()].slice(0, (waiting[next] as Hot).left);
+      const draft = new Draft(room);
+      for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next])
+        this.#countDown(hot, to.length);
+      send(to, draft.finish());
+      for (const peer of to) {
+        const left = (packetsLeft.get(peer) as number) - 1;
+        if (left > 0) packetsLeft.set(peer, left);
+        else packetsLeft.delete(peer);
+      }
+    }
+  }
+
+  #countDown(hot: Hot, by: number): void {
+    hot.left -= by;
+    if (hot.left <= 0) this.#hot.delete(hot.slot);
   }
 }
 
@@ -112,17 +127,14 @@ class Draft {
     draftBody.length = 0;
   }
 
-  get isEmpty(): boolean {
-    return this.#entries + this.#names.length === 0;
-  }
-
   /** Adds a record, or its name when it is large. Returns false when the packet is full. */
   add(entry: StateEntry): boolean {
     const { writer, sequence } = entry;
     const bytes = entryBytesMax(entry) + writer.length;
     const isLarge = bytes > this.#room * LARGE_SHARE;
     const needed = isLarge ? NAME_BYTES + writer.length : bytes;
-    if (!this.isEmpty && draftBody.length + this.#otherBytes + needed > this.#room) return false;
+    const isEmpty = this.#entries + this.#names.length === 0;
+    if (!isEmpty && draftBody.length + this.#otherBytes + needed > this.#room) return false;
     if (isLarge) {
       this.#names.push({ writer, sequence });
       this.#otherBytes += needed;
