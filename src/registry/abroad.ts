@@ -11,6 +11,8 @@ export class Abroad {
 
   constructor(host: Pick<RegistryHost, 'node' | 'members' | 'zoneOf'>) {
     this.#host = host;
+    const self = host.members().find(({ name }) => name === host.node);
+    if (self) this.onMemberChange(self);
   }
 
   onMemberChange(member: RegistryMember): void {

@@ -117,7 +117,10 @@ export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | un
     return undefined;
   if (!isObject(meta) || !areTexts(tags) || !isHost(host)) return undefined;
   const life = Number.isSafeInteger(age) ? since - (age as number) : undefined;
-  return { name, id, host, port, status, tags: Object.freeze(tags), meta: Object.freeze(meta), weight, since, life };
+  // To freeze something again is a call into V8 all the same.
+  if (tags !== NO_TAGS) Object.freeze(tags);
+  if (meta !== NO_META) Object.freeze(meta);
+  return { name, id, host, port, status, tags, meta, weight, since, life };
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

@@ -46,7 +46,8 @@ const SERVICE = {
  */
 export class Registry<S extends ServicesOf<S> = Services> {
   readonly #host: ZonedHost;
-  readonly #abroad: Abroad;
+  /** Made when an upstream first needs it. */
+  #abroad: Abroad | undefined;
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
@@ -67,8 +68,13 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** @internal Created by Cluster.registry(). */
   constructor(host: RegistryHost, options: RegistryOptions = {}) {
     const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
-    this.#abroad = new Abroad(host);
-    this.#host = { ...host, abroad: () => this.#abroad.names };
+    this.#host = {
+      ...host,
+      abroad: () => {
+        this.#abroad ??= new Abroad(host);
+        return this.#abroad.names;
+      },
+    };
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
     this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
@@ -258,7 +264,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** @internal For the cluster: a member is new or has changed. */
   onMemberChange(member: RegistryMember): void {
     const { name, status } = member;
-    this.#abroad.onMemberChange(member);
+    this.#abroad?.onMemberChange(member);
     if (status === STATUS.alive || status === STATUS.suspect) {
       this.#directory.setMember(member);
       this.#guard?.noteLive(name, status === STATUS.suspect);

@@ -55,7 +55,11 @@ export class PeerTracker {
 
   /** The event can be older than a read of the table, so it is not believed that a member has no maps. */
   note(member: MemberLike): void {
-    this.#changed.set(member.name, member.replicates ? member : undefined);
+    const { name } = member;
+    if (member.replicates) this.#changed.set(name, member);
+    // A live member that is no peer becomes one only with a later event, or with a record.
+    else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
+      this.#changed.set(name, undefined);
   }
 
   /**
@@ -63,10 +67,11 @@ export class PeerTracker {
    * at once, gossip is slow to announce that, and meanwhile rumors would miss some of them.
    */
   noteWriter(name: string, openedMs: number): void {
-    const startedMs = this.#source.member(name)?.startedMs ?? 0;
+    const member = this.#source.member(name);
+    const startedMs = member?.startedMs ?? 0;
     if (startedMs === 0 || !(openedMs >= startedMs)) return;
     this.#writers.set(name, startedMs);
-    this.#changed.set(name, undefined);
+    this.#changed.set(name, member);
   }
 
   noteAll(): void {
@@ -105,7 +110,7 @@ export class PeerTracker {
 
   #changeOf(nowMs: number, name: string, member: MemberLike | undefined): Peer | undefined {
     const known = this.#known.get(name);
-    const isLive = member?.status === STATUS.alive || member?.status === STATUS.suspect;
+    const isLive = member !== undefined && isLiving(member);
     this.#gone.delete(name);
     const hasWritten = isLive && !member.replicates && this.#writers.get(name) === member.startedMs;
     if (!hasWritten) this.#writers.delete(name);
@@ -121,4 +126,8 @@ export class PeerTracker {
     const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
     return { name, isLive, hasLeft, goneSinceMs, unpacks, zone };
   }
+}
+
+function isLiving({ status }: MemberLike): boolean {
+  return status === STATUS.alive || status === STATUS.suspect;
 }
