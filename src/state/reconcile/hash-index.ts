@@ -40,10 +40,10 @@ interface Part {
  *
  *   top tree, depth 0 to 8 ──> 256 parts ──> each a binary tree over its buckets ──> chains of 2 to 4 slots
  *
- * A write changes one node per level of its part: 11 additions for a million records. Down to the buckets, the sum of a
- * range is read from one node. Memory: 16 bytes per slot and 28 bytes per bucket, so 23 to 30 bytes per
- * record. When a part doubles its buckets, 1/256 of all records are moved (4,000 of a million). This is the
- * longest time that a single write takes.
+ * A write changes one node per level of its part: 11 additions for a million records. Down to the buckets,
+ * the sum of a range is read from one node. Memory: 16 bytes per slot and 28 bytes per bucket, so 23 to 30
+ * bytes per record. When a part doubles its buckets, 1/256 of all records are moved (4,000 of a million).
+ * This is the longest time that a single write takes.
  */
 export class HashIndex implements HashIndexView {
   readonly keyId: number;
