@@ -41,7 +41,7 @@ async function nodeWithMap(count, options) {
   return { change, clock, driver, map, seen, table };
 }
 
-it('a change of one member reads at most one row, however many there are', async () => {
+it('a change of one member reads no row, however many there are', async () => {
   const { change, map, seen } = await nodeWithMap(900);
   expect(map.peers).toHaveLength(899);
   seen.rowsRead = 0;
@@ -51,7 +51,7 @@ it('a change of one member reads at most one row, however many there are', async
   expect(map.peers).toContain('late');
   await change('n5', { status: STATUS.dead });
   expect(map.peers).not.toContain('n5');
-  expect(seen.rowsRead).toBe(1);
+  expect(seen.rowsRead).toBe(0);
 });
 
 it('members that open the map late get their share of rumors at once', async () => {
