@@ -435,12 +435,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * declared dead. Age is `startedAt`; members without one count as young, and the first name wins.
    */
   oldest(options: OldestOptions = {}): Member | undefined {
-    return oldestOf(this.#all(), options);
+    return oldestOf(this.members({ all: true }), options);
   }
 
   /** The zones of the cluster: their members, and whether they can be reached (docs/datacenters.md). */
   zones(): Promise<ZoneInfo[]> {
-    return zonesOf(this.#all(), () => this.#call('layer', 'zones', 'lines'));
+    return zonesOf(this.members({ all: true }), () => this.#call('layer', 'zones', 'lines'));
   }
 
   /** Names of the replicated maps that are open on this node. */

@@ -7,8 +7,7 @@ import { isZoneName, STARTED_TAG, ZONE_TAG, type ZoneTags, zoneOf } from '../../
 import { dataArgument, optionsArgument } from '../input/arguments.ts';
 import { isRecord } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
-import type { Member } from '../members/member.ts';
-import { chooseMembers } from '../members/member-reader.ts';
+import { isLiving, type Member } from '../members/member.ts';
 
 /** A zone as this node sees it. */
 export interface ZoneInfo {
@@ -77,7 +76,7 @@ const censuses = new WeakMap<readonly Member[], Census>();
 const places = new WeakMap<Member, ZoneTags | undefined>();
 
 function censusOf(all: readonly Member[]): Census {
-  const census = censuses.get(all) ?? { living: chooseMembers(all, {}), oldest: new Map() };
+  const census = censuses.get(all) ?? { living: all.filter(isLiving), oldest: new Map() };
   censuses.set(all, census);
   return census;
 }

@@ -1,6 +1,6 @@
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { BOOLEAN, readOptions } from '../../util/options.ts';
-import { type Member, toMember } from './member.ts';
+import { isLiving, type Member, toMember } from './member.ts';
 
 /** Converts a list of rows to public Member objects. */
 export class MemberSnapshot {
@@ -26,7 +26,7 @@ export class MemberSnapshot {
     for (let i = 0; i < infos.length; i++) {
       const member = toMember(infos[i] as MemberInfo, this.#selfName);
       all.push(member);
-      if (member.status === 'alive' || member.status === 'suspect') living.push(member);
+      if (isLiving(member)) living.push(member);
     }
     this.#infos = infos;
     this.#all = all;

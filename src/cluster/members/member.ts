@@ -49,6 +49,10 @@ export interface Member {
   readonly isSelf: boolean;
 }
 
+export function isLiving({ status }: Member): boolean {
+  return status === 'alive' || status === 'suspect';
+}
+
 const STATUS_TEXT: Record<Status, MemberStatus> = {
   [STATUS.alive]: 'alive',
   [STATUS.suspect]: 'suspect',
