@@ -124,6 +124,11 @@ export class MemberRow implements MemberInfo {
   }
 }
 
+// V8 takes a field for constant until it changes in some object, and then discards all code that reads it.
+// RowCache moves rows, so one row changes before any such code exists.
+const [first, moved] = [new Int32Array(0), new Int32Array(0)];
+Object.assign(new MemberRow(first, bytesOfCopies(first), 0), { words: moved, bytes: bytesOfCopies(moved), at: 1 });
+
 export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   if (!(end > start)) return NO_META;
   const copy = new Uint8Array(end - start);

@@ -23,8 +23,14 @@ export class RowCache {
    * older than what a read of the table has seen, and is then not kept.
    */
   take(words: Int32Array, events?: GossipEvent[]): void {
+    this.#takeRows(words, bytesOfCopies(words), events);
+    this.#heldWords += words.length + ARRAY_WORDS;
+    if (this.#heldWords > HELD.times * Math.max(this.#movedWords, ROW_COPY.words * this.rows.length) + HELD.words)
+      this.#move();
+  }
+
+  #takeRows(words: Int32Array, bytes: Buffer, events: GossipEvent[] | undefined): void {
     const { rows } = this;
-    const bytes = bytesOfCopies(words);
     for (let at = 0; at < words.length; at = nextCopy(words, at)) {
       const slot = words[at + ROW_COPY.slot] as number;
       // V8 turns an array into a slow dictionary when an index is far behind its end.
@@ -34,9 +40,6 @@ export class RowCache {
       if (known === undefined || events === undefined || !isOlder(row, known)) rows[slot] = row;
       events?.push({ type: ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName, member: row });
     }
-    this.#heldWords += words.length + ARRAY_WORDS;
-    if (this.#heldWords > HELD.times * Math.max(this.#movedWords, ROW_COPY.words * rows.length) + HELD.words)
-      this.#move();
   }
 
   #move(): void {
