@@ -2,8 +2,7 @@
 // docs/performance.md.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { availableParallelism, cpus, loadavg } from 'node:os';
-import { writeBetween } from '../../scripts/markers.mjs';
+import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { CONTENDERS } from './contenders.ts';
 import type { Load, Reading } from './process.ts';
 
@@ -51,7 +50,6 @@ function cellOf(results: readonly Result[]): string {
   return `${(100 * Math.round(median('perSecond') / 100)).toLocaleString('en')}/s, ${median('cpuUs').toFixed(0)} µs`;
 }
 
-const loadBefore = loadavg()[0] as number;
 const pairs = [];
 for (const name of Object.keys(CONTENDERS)) {
   const [server, address] = await start(name);
@@ -71,7 +69,7 @@ const lines = [
   `|---|${'--:|'.repeat(Object.keys(LOADS).length)}`,
   ...pairs.map(({ name, cells }) => `| ${name} | ${cells.join(' | ')} |`),
   '',
-  `Calls per second, and CPU time per call of both processes. Medians of ${ROUNDS} rounds from \`make calls\`, on ${availableParallelism()} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}, at a load of ${loadBefore.toFixed(1)}.`,
+  `Calls per second, and CPU time per call of both processes. Medians of ${ROUNDS} rounds. ${methodLine('make calls')}`,
 ];
 console.log(lines.join('\n'));
 if (process.argv.includes('--write')) writeBetween('docs/performance.md', 'calls', lines);
