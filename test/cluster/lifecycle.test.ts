@@ -45,6 +45,15 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
     await startNode('b', { thread, bind: address });
   });
 
+  it('a start that is aborted while it loads its code does not wait for a seed', async () => {
+    const seeds = [(await silentSeed()).address];
+    const controller = new AbortController();
+    const { signal } = controller;
+    const started = Cluster.start({ thread, bind: '127.0.0.1:0', seeds, tuning: { tcpTimeoutMs: 600_000 }, signal });
+    controller.abort();
+    await expect(started).rejects.toMatchObject({ code: 'ERR_ABORTED' });
+  });
+
   it('leave() called several times leaves once, and the others hear of it', async () => {
     const [a, b] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
     const left = nextEvent(a, 'leave');
@@ -97,4 +106,14 @@ it('a cluster whose thread dies reports it, ends its iterators and rejects open 
   await iterated;
   await expect(a.stats()).rejects.toMatchObject({ code: 'ERR_CLUSTER_STOPPED' });
   await a.leave();
+});
+
+it('a leaf whose start is aborted while it loads its code never starts', async () => {
+  const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const controller = new AbortController();
+  const seeds = [(await silentSeed()).address];
+  const started = Cluster.start({ role: 'leaf', seeds, logger, signal: controller.signal });
+  controller.abort();
+  await expect(started).rejects.toMatchObject({ code: 'ERR_ABORTED' });
+  expect(logger.info).not.toHaveBeenCalledWith(expect.anything(), 'leaf started');
 });

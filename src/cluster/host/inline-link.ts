@@ -48,6 +48,8 @@ export async function startInline(
   sink: HostSink,
   signal: AbortSignal | undefined,
 ): Promise<HostLink> {
+  // It may have aborted while this file was loaded.
+  signal?.throwIfAborted();
   // A host on this thread makes no runs of changes.
   const host = new ClusterHost(settings, hooks, false, sink as HostSink<HostEvent>);
   const abort = (): void => void host.stop();

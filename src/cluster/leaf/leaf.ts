@@ -118,6 +118,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     const engine = await import('../../leaf/engine.ts');
     const leaf = new Leaf(settings, await resolved(settings.seeds), engine.LeafEngine);
     await leaf.#socket.open();
+    if (signal?.aborted) {
+      await leaf.stop();
+      throw aborted(signal);
+    }
     if (settings.unref) leaf.#socket.unref();
     if (signal) leaf.#forgetSignal = whenAborted(signal, () => void leaf.stop());
     leaf.#log(
