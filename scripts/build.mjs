@@ -30,8 +30,7 @@ function newest(path) {
 const inputs = [
   'src',
   'package.json',
-  'scripts/deferred-imports.ts',
-  'scripts/lazy-builtins.ts',
+  ...['code-cache', 'deferred-imports', 'lazy-builtins', 'worker-cached'].map((name) => `scripts/${name}.ts`),
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
@@ -47,6 +46,7 @@ if (tsc.status !== 0) process.exit(tsc.status ?? 1);
 
 const { lazyBuiltins } = await exportsOf(join(root, 'scripts/lazy-builtins.ts'));
 const { deferredModule, withStaticImports } = await exportsOf(join(root, 'scripts/deferred-imports.ts'));
+const { writeCodeCache } = await exportsOf(join(root, 'scripts/code-cache.ts'));
 const esm = { format: 'esm' };
 const cjs = {
   format: 'cjs',
@@ -102,6 +102,9 @@ const sharedClasses = {
 };
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
+/**
+ * The simulator and the commands have their own copies of the engine. `isCompact` keeps the package small.
+ */
 const bundles = [
   {
     ...esm,
@@ -124,13 +127,14 @@ const bundles = [
     // The main file of this package loads its other files in a way that no bundler understands.
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     plugins: [importedBuiltins, sharedClasses],
+    isCompact: true,
   },
   { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins], rewrite: withStaticImports },
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
-  { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses] },
+  { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses], isCompact: true },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
   { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/socket-io/index.ts' } },
   // Piscina loads this package when a thread should have a lower priority. Our threads have the normal one.
@@ -140,11 +144,18 @@ const bundles = [
     plugins: [piscinaInOneFile, lazyBuiltins],
     external: ['@napi-rs/nice'],
   },
+  { ...cjs, entryPoints: { 'cjs/worker-cached': 'scripts/worker-cached.ts' } },
 ];
 const common = { absWorkingDir: root, outdir: dist, bundle: true, platform: 'node', target: 'node20.17' };
 const built = await Promise.all(
-  bundles.map(({ plugins = [], rewrite, ...bundle }) =>
-    build({ ...common, ...bundle, plugins: [...plugins, keptConstants(rewrite)], metafile: true, logLevel: 'warning' }),
+  bundles.map(({ plugins = [], rewrite, isCompact, ...bundle }) =>
+    build({
+      ...common,
+      ...bundle,
+      plugins: [...plugins, keptConstants(rewrite, isCompact)],
+      metafile: true,
+      logLevel: 'warning',
+    }),
   ),
 );
 
@@ -156,6 +167,7 @@ writeFileSync(
     ),
   ),
 );
+writeCodeCache(join(dist, 'cjs/worker.cjs'));
 renameImports();
 writeTypes(['index.d.ts', 'sim/index.d.ts', 'metrics/index.d.ts', 'cluster/leaf/index.d.ts', 'socket-io/index.d.ts']);
 

@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build, transformSync } from 'esbuild';
 
 const sources = fileURLToPath(new URL('../src', import.meta.url));
 /** The files with tables of numbers: offsets in arenas, and values on the wire. */
@@ -54,8 +54,13 @@ function withConst(bundle) {
     .join('');
 }
 
+/** Names stay, and lines stay short, so that stack traces can be read. */
+function compact(bundle) {
+  return transformSync(bundle, { minifyWhitespace: true, lineLimit: 120 }).code;
+}
+
 /** A plugin for esbuild. It also writes the files. `rewrite` gets the text of each source. */
-export const keptConstants = (rewrite = (text) => text) => ({
+export const keptConstants = (rewrite = (text) => text, isCompact = false) => ({
   name: 'kept constants',
   setup(plugin) {
     plugin.initialOptions.write = false;
@@ -67,7 +72,8 @@ export const keptConstants = (rewrite = (text) => text) => ({
     plugin.onEnd(({ outputFiles = [] }) => {
       for (const { path, text } of outputFiles) {
         mkdirSync(dirname(path), { recursive: true });
-        writeFileSync(path, withConst(text), { mode: text.startsWith('#!') ? 0o777 : 0o666 });
+        const code = withConst(text);
+        writeFileSync(path, isCompact ? compact(code) : code, { mode: text.startsWith('#!') ? 0o777 : 0o666 });
       }
     });
   },

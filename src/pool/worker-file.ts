@@ -16,6 +16,16 @@ function findWorkerFile(): string {
   }
 }
 
+/**
+ * The file from which an engine's thread starts. In the package, a loader with V8's code cache lies beside
+ * the worker file (scripts/code-cache.ts). A copy of the worker file runs without it, and so do Bun and Deno.
+ */
+export function engineFile(workerFile: string): URL {
+  const cached = new URL(workerFile.replace(/\/worker\.cjs$/, '/worker-cached.cjs'));
+  const isNode = !('bun' in process.versions || 'deno' in process.versions);
+  return isNode && existsSync(cached) ? cached : new URL(workerFile);
+}
+
 /** The problem and the advice when the worker file is missing; undefined when it exists. */
 export function workerFileProblem(workerFile: string): string | undefined {
   const path = workerFile === '' ? undefined : fileURLToPath(workerFile);

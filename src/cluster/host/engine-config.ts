@@ -1,4 +1,4 @@
-import { getRandomValues } from 'node:crypto';
+import { randomFillSync } from 'node:crypto';
 import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
 import { layersOf } from '../../layers/index.ts';
 import { type EngineConfig, PROFILES, type Stopwatch } from '../../protocol/base/config.ts';
@@ -37,11 +37,11 @@ export function engineConfig(
   return PROFILES[settings.profile]({
     ...engineOptions(settings, address),
     startedMs: Date.now(),
-    syncKey: getRandomValues(new Uint32Array(4)),
+    syncKey: randomFillSync(new Uint32Array(4)),
     keyring,
     nonces: systemNonces(wallUs),
     layers: [
-      ...layersOf({ ...settings, keyring }, settings.zone !== '', getRandomValues(new Uint8Array(32)), queue),
+      ...layersOf({ ...settings, keyring }, settings.zone !== '', randomFillSync(new Uint8Array(32)), queue),
       ...layers,
     ],
     stopwatch: STOPWATCH,

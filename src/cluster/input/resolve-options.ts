@@ -118,7 +118,7 @@ class OptionReader {
       backend,
       workerFile: this.#workerFile(),
       transport,
-      rngSeed: this.#integer('rngSeed', crypto.getRandomValues(new Uint32Array(1))[0] as number, 0, 2 ** 32 - 1),
+      rngSeed: this.#integer('rngSeed', randomSeed(), 0, 2 ** 32 - 1),
       stallAfterMs: this.#integer('stallAfterMs', 1000, 0, MS_MAX),
       rejoinIntervalMs: this.#integer('rejoinIntervalMs', 30_000, 0, MS_MAX),
       unref: this.#boolean('unref', false),
@@ -428,4 +428,12 @@ function quoted(choice: string): string {
 
 function oneOf(choices: readonly string[]): string {
   return `${choices.slice(0, -1).join(', ')} or ${choices.at(-1)}`;
+}
+
+/**
+ * No secret, so it need not load node:crypto into the program's thread. The clock keeps members apart when a
+ * program has seeded Math.random().
+ */
+function randomSeed(): number {
+  return ((Math.random() * 2 ** 32) ^ process.hrtime()[1]) >>> 0;
 }

@@ -1,0 +1,53 @@
+// V8's bytecode for a CommonJS bundle, in a file beside it. Parsing and compiling the worker file would take
+// a quarter of a member's start, and as much of the engine's part in its first join.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { Script } from 'node:vm';
+import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib';
+
+const CHECKSUM_BYTES = 4;
+
+/** A cached script cannot use import(), so it gets ours. */
+function wrapped(source: Buffer): string {
+  const body = source.toString().replaceAll('await import(', 'await importModule(');
+  return `(function (exports, require, module, __filename, importModule) {${body}\n})`;
+}
+
+/** V8 checks only its version, its flags and the source's length, and would crash on other differences. */
+function checksumOf(source: Buffer, bytecode: Buffer): number {
+  const runtime = JSON.stringify([process.versions, process.platform, process.arch, process.config]);
+  return crc32(bytecode, crc32(source, crc32(runtime)));
+}
+
+/** Compiles every function of the bundle for this build of Node. */
+export function writeCodeCache(file: string): void {
+  const { setFlagsFromString } = process.getBuiltinModule('node:v8');
+  const source = readFileSync(file);
+  setFlagsFromString('--no-lazy');
+  const script = new Script(wrapped(source), { filename: file });
+  setFlagsFromString('--lazy');
+  const bytecode = deflateRawSync(script.createCachedData());
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt32LE(checksumOf(source, bytecode));
+  writeFileSync(`${file}.cache`, Buffer.concat([checksum, bytecode]));
+}
+
+function cachedScript(file: string): Script | undefined {
+  if (!existsSync(`${file}.cache`)) return undefined;
+  const [source, cache] = [readFileSync(file), readFileSync(`${file}.cache`)];
+  const bytecode = cache.subarray(CHECKSUM_BYTES);
+  if (bytecode.length === 0 || cache.readUInt32LE(0) !== checksumOf(source, bytecode)) return undefined;
+  // One chunk holds all of it.
+  const cachedData = inflateRawSync(bytecode, { chunkSize: 4 * bytecode.length });
+  return new Script(wrapped(source), { filename: file, cachedData });
+}
+
+/** Runs the bundle. Returns false when its cache did not fit, so that it was compiled from the source. */
+export function runWithCodeCache(file: string): boolean {
+  const require = createRequire(file);
+  const script = cachedScript(file);
+  const module = { exports: {} };
+  if (script) script.runInThisContext()(module.exports, require, module, file, (url: string) => import(url));
+  else require(file);
+  return script?.cachedDataRejected === false;
+}

@@ -1,0 +1,52 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { buildSync } from 'esbuild';
+import { afterAll, beforeEach, expect, it } from 'vitest';
+import { engineFile, WORKER_FILE } from '../../src/pool/worker-file.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'hearsay-cache-'));
+const file = join(folder, 'worker.cjs');
+const cache = `${file}.cache`;
+const source = (word) => `(async () => console.log((await import('node:path')).basename(__filename), '${word}'))();`;
+buildSync({ entryPoints: ['scripts/code-cache.ts'], outfile: join(folder, 'tool.cjs'), format: 'cjs' });
+
+function call(name, ...flags) {
+  const script = `console.log(String(require('./tool.cjs').${name}(process.argv[1])))`;
+  return execFileSync(process.execPath, [...flags, '-e', script, file], { cwd: folder, encoding: 'utf8' });
+}
+
+beforeEach(() => {
+  writeFileSync(file, source('old'));
+  call('writeCodeCache');
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+it('a bundle runs from its code cache, and can import modules', () => {
+  expect(call('runWithCodeCache')).toBe('true\nworker.cjs old\n');
+});
+
+it('a patch of the same length wins over the code cache', () => {
+  writeFileSync(file, source('new'));
+  expect(call('runWithCodeCache')).toBe('false\nworker.cjs new\n');
+});
+
+it('a bundle runs from its source with other flags of V8', () => {
+  expect(call('runWithCodeCache', '--no-opt')).toBe('false\nworker.cjs old\n');
+});
+
+it.each([
+  ['missing', () => rmSync(cache)],
+  ['empty', () => writeFileSync(cache, '')],
+  ['damaged', () => writeFileSync(cache, readFileSync(cache).fill(7, 100, 110))],
+])('a bundle runs from its source when the code cache is %s', (_, spoil) => {
+  spoil();
+  expect(call('runWithCodeCache')).toBe('false\nworker.cjs old\n');
+});
+
+it('the engine starts with the code cache in the package, and without it from a copy of the worker file', () => {
+  expect(engineFile(WORKER_FILE).href).toMatch(/\/dist\/cjs\/worker-cached\.cjs$/);
+  expect(engineFile(pathToFileURL(file).href).href).toBe(pathToFileURL(file).href);
+});
