@@ -180,7 +180,6 @@ class MemberRows {
     const uint32_t position = prng::below(prng(), count + 1);
     if (position != count) place(count, slot_at(position));
     place(position, slot);
-    mark_changed();
     return slot;
   }
 

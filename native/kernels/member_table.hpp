@@ -344,6 +344,8 @@ class MemberTable {
     const bool is_leap = incarnation != record.number;
     if (is_leap && now_ms < rows_.leap_ms()) return need::none;
     const Verdict verdict = supersedes(known_status, known_incarnation, status::alive, incarnation, news_bits);
+    // A new row counts as one change, also when it stays dead.
+    if (is_created && verdict != Verdict::accept) rows_.mark_changed();
     if (verdict == Verdict::refute ||
         (verdict == Verdict::refute_if_different &&
          (!draft_.is_same_content(known) || are_other_lives(known.start_ms(), draft_.start_ms()) ||

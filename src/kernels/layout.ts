@@ -37,7 +37,7 @@ export const HEADER = {
   byteLength: 40,
   /** Sequence lock: odd while the owner writes. Readers on other threads then try again. */
   seq: 44,
-  /** Incremented when a row has changed in a way that readers can see. */
+  /** Incremented for each row that has changed in a way that readers can see. */
   changeCount: 48,
   /**
    * Only for member tables: incremented, in the old arena too, when the table or one of its interners moves

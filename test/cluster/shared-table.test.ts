@@ -12,6 +12,7 @@ import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { Prng } from '../../src/util/prng.ts';
 import { EXT, START_BIT } from '../../src/wire/constants.ts';
 import { encodeAlive } from '../../src/wire/messages.ts';
 import { text } from '../helpers/pair.ts';
@@ -172,6 +173,35 @@ it('events and reads of the table share one object per member, and a change repl
   for (const run of runs.slice(0, 11)) cache.take(run.words, []);
   expect(reader.find('member-3')).toBe(changed);
   expect(reader.find('nobody')).toBeUndefined();
+});
+
+it.each(['js', 'auto'])('after all its events, a read compares only the own row (%s)', async (backend) => {
+  const { host, join, runs } = await sharedHost(backend);
+  join(0, 50);
+  const cache = new RowCache();
+  for (const run of runs) cache.take(run.words, []);
+  const changed = vi.spyOn(RowCopier.prototype, 'changed');
+  const reader = new SharedTableReader(host.arenas(), cache);
+  expect(reader.read()).toHaveLength(51);
+  expect(changed.mock.calls.flatMap(([slots]) => [...slots])).toEqual([0]);
+  changed.mockRestore();
+});
+
+it.each(['js', 'auto'])('a read is current, whichever events were late or merged away (%s)', async (backend) => {
+  const { host, hear, runs } = await sharedHost(backend);
+  const cache = new RowCache();
+  const reader = new SharedTableReader(host.arenas(), cache);
+  const random = new Prng(7);
+  const infos = (from) => from.read().map((row) => row.toInfo());
+  for (let step = 0; step < 6000; step++) {
+    const [action, n] = [random.below(10), random.below(3 + (step >> 8))];
+    const alive = { node: text(`m${n}`), addr: Uint8Array.of(10, 0, 0, n), port: 7946, vsn: VSN };
+    if (action < 3) hear({ ...alive, incarnation: random.below(4) && step >> 3, meta: text(`${random.below(3)}`) });
+    else if (action < 7 && runs.length > 0) cache.take(runs.shift().words, []);
+    else if (action === 7) reader.find(`m${n}`);
+    else if (action === 8 && n === 0) runs.shift();
+    else expect(infos(reader)).toEqual(infos(new SharedTableReader(host.arenas())));
+  }
 });
 
 it('finding a member after a change copies one row, however many there are', async () => {

@@ -16,6 +16,7 @@ export class EventBatcher<T> {
   readonly #now: () => number;
   readonly #batches: Batch<T>[] = [];
   #at = 0;
+  #endMs = 0;
   #scheduled = false;
   #isHeld: boolean;
   readonly #waiting: (() => void)[] = [];
@@ -46,11 +47,11 @@ export class EventBatcher<T> {
 
   #turn(): void {
     this.#scheduled = true;
-    const endMs = this.#now() + SLICE_MS;
+    this.#endMs = this.#now() + SLICE_MS;
     try {
-      for (let left = SLICE_EVENTS; left > 0 && this.#hasNext(); left--) {
-        this.#deliver((this.#batches[0] as Batch<T>).events[this.#at++] as T);
-        if (this.#now() >= endMs) break;
+      for (let left = SLICE_EVENTS; left > 0 && this.#hasNext(); ) {
+        const slice = (this.#batches[0] as Batch<T>).events.slice(this.#at, this.#at + left);
+        left = slice.every(this.#deliverInTime) ? left - slice.length : 0;
       }
     } finally {
       // Continue even when a listener has thrown, because the others still need their events.
@@ -61,6 +62,13 @@ export class EventBatcher<T> {
       }
     }
   }
+
+  /** The loop over events is V8's own, so that a join does not pay for optimising all of #turn(). */
+  readonly #deliverInTime = (event: T): boolean => {
+    this.#at++;
+    this.#deliver(event);
+    return this.#now() < this.#endMs;
+  };
 
   /** Removes delivered batches. The next event is then at #at in the first one. */
   #hasNext(): boolean {

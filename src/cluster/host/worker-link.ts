@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads';
-import { workerFileProblem } from '../../pool/worker-file.ts';
+import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
@@ -16,6 +16,7 @@ import type {
   WireError,
 } from '../link/link.ts';
 import { RECEIPTS_BYTES, Receipts } from '../link/receipts.ts';
+import { SHARED_RUNS_BYTES, SharedRuns } from '../link/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../link/stall-watch.ts';
 import { RowCache } from '../members/row-cache.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
@@ -35,6 +36,8 @@ export interface WorkerInput {
   readonly stallWatch: SharedArrayBuffer;
   /** Shared memory for Receipts. */
   readonly receipts: SharedArrayBuffer;
+  /** Shared memory for SharedRuns. */
+  readonly runs: SharedArrayBuffer;
 }
 
 /** A host in its own thread. */
@@ -70,17 +73,18 @@ export class WorkerLink implements HostLink {
     if (problem) return Promise.reject(new HearsayError('ERR_WORKER_FILE_MISSING', problem));
     const stallWatch = new SharedArrayBuffer(STALL_WATCH_BYTES);
     const receipts = new SharedArrayBuffer(RECEIPTS_BYTES);
+    const runs = new SharedArrayBuffer(SHARED_RUNS_BYTES);
     const rows = new RowCache();
     const answers = new Int32Array(stallWatch);
-    const worker = new Worker(new URL(settings.workerFile), {
-      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts } satisfies WorkerInput,
+    const worker = new Worker(engineFile(settings.workerFile), {
+      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts, runs } satisfies WorkerInput,
       name: `hearsay ${settings.name}`.slice(0, 15),
       // Do not use the application's arguments: its --input-type would prevent loading a file, and its
       // loaders are not meant for us.
       execArgv: [],
       env: workerEnv(),
     });
-    const report = reportsTo(sink, worker, new Receipts(receipts), rows);
+    const report = reportsTo(sink, worker, new Receipts(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
       let link: WorkerLink | undefined;
       const abort = (): void => void terminate(worker).then(() => reject(stopped()));
@@ -91,7 +95,8 @@ export class WorkerLink implements HostLink {
         else reject(error);
       };
       worker.on('message', (message: FromWorker) => {
-        if (message.kind === 'ready') {
+        if (typeof message === 'number') report(message);
+        else if (message.kind === 'ready') {
           link = new WorkerLink(worker, message.hello, message.arenas, sink, rows);
           if (settings.unref) worker.unref();
           signal?.removeEventListener('abort', abort);
@@ -141,7 +146,7 @@ export class WorkerLink implements HostLink {
   }
 
   /** Returns false for a report. */
-  #receive(message: FromWorker): boolean {
+  #receive(message: Exclude<FromWorker, number>): boolean {
     switch (message.kind) {
       case 'answer':
         this.#removeWaiter(message.id)?.resolve(message.value);
@@ -203,12 +208,22 @@ function workerEnv(): NodeJS.ProcessEnv {
 }
 
 /** Returns the handler of reports. They may arrive before the link exists (events of the first join). */
-function reportsTo(sink: HostSink, worker: Worker, receipts: Receipts, rows: RowCache): (message: FromWorker) => void {
+function reportsTo(
+  sink: HostSink,
+  worker: Worker,
+  receipts: Receipts,
+  runs: SharedRuns,
+  rows: RowCache,
+): (message: FromWorker) => void {
   const taken = (): void => {
     if (receipts.give()) worker.postMessage({ kind: 'taken' } satisfies ToWorker);
   };
   return (message) => {
-    if (message.kind === 'events') sink.events(expand(message.events, rows), taken);
+    if (typeof message === 'number') {
+      const events: GossipEvent[] = [];
+      rows.take(runs.read(message), events);
+      sink.events(events, taken);
+    } else if (message.kind === 'events') sink.events(expand(message.events, rows), taken);
     else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
     else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
   };

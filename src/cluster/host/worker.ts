@@ -3,6 +3,7 @@ import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../link/link.ts';
 import { Poster } from '../link/poster.ts';
 import { Receipts } from '../link/receipts.ts';
+import { SharedRuns } from '../link/shared-runs.ts';
 import type { StallWatch } from '../link/stall-watch.ts';
 import { ClusterHost } from './host.ts';
 import type { WorkerInput } from './worker-link.ts';
@@ -11,16 +12,19 @@ import type { WorkerInput } from './worker-link.ts';
 export function runEngineThread(): void {
   const port = parentPort;
   if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
-  const { settings, requireJoin, stallWatch, receipts: taken } = workerData as WorkerInput;
+  const { settings, requireJoin, stallWatch, receipts: taken, runs } = workerData as WorkerInput;
   const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
   const post = (message: FromWorker): void => poster.post(message);
 
   let watch: StallWatch | undefined;
   const receipts = new Receipts(taken);
+  const shared = new SharedRuns(runs);
 
   const host = new ClusterHost(settings, {}, true, {
     events: (events, done) => {
-      post({ kind: 'events', events });
+      const only = events.length === 1 ? events[0] : undefined;
+      const at = only?.type === 'changes' ? shared.write(only.words) : undefined;
+      post(at ?? { kind: 'events', events });
       receipts.expect(events, done);
     },
     peerLinks: (events) => post({ kind: 'peerLinks', events }),

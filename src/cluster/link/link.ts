@@ -117,6 +117,8 @@ export type ToWorker =
 
 /** From the worker to the Cluster. */
 export type FromWorker =
+  /** A batch of events that is one run of changes: its position in SharedRuns. */
+  | number
   | { readonly kind: 'ready'; readonly hello: HostHello; readonly arenas: SharedArenas }
   /** The start failed, or the node has ended because of an error. */
   | { readonly kind: 'failed'; readonly error: WireError }

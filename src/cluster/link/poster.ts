@@ -9,17 +9,17 @@ import type { FromWorker } from './link.ts';
  * event loop, and the copy is moved to the other thread.
  */
 export class Poster {
-  readonly #send: (message: FromWorker, moved: ArrayBuffer[]) => void;
+  readonly #send: (message: FromWorker, moved?: ArrayBuffer[]) => void;
   readonly #nextPass: (run: () => void) => void;
   readonly #waiting: Turns<void>[] = [];
 
-  constructor(send: (message: FromWorker, moved: ArrayBuffer[]) => void, nextPass: (run: () => void) => void) {
+  constructor(send: (message: FromWorker, moved?: ArrayBuffer[]) => void, nextPass: (run: () => void) => void) {
     this.#send = send;
     this.#nextPass = nextPass;
   }
 
   post(message: FromWorker): void {
-    if (this.#waiting.length === 0 && !isLong(message)) this.#send(message, []);
+    if (this.#waiting.length === 0 && !isLong(message)) this.#send(message);
     else if (this.#waiting.push(this.#postInPasses(message)) === 1) this.#work();
   }
 
@@ -29,8 +29,8 @@ export class Poster {
   }
 
   *#postInPasses(message: FromWorker): Turns<void> {
-    if (message.kind !== 'events') {
-      this.#send(message, []);
+    if (!isLong(message)) {
+      this.#send(message);
       return;
     }
     const moved: ArrayBuffer[] = [];
@@ -49,8 +49,8 @@ export class Poster {
   }
 }
 
-function isLong(message: FromWorker): boolean {
-  return message.kind === 'events' && message.events.some(hasLongMemory);
+function isLong(message: FromWorker): message is Extract<FromWorker, { kind: 'events' }> {
+  return typeof message === 'object' && message.kind === 'events' && message.events.some(hasLongMemory);
 }
 
 function hasLongMemory(event: HostEvent): event is Extract<HostEvent, { payload: Uint8Array }> {

@@ -21,15 +21,8 @@ export class MemberSnapshot {
   }
 
   #convert(infos: readonly MemberInfo[]): void {
-    const all: Member[] = [];
-    const living: Member[] = [];
-    for (let i = 0; i < infos.length; i++) {
-      const member = toMember(infos[i] as MemberInfo, this.#selfName);
-      all.push(member);
-      if (isLiving(member)) living.push(member);
-    }
     this.#infos = infos;
-    this.#all = all;
-    this.#living = living;
+    this.#all = infos.map((info) => toMember(info, this.#selfName));
+    this.#living = this.#all.filter(isLiving);
   }
 }

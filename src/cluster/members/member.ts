@@ -107,6 +107,8 @@ function memberOfInfo(info: MemberInfo, selfName: string): Member {
 
 const OCTETS = Array.from({ length: 256 }, (_, octet) => String(octet));
 const DOTTED = OCTETS.map((octet) => `${octet}.`);
+/** Most members of a cluster have the same port. */
+let lastPort = { port: 0, suffix: ':0' };
 
 /**
  * memberOfInfo() without the row's getters. A join makes thousands of members before V8 has optimised
@@ -122,12 +124,13 @@ function memberOfRow(row: MemberRow, selfName: string): Member {
     DOTTED[bytes[ip + 2] as number] +
     OCTETS[bytes[ip + 3] as number];
   const port = ((bytes[profileAt + PROFILE.port] as number) << 8) | (bytes[profileAt + PROFILE.port + 1] as number);
+  if (port !== lastPort.port) lastPort = { port, suffix: `:${port}` };
   const profileEnd = profileAt + (words[at + ROW_COPY.profileBytes] as number);
   const metaEnd = hasStartField(bytes, profileAt) ? profileEnd - START_BYTES : profileEnd;
   const ext = words[at + ROW_COPY.ext] as number;
   const fields = {
     name,
-    address: `${host}:${port}`,
+    address: host + lastPort.suffix,
     host,
     port,
     status: STATUS_TEXT[((words[at + ROW_COPY.status] as number) & 255) as Status],

@@ -17,6 +17,20 @@ export class RowCache {
   /** Words of the arrays that rows may still use. */
   #heldWords = 0;
   #movedWords = 0;
+  /** The table's change count when all rows were last known to be current. */
+  #currentAt = 0;
+  /** New states of rows since then. The table has counted at least one change for each. */
+  #states = 0;
+
+  /** True when each change up to this count has been taken, so that no row needs to be compared. */
+  isCurrentAt(changeCount: number): boolean {
+    return ((this.#currentAt + this.#states) | 0) === changeCount;
+  }
+
+  setCurrentAt(changeCount: number): void {
+    this.#currentAt = changeCount;
+    this.#states = 0;
+  }
 
   /**
    * Takes the rows of these copies. For copies of events, it adds the events to `events`. Such a copy can be
@@ -37,8 +51,15 @@ export class RowCache {
       if (slot >= rows.length) rows.length = 2 * slot + 1;
       const known = rows[slot];
       const row = known !== undefined && isSame(known, words, at) ? known : new MemberRow(words, bytes, at);
-      if (known === undefined || events === undefined || !isOlder(row, known)) rows[slot] = row;
-      events?.push({ type: ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName, member: row });
+      const count = words[at + ROW_COPY.changeCount] as number;
+      const isNewer = ((count - this.#currentAt) | 0) > 0 && (known === undefined || isBefore(known, count));
+      if (row !== known && (isNewer || events === undefined)) {
+        rows[slot] = row;
+        this.#states++;
+      }
+      const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
+      // With push(), V8 would discard the optimised loop at the next empty array.
+      if (events !== undefined) events[events.length] = { type, member: row };
     }
   }
 
@@ -46,17 +67,21 @@ export class RowCache {
     const rows = this.rows.filter((row) => row !== undefined);
     const words = new Int32Array(rows.reduce((sum, row) => sum + nextCopy(row.words, row.at) - row.at, 0));
     const bytes = bytesOfCopies(words);
-    let to = 0;
-    for (const row of rows) {
-      const { at, words: from } = row;
-      row.words = words;
-      row.bytes = bytes;
-      row.at = to;
-      for (let i = at, end = nextCopy(from, at); i < end; i++) words[to++] = from[i] as number;
-    }
+    rows.reduce((at, row) => moveRow(row, words, bytes, at), 0);
     this.#heldWords = words.length;
     this.#movedWords = words.length;
   }
+}
+
+/** Returns the index behind the row's new place. */
+function moveRow(row: MemberRow, words: Int32Array, bytes: Buffer, start: number): number {
+  const { at, words: from } = row;
+  row.words = words;
+  row.bytes = bytes;
+  row.at = start;
+  let to = start;
+  for (let i = at, end = nextCopy(from, at); i < end; i++) words[to++] = from[i] as number;
+  return to;
 }
 
 function isSame(row: MemberRow, words: Int32Array, at: number): boolean {
@@ -65,8 +90,6 @@ function isSame(row: MemberRow, words: Int32Array, at: number): boolean {
   return true;
 }
 
-function isOlder(a: MemberRow, b: MemberRow): boolean {
-  return (
-    (((a.words[a.at + ROW_COPY.changeCount] as number) - (b.words[b.at + ROW_COPY.changeCount] as number)) | 0) < 0
-  );
+function isBefore({ words, at }: MemberRow, changeCount: number): boolean {
+  return (((words[at + ROW_COPY.changeCount] as number) - changeCount) | 0) < 0;
 }

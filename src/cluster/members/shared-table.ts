@@ -2,7 +2,7 @@ import { memberTableSections } from '../../kernels/arenas/member-table.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
 import { JsInterner } from '../../kernels/js/interner.ts';
 import { RowCopier } from '../../kernels/js/row-copier.ts';
-import { HEADER } from '../../kernels/layout.ts';
+import { HEADER, TABLE } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { MemberRow } from './member-row.ts';
@@ -114,7 +114,11 @@ export class SharedTableReader {
       const first = this.#arenas.orderOffset / 4;
       const order = table.slice(first, first + (table[HEADER.live / 4] as number));
       wasted += order.length;
-      if (!this.#refresh(order, before)) continue;
+      // The own row also changes without an event.
+      const self = (table[TABLE.selfSlot / 4] as number) - 1;
+      if (!this.#refresh(self < 0 ? [] : [self], before)) continue;
+      if (!this.#cache.isCurrentAt(changeCount) && !this.#refresh(order, before)) continue;
+      this.#cache.setCurrentAt(changeCount);
       const { rows } = this.#cache;
       const members = new Array<MemberInfo>(order.length);
       for (let i = 0; i < order.length; i++) members[i] = rows[order[i] as number] as MemberRow;

@@ -111,7 +111,7 @@ function install({ table, names, rows, order, slotOf }: Installation, slot: numb
   u32[TABLE.selfSlot >>> 2] = slot + 1;
   // Start at the end of the probe list: there it is shuffled, so each node probes in its own order.
   u32[TABLE.probeIndex >>> 2] = count;
-  u32[HEADER.changeCount >>> 2] = (u32[HEADER.changeCount >>> 2] as number) + 1;
+  u32[HEADER.changeCount >>> 2] = (u32[HEADER.changeCount >>> 2] as number) + count;
 }
 
 /** Each table that refers to a string counts as a reference. */

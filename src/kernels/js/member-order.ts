@@ -83,21 +83,34 @@ export class MemberOrder {
   #sampleHeardFirst(nowMs: number, wanted: number, mask: number, deadForMs: number, exceptSlot: number): number {
     const rows = this.#rows;
     const picks = rows.sections.picksOffset >>> 2;
-    const { live, sections, u32, u8 } = rows;
+    const { live, u32 } = rows;
     const start = sfc32Below(u32, PRNG, live);
-    const order = sections.orderOffset >>> 2;
-    const flags = sections.rowsOffset + ROW.flags;
+    const end = start + live;
     let found = 0;
     for (const flag of [ROW_FLAG.heard, 0]) {
-      // There may be a hundred thousand others, and calls would take 20 ms before V8 has compiled them.
-      for (let left = live, i = start; left > 0 && found < wanted; left--, i = i + 1 === live ? 0 : i + 1) {
-        const at = flags + (u32[order + i] as number) * ROW.stride;
-        if (((u8[at] as number) & ROW_FLAG.heard) !== flag) continue;
-        const slot = rows.slotAt(i);
+      for (let i = start; found < wanted; i++) {
+        i = this.#nextWithHeard(flag, i, end);
+        if (i === end) break;
+        const slot = rows.slotAt(i % live);
         if (this.#qualifies(nowMs, slot, mask, deadForMs, exceptSlot)) u32[picks + found++] = slot;
       }
     }
     return found;
+  }
+
+  /**
+   * The first position in [first, end), counted round the list, whose flag `heard` is this; else `end`. The
+   * loop may skip a hundred thousand members, so it makes no calls and is cheap for V8 to optimise.
+   */
+  #nextWithHeard(flag: number, first: number, end: number): number {
+    const { live, sections, u32, u8 } = this.#rows;
+    const order = sections.orderOffset >>> 2;
+    const flags = sections.rowsOffset + ROW.flags;
+    for (let i = first; i < end; i++) {
+      const slot = u32[order + (i % live)] as number;
+      if (((u8[flags + slot * ROW.stride] as number) & ROW_FLAG.heard) === flag) return i;
+    }
+    return end;
   }
 
   /**

@@ -115,7 +115,6 @@ export class MemberRows {
     const position = sfc32Below(u32, PRNG, live + 1);
     if (position !== live) this.#place(live, this.slotAt(position));
     this.#place(position, slot);
-    this.markChanged();
     return slot;
   }
 

@@ -324,6 +324,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const isLeap = incarnation !== told;
     if (isLeap && this.#isLeapTooSoon(nowMs)) return NEED.none;
     const verdict = supersedes(status, knownIncarnation, STATUS.alive, incarnation, news);
+    // A new row counts as one change, also when it stays dead.
+    if (isCreated && verdict !== VERDICT.accept) rows.markChanged();
     if (
       verdict === VERDICT.refute ||
       (verdict === VERDICT.refuteIfDifferent && this.#isOfEarlierLife(row, codec, at))

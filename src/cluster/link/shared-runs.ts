@@ -1,0 +1,38 @@
+/** Room for the two runs of usual members that can be on their way. */
+export const SHARED_RUNS_BYTES = 256 * 1024;
+/** Word 0 counts the unread runs. Each run follows its length. */
+const UNREAD = 0;
+const FIRST = 1;
+
+/**
+ * Carries runs of the change log to the program's thread in shared memory. The message for a run is then only
+ * its position, which costs half as much as cloning an array.
+ */
+export class SharedRuns {
+  readonly #words: Int32Array;
+  #end = FIRST;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#words = new Int32Array(memory);
+  }
+
+  /** For the engine's thread. Returns the position of the run; undefined when there is no room. */
+  write(run: Int32Array): number | undefined {
+    const words = this.#words;
+    const at = Atomics.load(words, UNREAD) === 0 ? FIRST : this.#end;
+    if (at + 1 + run.length > words.length) return undefined;
+    words[at] = run.length;
+    words.set(run, at + 1);
+    this.#end = at + 1 + run.length;
+    Atomics.add(words, UNREAD, 1);
+    return at;
+  }
+
+  /** For the program's thread, once for each position. */
+  read(at: number): Int32Array {
+    const words = this.#words;
+    const run = words.slice(at + 1, at + 1 + (words[at] as number));
+    Atomics.sub(words, UNREAD, 1);
+    return run;
+  }
+}
