@@ -9,22 +9,16 @@ import { fence, Terminals } from './terminals.mjs';
 
 const PAGE = 'docs/agent.md';
 
-/** One row for each setting, by group. `table` is the module src/agent/settings/table.ts. */
-export function settingsTable({ allSettings, flagOf, GROUPS }) {
-  const rows = Object.entries(GROUPS).flatMap(([group, title]) => [
-    `| **${title}** | | |`,
-    ...allSettings()
-      .filter(([, setting]) => setting.group === group)
-      .map(([name, { kind, flag, help, default: value, otherwise, isLive }]) => {
-        const without = otherwise ?? (value === undefined ? '' : `\`${kind.toText?.(value) ?? value}\``);
-        const long = flagOf(name) === undefined ? '' : ` \`${`${flagOf(name)} ${flag}`.trim()}\``;
-        return `| \`${name}\`${long} | ${help}${isLive ? ' ⟳' : ''} | ${without} |`.replaceAll(
-          '<true|false>',
-          '<true\\|false>',
-        );
-      }),
-  ]);
-  return ['| setting, flag | what it does | without it |', '|---|---|---|', ...rows];
+/**
+ * One row for each setting. `--help` describes those with a flag. `table` is the module
+ * src/agent/settings/table.ts.
+ */
+export function settingsTable({ allSettings, flagOf }) {
+  const rows = allSettings().map(([name, { help, isLive, isFileOnly }]) => {
+    const flag = flagOf(name) === undefined ? `none${isFileOnly ? ', files only' : ''}: ${help}` : `\`${flagOf(name)}\``;
+    return `| \`${name}\`${isLive ? ' ⟳' : ''} | ${flag} |`;
+  });
+  return ['| setting | flag |', '|---|---|', ...rows];
 }
 
 async function start() {
@@ -59,8 +53,6 @@ async function keys() {
       lines.push(...(await terminals.run(typed)).filter((line) => line !== ''));
     }
     writeBetween(PAGE, 'rotation', fence(lines));
-    const debug = await terminals.run('hearsay debug --for 2s');
-    writeBetween(PAGE, 'debug', fence(debug, await terminals.run('tar tzf hearsay-debug-dev-1.tar.gz')));
   } finally {
     await terminals.end();
   }

@@ -1,15 +1,14 @@
-// Writes what the agent can be asked over HTTP: docs/openapi.json, and the table of docs/api.md.
+// Writes what the agent can be asked over HTTP: docs/openapi.json.
 //
 //   node scripts/openapi.mjs
 //
-// test/agent/api/openapi.test.ts compares the documents with what an agent serves.
+// test/agent/api/openapi.test.ts compares the document with what an agent serves.
 import { writeFileSync } from 'node:fs';
 import { Cluster } from '../dist/esm/index.js';
 import { routesOf } from '../modules/agent/api/routes.js';
 import { Catalog } from '../modules/agent/services/catalog.js';
 import { View } from '../modules/agent/view/view.js';
 import { systemClock } from '../modules/cluster/link/system-clock.js';
-import { writeBetween } from './markers.mjs';
 
 const cluster = await Cluster.start({ name: 'docs', bind: '127.0.0.1:0' });
 const agent = {
@@ -25,14 +24,4 @@ const clock = systemClock(true);
 const routes = routesOf(agent, new View(agent, clock), clock);
 const { body } = await routes.find(({ path }) => path === '/v1/openapi.json').handle({});
 writeFileSync(new URL('../docs/openapi.json', import.meta.url), `${JSON.stringify(JSON.parse(body), null, 2)}\n`);
-writeBetween('docs/api.md', 'routes', [
-  '| request | who may | what it does |',
-  '|---|---|---|',
-  ...routes
-    .filter(({ isPage }) => !isPage)
-    .map(({ method, path, access, summary, query = {} }) => {
-      const options = Object.keys(query).length > 0 ? ` \`?${Object.keys(query).join('&')}\`` : '';
-      return `| \`${method} ${path}\`${options} | ${access} | ${summary} |`;
-    }),
-]);
 await cluster.stop();
