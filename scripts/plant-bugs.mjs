@@ -202,7 +202,7 @@ function write(found, seeds) {
     '|---|---|---:|---|',
     ...rows,
     '',
-    `Seeds from 1 to at most ${seeds}, twins, commit ${commit()}, Node ${process.version}. Command: \`make sim-bugs ARGS=--write\`. Without a bug none of the ${seeds} seeds complains.`,
+    `Seeds from 1 to at most ${seeds}, JS fallback, commit ${commit()}, Node ${process.version}. Command: \`make sim-bugs ARGS=--write\`. Without a bug none of the ${seeds} seeds fails.`,
   ]);
 }
 
