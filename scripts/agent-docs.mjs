@@ -15,7 +15,8 @@ const PAGE = 'docs/agent.md';
  */
 export function settingsTable({ allSettings, flagOf }) {
   const rows = allSettings().map(([name, { help, isLive, isFileOnly }]) => {
-    const flag = flagOf(name) === undefined ? `none${isFileOnly ? ', files only' : ''}: ${help}` : `\`${flagOf(name)}\``;
+    const flag =
+      flagOf(name) === undefined ? `none${isFileOnly ? ', files only' : ''}: ${help}` : `\`${flagOf(name)}\``;
     return `| \`${name}\`${isLive ? ' ⟳' : ''} | ${flag} |`;
   });
   return ['| setting | flag |', '|---|---|', ...rows];

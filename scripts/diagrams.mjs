@@ -224,7 +224,7 @@ async function memberStates() {
     '"start" -> "alive" [label="  first heard of  "]',
     '"suspect" -> "dead" [style=dashed, label="  timer runs out  "]',
   );
-  return `digraph { ${STYLE} rankdir=LR; nodesep=0.7; ranksep=1.3; label="What news about a member changes. > and =: its incarnation against the known one; anything else is ignored. The member itself answers suspect and dead with a higher one.\\lSource: supersedes() in src/kernels/js/precedence.ts, asked for every combination (SWIM §4.2, protocol §9)\\l"; ${nodes.join(';')}; ${lines.join(';')} }`;
+  return `digraph { ${STYLE} rankdir=LR; nodesep=0.7; ranksep=1.3; label="What an update about a member changes. > and =: its incarnation against the known one; anything else is ignored. The member itself answers suspect and dead with a higher one.\\lSource: supersedes() in src/kernels/js/precedence.ts, asked for every combination (SWIM §4.2, protocol §9)\\l"; ${nodes.join(';')}; ${lines.join(';')} }`;
 }
 
 /** Three zones: the members of each talk to each other, and the oldest three talk to the other zones. */

@@ -127,7 +127,7 @@ try {
   const healed = await until(outside('oslo'), ({ cluster }) => cluster.member(`oslo-${members}`).tags.build === '2');
   await back;
   say(`oslo is back: what happened there was known everywhere after ${healed} ms`);
-  expectAtMost('news of a zone that was cut off arrives after', 5000, ' ms', healed);
+  expectAtMost('an update from a zone that was cut off arrives after', 5000, ' ms', healed);
 
   // The members that connect the zones.
   await killed([1], 'one of the relays of paris', 1000);
@@ -136,7 +136,7 @@ try {
   await Promise.all(running().map(({ cluster }) => cluster.stop()));
 }
 
-/** Kills members of paris, and measures how long the next news takes to reach the other zones. */
+/** Kills members of paris, and measures how long the next update takes to reach the other zones. */
 async function killed(which, what, limitMs) {
   await Promise.all(which.map((i) => node(`paris-${i}`).cluster.stop()));
   const build = `after ${which}`;
@@ -144,8 +144,8 @@ async function killed(which, what, limitMs) {
   await node(`paris-${members}`).cluster.setTags({ build });
   await until(outside('paris'), ({ cluster }) => cluster.member(`paris-${members}`).tags.build === build);
   const tookMs = Math.round(performance.now() - from);
-  say(`${what} died: the next news reached the other zones after ${tookMs} ms`);
-  expectAtMost(`news crosses after the death of ${what}`, limitMs, ' ms', tookMs);
+  say(`${what} died: the next update reached the other zones after ${tookMs} ms`);
+  expectAtMost(`an update crosses after the death of ${what}`, limitMs, ' ms', tookMs);
 }
 
 console.log('');

@@ -1,16 +1,14 @@
 // A layer: all members know which member is least busy. Each second a member tells two others about the least
 // busy member that it knows.
 const PAUSE_MS = 1000;
-/**
- * News that is older than this, in seconds, is forgotten: the member may have gone, or may be busy by now.
- */
+/** An older report is forgotten, in seconds: its member may be gone or busy by now. */
 const AGE_MAX = 15;
 
 class LeastBusy {
   dueMs = 0;
   #port;
   #load = 0;
-  /** For each member's name: its load, and how old this news is. */
+  /** For each member's name: its load, and how old this report is. */
   #known = new Map();
 
   constructor(port) {
@@ -19,7 +17,7 @@ class LeastBusy {
 
   tick(nowMs) {
     this.dueMs = nowMs + PAUSE_MS;
-    for (const [name, news] of this.#known) if (++news.age > AGE_MAX) this.#known.delete(name);
+    for (const [name, report] of this.#known) if (++report.age > AGE_MAX) this.#known.delete(name);
     this.#known.set(this.#port.self.name, { load: this.#load, age: 0 });
     const body = new TextEncoder().encode(JSON.stringify(this.#least()));
     for (const member of this.#port.sample(2)) this.#port.send(member, body);

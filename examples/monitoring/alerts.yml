@@ -15,7 +15,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has run badly for five minutes (health score {{ $value }}).'
+          summary: '{{ $labels.instance }} has been unhealthy for five minutes (health score {{ $value }}).'
           description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
 
       - alert: HearsayMembersFailed

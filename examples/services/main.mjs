@@ -35,7 +35,7 @@ async function until(service, member, isThere) {
   const signal = AbortSignal.timeout(START_MS);
   for await (const { all } of registry.watch(service, { signal }))
     if (all.some((instance) => instance.member === member) === isThere) return Math.round(performance.now() - from);
-  throw new Error(`${member} was ${isThere ? 'not offered' : 'offered'} for ${START_MS / 1000} s`);
+  throw new Error(`${member} was ${isThere ? 'out of rotation' : 'in rotation'} for ${START_MS / 1000} s`);
 }
 
 // The callers. They call each service again and again, and try a second instance when the first does not
@@ -90,8 +90,8 @@ try {
 
   processes.get('web-1').kill('SIGKILL');
   const offeredMs = await until('web', 'web-1', false);
-  say(`web-1 was killed, and is offered no more after ${offeredMs} ms`);
-  expectAtMost('a crashed instance is offered', 1000, ' ms', offeredMs);
+  say(`web-1 was killed, and left the rotation after ${offeredMs} ms`);
+  expectAtMost('a crashed instance stays in rotation', 1000, ' ms', offeredMs);
 
   const before = count.retried;
   processes.get('api-1').kill('SIGTERM');

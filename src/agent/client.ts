@@ -77,9 +77,7 @@ export class AgentClient {
     if (/^unix:/i.test(address)) return AgentClient.ofSocket(address.replace(/^unix:(\/\/(?=\/))?/i, ''));
     const text = await urlOf(address);
     if (!URL.canParse(text)) {
-      throw new AgentUnreachable(
-        `${JSON.stringify(address)} is no address of an agent; expected one like 10.0.0.1:7380`,
-      );
+      throw new AgentUnreachable(`${JSON.stringify(address)} is not an agent address; expected one like 10.0.0.1:7380`);
     }
     const { protocol, hostname, port } = new URL(text);
     const host = hostname.replace(/^\[(.*)\]$/, '$1');

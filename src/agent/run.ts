@@ -15,7 +15,7 @@ export async function runAgent(setup: AgentSetup, isDev: boolean): Promise<numbe
   const leave = (signal: string): void => {
     if (ending.signal.aborted) process.exit(1);
     ending.abort(signal);
-    agents[0]?.log.info({ signal }, 'leaving the cluster; a second signal ends at once');
+    agents[0]?.log.info({ signal }, 'leaving the cluster; a second signal exits at once');
     for (const agent of agents) void agent.leave();
   };
   process.on('SIGINT', leave);

@@ -130,7 +130,7 @@ export class Calls {
 
   /** Later requests to this member get a new link. Those that are sent keep waiting on the old one. */
   replaceLink(member: string): void {
-    this.#current.get(member)?.retire('the link does not move');
+    this.#current.get(member)?.retire('the link is stalled');
   }
 
   /** Resolves when no message or request waits in a queue, or after `limitMs`. */
@@ -312,7 +312,7 @@ export class Calls {
       if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
       else if (nowMs - link.progressMs >= PATIENCE_MS) {
         if (link.isInDoubt) this.#close(link, 'the link does not answer');
-        link.expel(SERVICE.messages, 'the link does not move');
+        link.expel(SERVICE.messages, 'the link is stalled');
         if (!link.isOpen) link.expel(SERVICE.questions, 'the link does not open');
       }
     }

@@ -39,7 +39,7 @@ export function joinCommand(): Command {
 export function leaveCommand(): Command {
   return clientCommand(
     'leave',
-    'The agent leaves the cluster and ends. The others see that it left, and that it did not fail.',
+    'The agent leaves the cluster gracefully and exits. The others see it as left, not as failed.',
     'hearsay leave --agent web-1',
   ).action(async (flags: ClientFlags) => {
     const agent = await connect(flags);

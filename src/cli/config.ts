@@ -18,7 +18,7 @@ export function configCommand(): Command {
       const { length } = settings.warnings;
       if (settings.problems.length === 0)
         process.stdout.write(
-          length === 0 ? 'the settings are good\n' : `the settings are good, apart from ${many(length, 'warning')}\n`,
+          length === 0 ? 'the settings are valid\n' : `the settings are valid, apart from ${many(length, 'warning')}\n`,
         );
     });
   const show = new Command('show')

@@ -140,7 +140,7 @@ export async function rumor(show: Show, measured: Measured): Promise<void> {
   const intervalMs = config.gossipIntervalMs;
   terminal.heading(
     'One rumor',
-    `${origin.name} says it once; who knows tells ${config.gossipNodes} others every ${seconds(intervalMs)}`,
+    `${origin.name} says it once; each receiver tells ${config.gossipNodes} others every ${seconds(intervalMs)}`,
   );
   const { admin } = origin.cluster;
   const news = await admin.rumor();
@@ -204,13 +204,13 @@ export async function crash(show: Show, measured: Measured): Promise<FleetNode> 
   const { red, yellow, dim } = terminal.color;
   const victim = fleet.nodes[1 + random.below(fleet.size - 1)] as FleetNode;
   const others = fleet.size - 1;
-  terminal.heading('One crash', `${victim.name} stops without a word; its sockets are closed`);
+  terminal.heading('One crash', `${victim.name} crashes; its sockets are closed`);
   const suspecting = new Set<string>();
   const knowing = new Set<string>();
   const fromMs = performance.now();
   const elapsed = (): number => performance.now() - fromMs;
   await fleet.kill(victim);
-  terminal.at(0, `${victim.name} is gone; ${others} members take it for alive`);
+  terminal.at(0, `${victim.name} is gone; ${others} members list it as alive`);
   await waitUntil(fleet, () => knowing.size === others, {
     timeoutMs: SLACK_MS + 10 * theory.firstSuspicionMs() + config.suspicionMaxTimeoutMult * theory.suspicionMs(),
     signal,

@@ -12,7 +12,7 @@ import { many } from './terminal.ts';
 
 const PATH = '/v1/operator/keyring';
 const IN_SETTINGS =
-  'Put the new key into the settings of all members, too: one that starts with the old key stays out. Agents with --keys-file have done so.';
+  'Put the new key into the settings of all members, too: one that starts with the old key is locked out. Agents with --keys-file have done so.';
 
 /** These commands are about the keys of all members, not only of the agent. */
 export function keysCommand(): Command {

@@ -10,7 +10,7 @@ import { printJson, printLines } from './output.ts';
 export function kvCommand(): Command {
   const get = clientCommand(
     'get',
-    'Prints the value of a key. Exits with 1 when there is none.\nOne line of text gets a line end; into a file or pipe, every other value goes byte for byte.',
+    'Prints the value of a key. Exits with 1 when there is none.\nOne line of text gets a newline; into a file or pipe, every other value goes byte for byte.',
     'hearsay kv get app/limit\nhearsay kv get app/logo --raw > logo.png',
   )
     .argument('<key>', 'the key')
@@ -39,7 +39,7 @@ export function kvCommand(): Command {
       if (flags.format === 'json') printJson({ written: key });
     });
   const list = clientCommand('list', 'Lists all keys, or those with a prefix.', 'hearsay kv list app/')
-    .argument('[beginning]', 'key prefix', '')
+    .argument('[prefix]', 'key prefix', '')
     .action(async (beginning: string, flags: ClientFlags) => {
       const agent = await connect(flags);
       const keys = await agent

@@ -15,7 +15,7 @@ interface Entry {
 }
 
 const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
-  'Every day:': {
+  'Common commands:': {
     agent: {
       summary: 'run a member as a daemon, which serves the other commands',
       load: async () => (await import('./agent.ts')).agentCommand(version),
@@ -73,7 +73,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./monitor.ts')).monitorCommand(),
     },
   },
-  'Now and then:': {
+  'Other commands:': {
     reachability: {
       summary: 'ping all members, and find out whether they agree',
       load: async () => (await import('./admin.ts')).reachabilityCommand(),
@@ -148,9 +148,11 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
 };
 
 const program = new Command('hearsay')
-  .description("Gossip membership for Node.js that speaks memberlist's wire.")
+  .description("Gossip membership (SWIM), service discovery and sharding, on memberlist's wire protocol.")
   .version(version)
-  .addHelpCommand(new Command('help').argument('[command]').description('explain a command').helpGroup('Now and then:'))
+  .addHelpCommand(
+    new Command('help').argument('[command]').description('explain a command').helpGroup('Other commands:'),
+  )
   .addHelpText('after', '\nBegin with `hearsay agent` in one terminal, and `hearsay members` in another one.')
   .showSuggestionAfterError()
   .configureOutput({

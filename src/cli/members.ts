@@ -52,12 +52,12 @@ hearsay members --seed 10.0.0.1`,
     .option('-w, --watch', 'then stream each change, one per line')
     .option(
       '--status <pattern>',
-      'only members with this status; a regular expression, as the next ones',
+      'only members with this status; this and the next filters are regular expressions',
       statusPattern,
     )
-    .option('--name <pattern>', 'only members with such a name', pattern)
-    .option('--zone <pattern>', 'only members in such a zone', pattern)
-    .option('--tag <name=pattern>', 'only members with such a tag; may be given several times', tagPattern)
+    .option('--name <pattern>', 'only members with a matching name', pattern)
+    .option('--zone <pattern>', 'only members in a matching zone', pattern)
+    .option('--tag <name=pattern>', 'only members with a matching tag; may be given several times', tagPattern)
     .addOption(
       new Option('--seed <address>', 'ask this member instead of an agent, without joining its cluster')
         .conflicts('watch')

@@ -75,7 +75,7 @@ export const acts: readonly Act[] = [
   },
   {
     title: 'Metadata',
-    note: 'birch changes what it says about itself: setMeta()',
+    note: 'birch changes its metadata: setMeta()',
     run: async (stage) => {
       const birch = node(stage, 'birch');
       const updated = new Set<string>();
@@ -128,7 +128,7 @@ export const acts: readonly Act[] = [
       note(stage, 'elm is cut off');
       await wait(stage, 'a suspicion of elm at amber', () => seen.suspect.has('amber'));
       restore();
-      note(stage, 'its network is back; elm hears the accusation and objects');
+      note(stage, 'its network is back; elm refutes the suspicion');
       const backMs = performance.now();
       await wait(stage, 'amber hearing the refutation', () => seen.alive.has('amber'));
       const tookMs = performance.now() - backMs;
@@ -158,7 +158,7 @@ export const acts: readonly Act[] = [
   },
   {
     title: 'Healing',
-    note: 'the network is whole again; nobody is told',
+    note: 'the partition heals; nobody is told',
     run: async (stage) => {
       const { fleet } = stage;
       stage.heal?.();
@@ -166,7 +166,7 @@ export const acts: readonly Act[] = [
       await wait(stage, 'the halves finding each other', () =>
         fleet.running.every((each) => each.known === members && isCalm(each)),
       );
-      return `one cluster of ${members}: the lost are tried again`;
+      return `one cluster of ${members}: failed members are retried`;
     },
   },
 ];

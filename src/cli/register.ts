@@ -94,7 +94,7 @@ async function definitionsIn(file: string): Promise<Definition[]> {
   if (wrapped.length === 0) wrapped.push({ key: '', value: readDocument(input, () => undefined), line: 1 });
   else {
     for (const { key, line } of entries.filter((entry) => !wrapped.includes(entry)))
-      warn(`${input.name}:${line}: ${key} is no service, and has no effect here`);
+      warn(`${input.name}:${line}: ${key} is not a service, and has no effect here`);
   }
   return wrapped.flatMap(({ value, line }) =>
     [value].flat().map((service) => {

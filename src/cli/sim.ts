@@ -97,7 +97,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
   for (const line of report.details ?? describeTrial(report.parameters)) terminal.line(`  ${line}`);
   terminal.line();
   terminal.line(
-    `  ${seconds(report.virtualMs)} of theirs in ${seconds(performance.now() - fromMs)}: ${report.steps} steps, ${report.packets} packets; trace ${report.digest}`,
+    `  ${seconds(report.virtualMs)} of virtual time in ${seconds(performance.now() - fromMs)}: ${report.steps} steps, ${report.packets} packets; trace ${report.digest}`,
   );
   if (report.boundMs > 0) {
     terminal.line(`  the healed core agreed after ${seconds(report.healMs)}, the bound is ${seconds(report.boundMs)}`);

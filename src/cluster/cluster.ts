@@ -204,7 +204,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return self;
   }
 
-  /** Which kernels run, C++ or TypeScript, and why. */
+  /** Whether the native addon or the JS fallback runs, and why. */
   get backend(): HostHello['backend'] {
     return this.#require().hello.backend;
   }
@@ -297,7 +297,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     data: Uint8Array | string,
     options?: { readonly timeoutMs?: number; readonly topic?: string },
   ): Promise<Answers>;
-  /** Asks all members at once. They combine their answers on the way back, so this takes milliseconds. */
+  /** Asks all members at once. The answers are aggregated on the way back (scatter-gather). */
   ask<C extends Combine>(question: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
   async ask(...args: readonly unknown[]): Promise<Answers | Combined[Combine]> {
     return this.#questions.askAny(args);

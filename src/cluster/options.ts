@@ -47,6 +47,7 @@ export interface ClusterOptions {
    * times and none of the ring's.
    */
   readonly profile?: ProfileName;
+  /** Overrides single values of the profile. docs/tuning.md lists them. */
   readonly tuning?: Tuning;
   /** Metadata of this node, at most 512 bytes. A text is sent as UTF-8. */
   readonly meta?: Uint8Array | string;
@@ -106,7 +107,7 @@ export interface ClusterOptions {
    * application.
    */
   readonly thread?: 'worker' | 'inline';
-  /** Which kernels to use: C++ or TypeScript. Default: HEARSAY_BACKEND, else 'auto'. */
+  /** The native addon or the JS fallback. Default: HEARSAY_BACKEND, else 'auto'. */
   readonly backend?: 'auto' | 'native' | 'js';
   /**
    * Path or file URL of the file from which hearsay's threads start. Default: the one in the package. Only an

@@ -81,7 +81,7 @@ export interface LeafStats {
   bytesSent: number;
   packetsReceived: number;
   bytesReceived: number;
-  /** Packets that made no sense, or came from somebody else. */
+  /** Packets that were malformed, or came from an unexpected sender. */
   packetsRefused: number;
   /** Broadcasts that came more than once. */
   copies: number;

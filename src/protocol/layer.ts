@@ -64,7 +64,9 @@ export interface Layer {
 
 export type MemberChange = 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' | 'stall' | 'resume';
 
-/** One life of a member. It is the same object until the member is forgotten or its process is replaced. */
+/**
+ * One process of a member. It is the same object until the member is forgotten or its process is replaced.
+ */
 export interface MemberRef {
   readonly name: string;
   readonly address: Address;

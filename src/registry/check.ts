@@ -6,7 +6,10 @@ import { isIntegerWithin } from '../util/numbers.ts';
 /** A check fails when it throws or does not end in time. Then `signal` aborts. */
 export type CheckFunction = (signal: AbortSignal) => unknown;
 
-/** How to check whether an instance works. */
+/**
+ * A health check: a function that throws on failure, an HTTP path or URL (passes with 200 to 399), or a TCP
+ * port. It runs every `everyMs` (default 5000), and fails after `timeoutMs` (default 2000).
+ */
 export type Check =
   | CheckFunction
   | ((
@@ -45,7 +48,7 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
   if (typeof check === 'function') return { run: check, everyMs: EVERY_MS, timeoutMs: TIMEOUT_MS };
   if (typeof check !== 'object' || check === null) return EXPECTED;
   const unknown = Object.keys(check).find((field) => !FIELDS.includes(field));
-  if (unknown !== undefined) return `check.${unknown}: is no field of a check, which has ${FIELDS.join(', ')}`;
+  if (unknown !== undefined) return `check.${unknown}: is not a field of a check, which has ${FIELDS.join(', ')}`;
   const { everyMs = EVERY_MS, timeoutMs = TIMEOUT_MS } = check;
   for (const [name, value] of Object.entries({ everyMs, timeoutMs })) {
     if (!isIntegerWithin(value, 10, 3_600_000))

@@ -195,7 +195,7 @@ export class Registration implements AsyncDisposable {
 export function toRecord(service: ServiceOptions<string, object>, since: number): ServiceRecord {
   const { name, port, host = '', tags = [], meta = {}, weight = 1, check: _, ...rest } = service;
   checkHostName(name);
-  const problems = Object.keys(rest).map((field) => `${field}: is no field of a service`);
+  const problems = Object.keys(rest).map((field) => `${field}: is not a field of a service`);
   if (!isIntegerWithin(port, 1, 65_535))
     problems.push(`port: expected a whole number from 1 to 65535, got ${String(port)}`);
   problems.push(...hostProblems(host));

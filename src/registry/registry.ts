@@ -92,7 +92,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     return this.#directory.names;
   }
 
-  /** Like names, but also services of which no instance accepts calls. For people who search for a fault. */
+  /** Like names, but also services of which no instance accepts calls. For troubleshooting. */
   get allNames(): string[] {
     return this.#directory.allNames;
   }

@@ -212,7 +212,7 @@ export class ShardHost {
   /** Ends a copy that no other host will take. An open one still gets its `lose`. */
   #discard(copy: Copy): void {
     if (copy.phase === 'open' && !copy.isBusy) void this.#work(copy, this.copies.close(copy));
-    else if (this.#isOverdue && copy.phase !== 'closing') this.copies.drop(copy, 'the time for draining is over');
+    else if (this.#isOverdue && copy.phase !== 'closing') this.copies.drop(copy, 'the drain timed out');
     else if (!copy.isBusy) this.copies.drop(copy, 'no other host is left');
   }
 

@@ -23,6 +23,7 @@ export interface SimulationOptions {
    * Which kernels to use: C++ for all nodes, TypeScript for all, or alternating. Default: HEARSAY_BACKEND.
    */
   readonly backend?: BackendName | 'mixed';
+  /** Latency, loss and bandwidth. Default NETWORK_DEFAULTS. */
   readonly network?: Partial<NetworkOptions>;
   /**
    * Number of events that are kept per node, for `events`, story() and messages(). The oldest are dropped.
@@ -51,6 +52,7 @@ export interface SimulationOptions {
 export interface NodeOptions {
   /** Changes for this node only. */
   readonly tuning?: Partial<EngineConfig>;
+  /** Its metadata, as in the options of a Cluster. */
   readonly meta?: Uint8Array;
   /** Instead of `meta`, as in the options of a Cluster. */
   readonly tags?: Tags;

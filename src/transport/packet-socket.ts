@@ -88,7 +88,7 @@ const BIND_ADVICE: Readonly<Record<string, string>> = {
   EADDRINUSE: "another process has this port. Choose another one, or let `bind: ':0'` take any that is free",
   EADDRNOTAVAIL:
     'this machine does not have that address. `bind` takes one of its own, `advertise` the one that others use',
-  EACCES: 'the system does not give this port to the process. Choose one above 1023',
+  EACCES: 'the process has no permission for this port. Choose one above 1023',
 };
 
 export function bindError(what: string, address: string, cause: unknown): HearsayError {

@@ -74,7 +74,7 @@ function warnOnce(method: string, forms: object, key: string | undefined): void 
   if (warned.has(id) || warned.size >= WARNED_MAX) return;
   warned.add(id);
   const known = Object.keys(forms);
-  const [problem] = key === undefined ? ['its options, which are no object'] : unknownKeys('', { [key]: 0 }, known);
+  const [problem] = key === undefined ? ['its options, which are not an object'] : unknownKeys('', { [key]: 0 }, known);
   const list = known.length > 8 ? '' : ` (it has ${known.join(', ')})`;
   emitWarning(`${method} ignores ${problem}${list}`, { type: 'HearsayWarning', code: WARNING });
 }

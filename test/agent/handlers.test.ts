@@ -137,7 +137,7 @@ describe('a script', () => {
     const ended = once(reader, 'end');
     await handlers.close(0);
     await ended;
-    expect(await ran()).toMatchObject({ problem: 'it was killed, because the agent ends' });
+    expect(await ran()).toMatchObject({ problem: 'it was killed, because the agent exits' });
     handlers.broadcast(bytesOf('x'));
     expect(handlers.metrics()[0]?.samples.map(({ value }) => value)).toEqual([0, 1]);
   });

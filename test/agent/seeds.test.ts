@@ -125,7 +125,7 @@ describe('Kubernetes', () => {
   });
 
   test('is not asked outside of a pod', async () => {
-    await expect(kubernetesMembers('web', {}, folder)).rejects.toThrow('this is no pod');
+    await expect(kubernetesMembers('web', {}, folder)).rejects.toThrow('this is not a pod');
   });
 });
 

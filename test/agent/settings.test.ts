@@ -73,7 +73,7 @@ describe('the settings of the agent', () => {
     ];
     const { problems } = read({ files });
     expect(problems).toEqual([
-      `${files[0]}:2: jion is no setting, did you mean "join"?`,
+      `${files[0]}:2: jion is not a setting, did you mean "join"?`,
       expect.stringMatching(/a\.json:3: bind: expected .*, got "a:b:c"$/),
       `${files[1]}:3: a comma is missing before this`,
     ]);
@@ -99,7 +99,7 @@ describe('the settings of the agent', () => {
       },
     });
     expect(problems).toEqual([]);
-    expect(warnings).toEqual(['HEARSAY_LOGLEVEL is no setting and has no effect, did you mean HEARSAY_LOG_LEVEL?']);
+    expect(warnings).toEqual(['HEARSAY_LOGLEVEL is not a setting and has no effect, did you mean HEARSAY_LOG_LEVEL?']);
   });
 
   it('have no flag for a secret, and no two have the same flag or variable', () => {

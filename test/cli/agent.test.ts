@@ -93,7 +93,7 @@ describe('signals', () => {
   it('a second signal ends an agent at once', async () => {
     const agent = await machine.agent('a');
     agent.signal('SIGINT');
-    await agent.until('a second signal ends at once');
+    await agent.until('a second signal exits at once');
     agent.signal('SIGINT');
     expect(await agent.ended()).toBe(1);
   });
@@ -111,7 +111,7 @@ describe('signals', () => {
     await watch.until(/ updated +a /);
     machine.write('agent.json', '{ "tags": 3 }');
     agent.signal('SIGHUP');
-    await agent.until(/the settings stay as they are\. .*agent\.json:1: tags: expected names with a text each/);
+    await agent.until(/the settings stay as they are\. .*agent\.json:1: tags: expected name=value pairs/);
   });
 });
 
@@ -136,7 +136,7 @@ describe('hearsay agent', () => {
     expect(output).toContain('tuning.gossipNodez: unknown option, did you mean "gossipNodes"?');
     expect(output).toContain('httpTokens: ENOENT');
     expect((await machine.run(['config', 'check', file])).output).toContain('did you mean "gossipNodes"?');
-    expect(await machine.run(['config', 'check'])).toEqual({ code: 0, output: 'the settings are good\n' });
+    expect(await machine.run(['config', 'check'])).toEqual({ code: 0, output: 'the settings are valid\n' });
   });
 
   it('says which address is busy', async () => {

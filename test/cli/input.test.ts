@@ -47,7 +47,7 @@ test('an agent is found by a name that no socket file can have', async () => {
 
 test('empty variables are unset, a token may have a line end, and choices may have capitals', async () => {
   const empty = { HEARSAY_CONFIG: '', HEARSAY_HTTP_ADDR: '', HEARSAY_AGENT: '' };
-  expect(await machine.run(['config', 'check'], empty)).toEqual({ code: 0, output: 'the settings are good\n' });
+  expect(await machine.run(['config', 'check'], empty)).toEqual({ code: 0, output: 'the settings are valid\n' });
   expect(await machine.run(['health', '--format', 'JSON'], empty)).toMatchObject({
     code: 0,
     output: expect.stringContaining('"ready"'),

@@ -140,6 +140,6 @@ test('the warning suggests the option, and covers a value in place of the option
   node.map('m').set('k', 'v', 5000);
   expect(await warned()).toEqual([
     'owners() ignores tags: unknown option, did you mean "tag"? (it has tag, service, copies)',
-    'map.set() ignores its options, which are no object (it has ttlMs)',
+    'map.set() ignores its options, which are not an object (it has ttlMs)',
   ]);
 });

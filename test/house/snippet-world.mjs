@@ -53,7 +53,6 @@ for (const file of process.argv.slice(2)) {
     file: 'settings.snapshot',
     next: Buffer.alloc(32, 2).toString('base64'),
     startJobs: () => {},
-    runJob: async () => {},
   });
 
   writeFileSync(file, code.replaceAll('8080', port).replaceAll('web-1.internal', '127.0.0.1'));

@@ -34,7 +34,6 @@ declare const seeds: string[];
 declare const file: string;
 declare const next: string;
 declare function startJobs(): void;
-declare function runJob(signal: AbortSignal): Promise<void>;
 declare const server: import('node:http').Server;
 `;
 

@@ -122,7 +122,7 @@ describe('a check over the network', () => {
 
   it('a check with a misspelt field, or with an address that is no URL, is refused with what to write', async () => {
     const typo = { http: '/', every: 5 };
-    expect(await run(typo, 80)).toMatch(/check\.every: is no field of a check, which has .*everyMs/);
+    expect(await run(typo, 80)).toMatch(/check\.every: is not a field of a check, which has .*everyMs/);
     for (const http of ['localhost:8080/healthz', '127.0.0.1:8080/healthz', 'healthz', 'ftp://localhost/'])
       expect(await run({ http }, 80)).toContain("expected a path such as '/healthz' or a URL such as 'http://");
   });

@@ -150,7 +150,7 @@ test('drain() ends at its timeout when no host takes the shards', async () => {
   world.join('bad', () => ({ gain: FAULTS.throws }));
   await world.sim.runAsync(3000);
   expect(await world.handle('h0').drain({ timeoutMs: 2000 })).toEqual({ handedOver: 0, dropped: 4 });
-  expect(warnings).toContainEqual(expect.stringMatching(/HEARSAY_SHARD_LOST .*the time for draining is over/));
+  expect(warnings).toContainEqual(expect.stringMatching(/HEARSAY_SHARD_LOST .*the drain timed out/));
 });
 
 test('a host with another count takes no part, warns, and can still call', async () => {

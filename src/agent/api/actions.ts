@@ -23,7 +23,7 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
         log.info({}, 'leaving the cluster, as asked over HTTP');
         // The answer has to go out first.
         setImmediate(() => void agent.leave());
-        return text('The agent leaves the cluster, and ends.');
+        return text('The agent leaves the cluster, and exits.');
       },
     },
     {

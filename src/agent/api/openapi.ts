@@ -2,7 +2,7 @@ import { json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 
 const ACCESS: Readonly<Record<Route['access'], string>> = {
-  open: 'Anybody may ask.',
+  open: 'Needs no token.',
   read: 'Needs no token on the machine of the agent, and one from elsewhere.',
   local: 'Needs no token on the machine of the agent. From elsewhere it needs one, and --allow-remote-write.',
   write: 'Needs a token, but over the unix socket none. From elsewhere only with --allow-remote-write.',
@@ -36,7 +36,7 @@ function openApi(routes: readonly Route[]): object {
     info: {
       title: 'hearsay agent',
       version: '1',
-      description: 'Paths that Consul has too answer in the shape of Consul. An error is a text that says what to do.',
+      description: 'Paths that Consul also has use its response format. Errors are plain text.',
     },
     paths,
     components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } },
@@ -51,6 +51,6 @@ function describe({ path, access, summary, query = {} }: Route): object {
     description: ACCESS[access],
     ...(access === 'open' ? {} : { security: [{}, { token: [] }] }),
     parameters: [...named, ...asked].map((parameter) => ({ ...parameter, schema: { type: 'string' } })),
-    responses: { 200: { description: 'Done.' }, default: { description: 'A text that says what to do.' } },
+    responses: { 200: { description: 'Done.' }, default: { description: 'An error message in plain text.' } },
   };
 }

@@ -112,7 +112,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       method: 'GET',
       path: '/v1/agent/service/:id',
       access: 'read',
-      summary: 'Shows one of them. The X-Consul-ContentHash of an answer can be sent back to wait for a change.',
+      summary: 'Shows one local service. The X-Consul-ContentHash of an answer can be sent back to wait for a change.',
       query: { hash: 'The X-Consul-ContentHash of an earlier answer.', wait: 'How long to wait, such as 30s.' },
       handle: async (request) => {
         const id = request.params['id'] as string;
@@ -179,7 +179,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       method: 'PUT',
       path: '/v1/agent/check/update/:id',
       access: 'local',
-      summary: 'The same with a body: {"Status": "passing", "Output": "..."}.',
+      summary: 'Sets the status of a TTL check. The body is {"Status": "passing", "Output": "..."}.',
       handle: (request) => {
         const fields = new Map(Object.entries(Object(bodyOf(request))).map(([name, one]) => [name.toLowerCase(), one]));
         const status = parseChoice(fields.get('status'), STATUSES);
@@ -204,7 +204,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
       method: 'GET',
       path: '/v1/agent/health/service/name/:name',
       access: 'read',
-      summary: 'The same for all services of this agent that have this name.',
+      summary: 'Returns the worst health of the local services with this name, as the HTTP status.',
       query: { format: 'text: only the status.' },
       handle: (request) => {
         const named = services.services.filter(({ definition }) => definition.name === request.params['name']);

@@ -61,7 +61,7 @@ function run(
         // It has just ended.
       }
     };
-    const abort = (): void => kill('it was killed, because the agent ends');
+    const abort = (): void => kill('it was killed, because the agent exits');
     const timer = setTimeout(() => kill(`it took longer than ${timeoutMs / 1000} s and was killed`), timeoutMs);
     signal?.addEventListener('abort', abort, { once: true });
     child.once('exit', (code, killedBy) => {

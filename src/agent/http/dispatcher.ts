@@ -76,7 +76,10 @@ export class Dispatcher {
     const { path, query } = split(head);
     const channel = this.channels.get(path);
     if (!channel) {
-      throw new HttpError(404, `${path} is no WebSocket. There is ${[...this.channels.keys()].join(', ') || 'none'}.`);
+      throw new HttpError(
+        404,
+        `${path} is not a WebSocket. There is ${[...this.channels.keys()].join(', ') || 'none'}.`,
+      );
     }
     const from = this.#gate.originOf(head);
     this.#gate.check(head, from, 'read');

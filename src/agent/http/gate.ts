@@ -84,7 +84,7 @@ export class Gate {
     else if (access !== 'read' && from === 'network' && !this.#access.allowsRemoteWrite) {
       throw new HttpError(
         403,
-        'From other machines one may only read. To change things from there, start the agent with --allow-remote-write.',
+        'Remote clients have read-only access. To allow writes, start the agent with --allow-remote-write.',
       );
     }
   }
@@ -97,7 +97,7 @@ export class Gate {
     }
     if (access === 'write') {
       throw unauthorized(
-        `To change things over TCP one needs a token. ${this.#whereTokensAre()} Over the agent's unix socket no token is needed: the commands of hearsay use it, and curl does with --unix-socket.`,
+        `Writing over TCP needs a token. ${this.#whereTokensAre()} Over the agent's unix socket no token is needed: the commands of hearsay use it, and curl does with --unix-socket.`,
       );
     }
     const host = headers['host'] ?? '';

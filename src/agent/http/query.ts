@@ -25,7 +25,7 @@ export function parameter<T>(
 
 /** In ms. */
 export function durationOf(query: URLSearchParams, name: string): number | undefined {
-  return parameter(query, name, 'a time with a unit, such as 30s', parseDuration);
+  return parameter(query, name, 'a duration with a unit, such as 30s', parseDuration);
 }
 
 export function choiceOf<T extends string>(query: URLSearchParams, name: string, all: readonly T[]): T | undefined {
@@ -38,6 +38,6 @@ export function bodyOf({ body }: Pick<HttpRequest, 'body'>): unknown {
     return JSON.parse(decodeText('body', body).text);
   } catch (error) {
     const place = /at position \d+/.exec((error as Error).message)?.[0];
-    throw new HttpError(400, `The body is no JSON${place === undefined ? '' : `: there is a mistake ${place}`}.`);
+    throw new HttpError(400, `The body is not JSON${place === undefined ? '' : `: there is a mistake ${place}`}.`);
   }
 }

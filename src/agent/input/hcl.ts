@@ -70,7 +70,7 @@ class HclParser {
     if (number !== undefined) return numeral(offset, /^0x/i.test(number) ? String(Number(number)) : number);
     const word = this.#match(WORD)?.[0];
     if (word === 'true' || word === 'false') return { type: 'scalar', offset, value: word === 'true' };
-    throw new SyntaxFault(offset, 'expected a value; texts need double quotes');
+    throw new SyntaxFault(offset, 'expected a value; strings need double quotes');
   }
 
   #items(depth: number, offset: number): Syntax[] {
@@ -90,8 +90,7 @@ class HclParser {
     let braces = 0;
     for (;;) {
       const char = this.#text[this.#at];
-      if (char === undefined || (char === '\n' && braces === 0))
-        throw new SyntaxFault(offset, 'the double quotes do not end');
+      if (char === undefined || (char === '\n' && braces === 0)) throw new SyntaxFault(offset, 'unterminated string');
       if (braces === 0 && char === '\\') {
         value += this.#escape();
         continue;
@@ -108,7 +107,7 @@ class HclParser {
     const codes = this.#match(BYTE_ESCAPES)?.[0].split('\\').slice(1);
     if (codes) return Buffer.from(codes.map((code) => Number(code[0] === 'x' ? `0${code}` : `0o${code}`))).toString();
     const [whole, letter, short, long] = this.#match(ESCAPE) ?? [];
-    if (whole === undefined) throw this.#fault('a backslash in a text has to be written twice');
+    if (whole === undefined) throw this.#fault('a backslash in a string must be escaped');
     if (letter !== undefined) return ESCAPED[letter] ?? letter;
     return String.fromCodePoint(Number.parseInt(short ?? (long as string), 16));
   }
@@ -140,7 +139,7 @@ class HclParser {
       if (this.#match(SPACE)) continue;
       if (!this.#text.startsWith('/*', this.#at)) return this.#text[this.#at] ?? '';
       const end = this.#text.indexOf('*/', this.#at + 2);
-      if (end < 0) throw this.#fault('the comment does not end');
+      if (end < 0) throw this.#fault('unterminated comment');
       this.#at = end + 2;
     }
   }

@@ -9,10 +9,10 @@ const ERRORS: Readonly<Record<string, string>> = {
   ColonExpected: 'a colon is missing before this',
   PropertyNameExpected: 'expected a name in double quotes',
   ValueExpected: 'expected a value',
-  InvalidSymbol: 'expected a value; texts need double quotes',
-  InvalidEscapeCharacter: 'a backslash in a text has to be written twice',
-  UnexpectedEndOfString: 'the double quotes do not end',
-  UnexpectedEndOfComment: 'the comment does not end',
+  InvalidSymbol: 'expected a value; strings need double quotes',
+  InvalidEscapeCharacter: 'a backslash in a string must be escaped',
+  UnexpectedEndOfString: 'unterminated string',
+  UnexpectedEndOfComment: 'unterminated comment',
 };
 
 /** Parses JSON with comments and trailing commas. Throws a SyntaxFault. */

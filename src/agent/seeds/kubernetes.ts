@@ -33,7 +33,7 @@ export async function kubernetesMembers(
   folder = ACCOUNT_FOLDER,
 ): Promise<string[]> {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = env;
-  if (!host) throw new Error('KUBERNETES_SERVICE_HOST is not set, so this is no pod');
+  if (!host) throw new Error('KUBERNETES_SERVICE_HOST is not set, so this is not a pod');
   const account = (file: string): string => readFileSync(join(folder, file), 'utf8').trim();
   const [service = '', namespace = account('namespace')] = text.split('/').reverse();
   const list = await getJson({

@@ -197,7 +197,7 @@ function wayOf(fields: Fields, { isFile, warn }: Author): CheckWay | undefined {
   const given = { HTTP: url, TCP: tcp, GRPC: grpc, TTL: ttlMs, Args: args.length, Alias: service || node };
   const ways = Object.entries(given).flatMap(([name, value]) => (value ? [name] : []));
   if (ways.length > 1) {
-    const problem = `${ways.join(' and ')}: a check has one way; write a check for each`;
+    const problem = `${ways.join(' and ')}: a check has one kind; write a check for each`;
     if (isFile) fields.complain(problem);
     else warn?.(`${problem}. Only ${ways[0]} is checked`);
   }

@@ -74,17 +74,17 @@ export class Fields {
 
   /** Names with a text each. */
   pairs(name: string): Readonly<Record<string, string>> {
-    return this.#take(name, {}, 'names with a text each', (value) => recordOf(value, parseText));
+    return this.#take(name, {}, 'an object of strings', (value) => recordOf(value, parseText));
   }
 
   /** Names with one or several texts each. */
   lists(name: string): Readonly<Record<string, readonly string[]>> {
-    return this.#take(name, {}, 'names with a list of texts each', (value) => recordOf(value, textsOf));
+    return this.#take(name, {}, 'an object of string lists', (value) => recordOf(value, textsOf));
   }
 
   /** A duration such as 1m30s, or a number of nanoseconds as Go writes it. In ms; 0 when there is none. */
   time(name: string): number {
-    return this.#take(name, 0, 'a time with a unit, such as "10s"', (value) => {
+    return this.#take(name, 0, 'a duration with a unit, such as "10s"', (value) => {
       const { isFile, warn } = this.#author;
       const bare = isFile || typeof value === 'number' ? parseNumber(value) : undefined;
       if (bare === undefined) return value === '' ? 0 : parseDuration(value);
@@ -120,7 +120,7 @@ export class Fields {
   finish(what: string): void {
     for (const { name } of this.#values.values()) {
       const meant = closest(name, this.#known);
-      this.#problems.push(`${name}: is no field of a ${what}${meant ? `, did you mean ${meant}?` : ''}`);
+      this.#problems.push(`${name}: is not a field of a ${what}${meant ? `, did you mean ${meant}?` : ''}`);
     }
     if (this.#problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', this.#problems.join('; '));
   }

@@ -95,7 +95,7 @@ const TIME_MS_MAX = 2 ** 31 - 1;
 
 /** A duration in ms. In a file, a number without a unit counts as ms, with a warning. */
 export function time(minMs = 0): Kind<number> {
-  const expected = `a time with a unit, such as "30s" or "1m30s"${minMs > 0 ? `, at least ${minMs} ms` : ''}`;
+  const expected = `a duration with a unit, such as "30s" or "1m30s"${minMs > 0 ? `, at least ${minMs} ms` : ''}`;
   const parse = (given: unknown, { source, warn }: Place): number | undefined => {
     const bare = source === 'file' ? parseNumber(given) : undefined;
     const ms = bare ?? parseDuration(given);
@@ -145,7 +145,7 @@ type Pairs = Readonly<Record<string, string>>;
 
 /** Names with a text each. */
 export const PAIRS: Kind<Pairs> = {
-  ...simple('names with a text each, such as role=web', (given) => {
+  ...simple('name=value pairs, such as role=web', (given) => {
     const pairs = typeof given === 'string' ? parsePairs(given) : isRecord(given) ? Object.entries(given) : undefined;
     const texts = pairs?.map(([name, value]) => [name, parseText(value)] as const);
     const isWrong = texts?.some(([name, value]) => value === undefined || (name === '' && typeof given === 'string'));

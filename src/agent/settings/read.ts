@@ -137,7 +137,7 @@ class SettingsReader {
     const translated = Object.hasOwn(TRANSLATED, key.toLowerCase()) ? TRANSLATED[key.toLowerCase()] : undefined;
     const name = translated?.[0] ?? settingNamed(key);
     if (why !== undefined) this.#warnings.push(`${from}: ${why}`);
-    else if (name === undefined) this.#problems.push(`${from}: ${key} is no setting${suggestion(key)}`);
+    else if (name === undefined) this.#problems.push(`${from}: ${key} is not a setting${suggestion(key)}`);
     // Generated files have null for what is not set.
     else if (value !== null) this.#add(name, translated ? translated[1](value) : value, from, key);
   }

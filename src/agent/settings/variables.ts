@@ -14,7 +14,7 @@ export function unknownVariables(env: NodeJS.ProcessEnv): string[] {
     const meant = setting
       ? variableOf(setting)
       : (known.find((one) => one.endsWith(`_${rest}`)) ?? closest(name, known));
-    return [`${name} is no setting and has no effect${meant ? `, did you mean ${meant}?` : ''}`];
+    return [`${name} is not a setting and has no effect${meant ? `, did you mean ${meant}?` : ''}`];
   });
 }
 

@@ -104,6 +104,6 @@ export class Operations {
     this.#monitoring = await listen(options).catch((error: HearsayError) => {
       throw new HearsayError(error.code, error.message.replace(/^http:/, 'metrics:'), { cause: error });
     });
-    this.#agent.log.info({ addresses: this.#monitoring.addresses }, 'metrics and health for everybody');
+    this.#agent.log.info({ addresses: this.#monitoring.addresses }, 'metrics and health, without authentication');
   }
 }

@@ -110,7 +110,7 @@ export class SavedFile {
   async close(): Promise<void> {
     this.#isClosed = true;
     if ((await this.save()) || this.#isProtected) return;
-    this.#log.error({ file: this.path }, `the agent ends with changes that are not saved: ${this.problem}`);
+    this.#log.error({ file: this.path }, `the agent exits with unsaved changes: ${this.problem}`);
   }
 
   async #writeNow(): Promise<boolean> {

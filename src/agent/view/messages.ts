@@ -86,7 +86,7 @@ export interface Summary {
   readonly failed: number;
   readonly left: number;
   readonly blocked: number;
-  /** Lifeguard's score of the agent's own member: 0 is well, 7 is the worst. */
+  /** Lifeguard's score of the agent's own member: 0 is healthy, 7 is the worst. */
   readonly health: number;
   /** Zones that no member of the agent's zone reaches. Undefined when there is none. */
   readonly lostZones?: readonly string[];

@@ -79,6 +79,7 @@ export interface ClusterEventMap {
    * broadcasts of that time and others may have taken its roles: flush caches here.
    */
   rejoined: [];
+  /** A message from send() or broadcast() without a topic. */
   message: [message: Message];
   /** An event from one of the program's own layers. */
   layer: [message: LayerMessage];
@@ -88,19 +89,21 @@ export interface ClusterEventMap {
   stall: [member: Member];
   /** The application thread of a stalled member runs again. */
   resume: [member: Member];
+  /** Two live processes have the same name. */
   conflict: [conflict: Conflict];
   /**
    * No member of our zone can reach this one any more. Its members keep their last status. Only nodes with a
    * `zone` get this event.
    */
   zoneUnreachable: [zone: string];
+  /** A zone that was unreachable is back. */
   zoneReachable: [zone: string];
   /**
    * The shared memory with the members was replaced by a larger one. Pass the handle to other threads that
    * read it (MemberReader).
    */
   handle: [handle: MemberHandle];
-  /** An operational error; its `code` is stable (docs/errors.md). */
+  /** The node has ended, because its thread or socket is gone. The `code` is stable (docs/errors.md). */
   error: [error: Error];
 }
 

@@ -9,7 +9,7 @@ import type { WarningCode } from '../../util/errors.ts';
  *          left, failed, stalled or runs again
  *   debug  a member is suspected, a suspicion was refuted, metadata changed
  *   warn   a zone cannot be reached, two nodes claim one name, no seed answered, a clock is wrong, or packets
- *          are dropped for a reason that an operator can mend
+ *          are dropped for a reason that an operator can fix
  *   error  the same as an 'error' event
  */
 export interface Logger {

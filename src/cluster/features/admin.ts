@@ -84,6 +84,7 @@ export interface PruneOptions {
   readonly olderThanMs?: number;
   /** Stops the work. Members that were already pruned stay so. */
   readonly signal?: AbortSignal;
+  /** Called as members are pruned. */
   readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
 }
 
@@ -198,7 +199,10 @@ export class ClusterAdmin {
     const count = answers.get(name);
     if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
     if (!answers.has(name)) throw new HearsayError('ERR_TIMEOUT', `drain: ${describe(name)} does not answer`);
-    throw new HearsayError('ERR_LAYER_UNKNOWN', `drain: ${describe(name)} is no member whose version can do this`);
+    throw new HearsayError(
+      'ERR_LAYER_UNKNOWN',
+      `drain: ${describe(name)} is not a member, or its version cannot drain`,
+    );
   }
 
   #ask(to: readonly string[], question: OperatorQuestion): Promise<Map<string, unknown>> {

@@ -37,7 +37,7 @@ export interface Turnout {
   readonly silentNames: readonly string[];
 }
 
-/** What comes of a question to all, by `combine`. */
+/** The result of a scatter-gather ask(), by `combine`. */
 export interface Combined {
   /** The most frequent answer first; at most 64 different ones, each with up to 8 names. */
   readonly count: Turnout & {
@@ -47,8 +47,11 @@ export interface Combined {
       readonly names: readonly string[];
     }[];
   };
+  /** The sum, minimum and maximum of the numbers. */
   readonly sum: Turnout & { readonly sum: number; readonly least: number; readonly most: number };
+  /** The largest numbers, with their members. */
   readonly top: Turnout & { readonly top: readonly { readonly name: string; readonly value: number }[] };
+  /** The first answers that are not empty, by member name. */
   readonly first: Turnout & { readonly answers: ReadonlyMap<string, Uint8Array> };
 }
 

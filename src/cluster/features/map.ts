@@ -36,8 +36,9 @@ export interface RestoreResult extends RestoredSnapshot {
 }
 
 export interface SubscribeOptions {
-  /** Only changes of keys with this beginning. Default all. */
+  /** Only changes of keys with this prefix. Default all. */
   readonly prefix?: string;
+  /** Ends the iteration. */
   readonly signal?: AbortSignal;
   /**
    * Most changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
@@ -46,7 +47,9 @@ export interface SubscribeOptions {
 }
 
 export interface ClusterMapEvents {
+  /** A key was set or deleted, or has expired, here or on another node. */
   change: [change: MapChange];
+  /** Two nodes wrote one key concurrently: see onConflict(). */
   conflict: [conflict: MapConflict];
 }
 

@@ -42,6 +42,7 @@ export type LeafMessage = Pick<Message, 'from' | 'data'> & {
 };
 
 export interface LeafEventMap {
+  /** A broadcast, or a message to this leaf. */
   message: [message: LeafMessage];
   /** The leaf is attached to this core member, `ip:port`. */
   attached: [core: string];
@@ -52,7 +53,7 @@ export interface LeafEventMap {
 }
 
 /**
- * A node without a list of members: for phones, functions, and processes behind a router (docs/leaves.md).
+ * A node without a list of members: for phones, functions, and processes behind NAT (docs/leaves.md).
  * `Cluster.start({ role: 'leaf', seeds })` makes one. It costs the same in a cluster of any size.
  *
  * ```js

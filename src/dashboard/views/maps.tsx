@@ -187,7 +187,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
           }}
         />
       </div>
-      {trouble.value && <p class="warn">The contents did not come: {trouble.value}</p>}
+      {trouble.value && <p class="warn">The entries could not be loaded: {trouble.value}</p>}
       {entries.value.length === 0 && !trouble.value && (
         <p class="soft">{prefix.value ? 'No key has this prefix.' : 'The map is empty.'}</p>
       )}

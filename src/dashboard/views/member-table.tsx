@@ -34,7 +34,7 @@ export function MemberTable({ picture, isWanted }: TableProps) {
   const [from, to] = useRowsInWindow(body, all.length, ROW_HEIGHT);
   const rows = isFew ? all : all.slice(from, to);
   const space = (count: number) => !isFew && count > 0 && <tr style={{ height: `${count * ROW_HEIGHT}px` }} />;
-  if (all.length === 0) return <p class="soft">No member is like that now.</p>;
+  if (all.length === 0) return <p class="soft">No member matches.</p>;
   return (
     <table class={isFew ? 'few' : 'rows'} aria-rowcount={all.length + 1}>
       <thead>

@@ -21,7 +21,7 @@ export function NetworkView({ picture }: { readonly picture: Picture }) {
         value.places.id.length < 2 ? (
           <div class="blank">
             <h2>No distances are known yet</h2>
-            <p class="soft">Members work them out from their pings. That takes a minute or two.</p>
+            <p class="soft">Members estimate them from their probes. That takes a minute or two.</p>
           </div>
         ) : (
           <div class="cols">

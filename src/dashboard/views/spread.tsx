@@ -114,7 +114,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
             </>
           )}
           {answer.value === null && <p>{NONE[news.value]}</p>}
-          {answer.trouble && <p class="warn">The answers did not come: {answer.trouble} Trying again in 5 s.</p>}
+          {answer.trouble && <p class="warn">The request failed: {answer.trouble} Trying again in 5 s.</p>}
           {isWaiting && <p class="soft">Asking the members when they heard it …</p>}
         </section>
         <section>

@@ -42,7 +42,7 @@ function Hearsay({ by, ...props }: StoryProps & { readonly by: string }) {
       <Told {...props} story={value && isSame ? { ...value, id, startedAt } : props.story} />
       {value !== undefined && (
         <p class="small soft">
-          {isSame ? `This is what ${by} saw.` : `${by} was asked for its side, and has none to tell.`}
+          {isSame ? `This is what ${by} saw.` : `${by} was asked, and has no record of the suspicion.`}
         </p>
       )}
     </>

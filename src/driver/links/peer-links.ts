@@ -90,7 +90,7 @@ export class PeerLinks {
     };
     this.#connecting.add(id);
     const address = await this.#owner.find(member);
-    if (!address || !this.#connecting.has(id)) return fail('it is no living member that accepts links');
+    if (!address || !this.#connecting.has(id)) return fail('it is not a live member that accepts links');
     this.#world.connect(address, this.#engine.config.tcpTimeoutMs, (outcome) => {
       if (outcome instanceof Error) fail(whyFailed(outcome));
       else if (this.#connecting.delete(id)) this.#greet(id, member, address, outcome);

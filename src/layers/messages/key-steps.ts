@@ -81,10 +81,7 @@ export class KeySteps {
     }
     const key = data.slice(1);
     if (step !== KEY_STEP.remove && this.#key && !bytesEqual(this.#key, key) && nowMs < this.#untilMs)
-      return outcomeOf(
-        OUTCOME.error,
-        bytesOf('another change of keys is under way, or was broken off less than 30 s ago'),
-      );
+      return outcomeOf(OUTCOME.error, bytesOf('another key change is running, or was interrupted less than 30 s ago'));
     try {
       follow(keyring, step, key);
     } catch (error) {

@@ -14,7 +14,7 @@ const NOTICE_MS = 10_000;
 
 interface SendOptions {
   readonly data?: Uint8Array;
-  /** The member at the address to which we answer. It can be reached even if it is no member any more. */
+  /** The member at the address to which we answer. It can be reached even if it is no longer a member. */
   readonly by?: MemberRef;
   readonly isReliable?: boolean;
 }
@@ -160,7 +160,7 @@ class Messages implements Layer {
   /** The answer is the reason of a failure, or undefined. */
   #sendTopic(nowMs: number, { to, frame, isReliable }: TopicMail, answer: (problem: string | undefined) => void): void {
     const member = this.#port.find(to);
-    if (member === undefined) answer('it is no member any more');
+    if (member === undefined) answer('it is no longer a member');
     else if (to === this.#port.self.name) {
       this.#deliverTopic({ from: member, frame, isReliable });
       answer(undefined);

@@ -32,7 +32,7 @@ export const TUNING = {
    * accusation in one of a thousand probes.
    */
   indirectChecks: { default: 3, min: 0, max: 64 },
-  /** Do not try a stream when packets get no answer. */
+  /** Do not fall back to a TCP ping when UDP gets no answer. */
   disableTcpPings: { default: false },
   /** A slow member probes up to this many times more slowly. */
   awarenessMaxMultiplier: { default: 8, min: 1, max: 32 },
@@ -47,14 +47,14 @@ export const TUNING = {
   phiThreshold: { default: 0, min: 0, max: 300, isFraction: true },
   /** Time between two rounds of gossip. 0 = updates travel only with probes. */
   gossipIntervalMs: { default: 200, min: 0, max: 3_600_000 },
-  /** Members that get updates in each round. 0 = none. */
+  /** Fanout: members that get updates in each round. 0 = none. */
   gossipNodes: { default: 3, min: 0, max: 64 },
   /**
    * Dead members still get updates for this long, so that one that is alive can refute. Then they are
    * forgotten, unless `keepGoneMs` is longer.
    */
   gossipToTheDeadMs: { default: 30_000, min: 0, max: 0x7fffffff },
-  /** Members that have failed or left stay in the list for this long, for people who look at it later. */
+  /** Members that have failed or left stay in the list for this long, for operators. */
   keepGoneMs: { default: 0, min: 0, max: 0x7fffffff },
   /** Each member sends an update this x log10(members) times. */
   retransmitMult: { default: 4, min: 1, max: 1000 },
@@ -62,14 +62,14 @@ export const TUNING = {
   userShareRatio: { default: 0.25, min: 0, max: 1, isFraction: true },
   /** Number of broadcasts that are remembered, so that each is delivered only once. */
   seenRumorsMax: { default: 8192, min: 1, max: 1 << 22 },
-  /** Longest datagram, without the 5 bytes of a checksum. Must fit into the network's packets. */
+  /** Longest datagram, without the 5 bytes of a checksum. Must fit the path MTU. */
   udpBufferBytes: { default: 1400, min: UDP_BUFFER_BYTES_MIN, max: UDP_BUFFER_BYTES_MAX },
   /**
    * Time between two exchanges of the whole member list with a random member. Longer with more than 32
    * members. 0 = never.
    */
   pushPullIntervalMs: { default: 30_000, min: 0, max: 0x7fffffff },
-  /** Time limit for a whole exchange over a stream. */
+  /** Timeout of a whole exchange over TCP. */
   tcpTimeoutMs: { default: 10_000, min: 1, max: 3_600_000 },
   /**
    * After this time, another address may use the name of a dead member. 0 = never. memberlist's default is 0,
@@ -84,7 +84,7 @@ export const TUNING = {
   /** Exchange only the differences with members that can do this too. Needs `extensions`. */
   deltaSync: { default: true },
   /**
-   * How often neighbours on the ring tell each other that they are alive. 0 = no ring: this node does not
+   * Heartbeat interval between neighbours on the ring. 0 = no ring: this node does not
    * take part in the fast profile. Needs `extensions`.
    */
   ringIntervalMs: { default: 0, min: 0, max: 3_600_000 },
@@ -103,7 +103,7 @@ export const TUNING = {
   extensions: { default: true },
   /** Compress packets when that makes them shorter, and all streams. */
   compression: { default: true },
-  /** Something in front of this node removes the `label`: refuse packets that have one. */
+  /** A proxy in front of this node removes the `label`: refuse packets that have one. */
   skipInboundLabelCheck: { default: false },
 } as const satisfies Readonly<Record<string, Rule>>;
 

@@ -440,7 +440,7 @@ export class Layers {
     if (to instanceof UnverifiedMember) {
       to.bytesLeft -= 1 + body.length;
       if (to.bytesLeft >= 0) this.#carrier.sendTo(to.address, messageOf(running.kind.id, body), { isBare });
-      done(to.bytesLeft >= 0 ? undefined : 'the sender is no member that we know');
+      done(to.bytesLeft >= 0 ? undefined : 'the sender is not a known member');
       return;
     }
     const slot = this.#refs.slotOf(to);
@@ -450,7 +450,7 @@ export class Layers {
     }
     if (running.answersLeft !== undefined && running.answersLeft-- <= 0) {
       this.#context.stats.layerAnswersRefused++;
-      done('the message that it answers has caused enough');
+      done('the limit of answers per message is reached');
       return;
     }
     this.#carrier.send(slot, messageOf(running.kind.id, body), options);

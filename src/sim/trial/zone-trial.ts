@@ -49,10 +49,10 @@ function draw(prng: Prng): ZoneParameters {
 }
 
 /**
- * One run of a cluster with zones, with parameters from a seed. Lines between the zones break, in one
+ * One run of a cluster with zones, with parameters from a seed. Links between the zones break, in one
  * direction or both, and members crash, restart, pause, move to other zones and change their tags. Then
  * everything works again, and all members must agree within a time limit. After that nothing may happen any
- * more. In some trials only the lines fail; then nobody may be suspected at all.
+ * more. In some trials only the links fail; then nobody may be suspected at all.
  */
 export function runZoneTrial(seed: number, options: TrialOptions = {}): TrialReport {
   readOptions('runZoneTrial()', options, asIs(['backend', 'trace']));
@@ -177,7 +177,7 @@ class ZoneTrial implements Playable {
         return cut([`${zone} ${other}`]);
       }
       case 2:
-        tell('half of all packets lost on the lines');
+        tell('half of all packets lost on the WAN links');
         this.#loss = 0.5;
         return () => {
           this.#loss = this.#parameters.loss;

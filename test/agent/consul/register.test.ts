@@ -66,7 +66,7 @@ test('a wrong registration names every fault, and a script is never taken over H
     expect(status).toBe(400);
     return text;
   };
-  expect(await refused('{')).toContain('The body is no JSON');
+  expect(await refused('{')).toContain('The body is not JSON');
   expect(await refused({ nmae: 'web', port: 'http' })).toMatch(/Port.*Name: a service needs one.*did you mean Name/is);
   expect(await refused({ name: 'web', port: 70_000 })).toContain('port: expected');
   expect(await refused({ name: 'a\nb' })).toContain('name: expected');

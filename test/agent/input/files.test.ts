@@ -62,7 +62,7 @@ describe('sample files', () => {
 
   test('two-ways.json is refused, because one of its two ways would not be checked', () => {
     expect(readSample('two-ways.json').problems).toEqual([
-      expect.stringContaining('HTTP and TCP: a check has one way'),
+      expect.stringContaining('HTTP and TCP: a check has one kind'),
     ]);
   });
 
@@ -134,7 +134,7 @@ describe('forms of a value', () => {
 
   test('a duration without a unit in a flag is refused, and the message says so', () => {
     expect(read({ flags: { dnsTtl: '30' } }).problems).toEqual([
-      expect.stringContaining('expected a time with a unit'),
+      expect.stringContaining('expected a duration with a unit'),
     ]);
   });
 
@@ -212,11 +212,11 @@ describe('nothing is skipped in silence', () => {
     const injected = ['SERVICE_HOST', 'SERVICE_PORT_GOSSIP', 'PORT_7946_UDP_ADDR', 'API_SERVICE_PORT'];
     const env = Object.fromEntries([...unknown, ...injected].map((name) => [`HEARSAY_${name}`, '1']));
     expect(read({ env: { ...env, HEARSAY_API_PORT: 'tcp://10.0.0.1:80' } }).warnings).toEqual([
-      'HEARSAY_ALLOW_FROM is no setting and has no effect, did you mean HEARSAY_ALLOWED_CIDRS?',
-      'HEARSAY_ENCRYPT_KEY is no setting and has no effect, did you mean HEARSAY_KEYS?',
-      'HEARSAY_SEEDS is no setting and has no effect, did you mean HEARSAY_JOIN?',
-      'HEARSAY_TOKEN is no setting and has no effect, did you mean HEARSAY_HTTP_TOKEN?',
-      expect.stringMatching(/^HEARSAY_HTTP_PORT is no setting/),
+      'HEARSAY_ALLOW_FROM is not a setting and has no effect, did you mean HEARSAY_ALLOWED_CIDRS?',
+      'HEARSAY_ENCRYPT_KEY is not a setting and has no effect, did you mean HEARSAY_KEYS?',
+      'HEARSAY_SEEDS is not a setting and has no effect, did you mean HEARSAY_JOIN?',
+      'HEARSAY_TOKEN is not a setting and has no effect, did you mean HEARSAY_HTTP_TOKEN?',
+      expect.stringMatching(/^HEARSAY_HTTP_PORT is not a setting/),
       'HEARSAY_TUNING has no effect: only a file can give tuning',
     ]);
   });

@@ -29,12 +29,12 @@ test('a number whose spelling would be lost stays text', () => {
 });
 
 test.each([
-  ['a = web', '1: expected a value; texts need double quotes'],
-  ['a = 1\nb = 10s', '2: expected a value; texts need double quotes'],
+  ['a = web', '1: expected a value; strings need double quotes'],
+  ['a = 1\nb = 10s', '2: expected a value; strings need double quotes'],
   ['\na {\n b = 1', '2: the } of this { is missing'],
   ['a = [1\n 2]', '2: a comma is missing before this'],
-  ['a = "x\nb = "y"', '1: the double quotes do not end'],
-  ['a = "C:\\dir"', '1: a backslash in a text has to be written twice'],
+  ['a = "x\nb = "y"', '1: unterminated string'],
+  ['a = "C:\\dir"', '1: a backslash in a string must be escaped'],
   ['a = <<X\nnever', '1: the word that ends this heredoc is missing'],
   ['a = 1 }', '1: this } closes nothing'],
   ['a\nb = 1', '2: expected = or { before this name'],

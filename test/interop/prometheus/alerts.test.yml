@@ -47,5 +47,5 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: web, instance: b }
             exp_annotations:
-              summary: b has run badly for five minutes (health score 4).
+              summary: b has been unhealthy for five minutes (health score 4).
               description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
