@@ -65,7 +65,7 @@ test('register --file reads what --config reads', async () => {
   expect((await run('register', '--file', sample('service-with-comment.json'))).output).toMatch(/^web is registered/);
   const file = machine.write('two.hcl', 'service { name = "a" }\nservice { name = "b" }\nserver = true\n');
   const { output } = await run('register', '--file', file);
-  expect(output).toMatch(/two\.hcl:3: server is no service/);
+  expect(output).toMatch(/two\.hcl:3: server is not a service/);
   expect(output).toMatch(/a is registered.*\nb is registered/);
   expect(await run('register', '--file', sample('two-ways.json'))).toEqual({
     code: 2,
