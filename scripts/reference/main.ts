@@ -61,6 +61,8 @@ const options = {
   hideBreadcrumbs: true,
   expandObjects: true,
   useCodeBlocks: true,
+  // TypeDoc numbers some anchors differently from GitHub: `ClusterMap` collides with `Cluster.map`.
+  useHTMLAnchors: true,
   ...Object.fromEntries(tables.map((table) => [`${table}Format`, 'table'])),
   tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
 };

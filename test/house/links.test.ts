@@ -30,7 +30,7 @@ function anchorsOf(page: string): string[] {
 }
 
 function brokenLinks(path: string, page: string): string[] {
-  const links = [...withoutCode(page).matchAll(/(?:\]\(|\bsrc(?:set)?=")(?![a-z]+:)([^)"\s]+)/g)];
+  const links = [...withoutCode(page).matchAll(/(?:(?<!\\)\]\(|\bsrc(?:set)?=")(?![a-z]+:)([^)"\s]+)/g)];
   return links.flatMap(([, link = '']) => {
     const [file = '', anchor] = link.split('#');
     const target = file === '' ? path : join(dirname(path), file);
@@ -39,9 +39,8 @@ function brokenLinks(path: string, page: string): string[] {
   });
 }
 
-test('every link of the manual leads to an existing file and heading', () => {
-  // TypeDoc makes the links within the reference.
-  const pages = filesIn('docs', /^(?!reference).*\.md$/);
+test('every link of the manual and the reference leads to an existing file and heading', () => {
+  const pages = filesIn('docs', /\.md$/);
   expect(pages.length).toBeGreaterThan(20);
   const all = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...pages];
   expect(all.flatMap((path) => brokenLinks(path, read(path)))).toEqual([]);
