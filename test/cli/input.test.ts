@@ -47,7 +47,7 @@ test('an agent is found by a name that no socket file can have', async () => {
 
 test('empty variables are unset, a token may have a line end, and choices may have capitals', async () => {
   const empty = { HEARSAY_CONFIG: '', HEARSAY_HTTP_ADDR: '', HEARSAY_AGENT: '' };
-  expect(await machine.run(['config', 'check'], empty)).toEqual({ code: 0, output: 'the settings are good\n' });
+  expect(await machine.run(['config', 'check'], empty)).toEqual({ code: 0, output: 'the settings are valid\n' });
   expect(await machine.run(['health', '--format', 'JSON'], empty)).toMatchObject({
     code: 0,
     output: expect.stringContaining('"ready"'),
@@ -65,7 +65,7 @@ test('register --file reads what --config reads', async () => {
   expect((await run('register', '--file', sample('service-with-comment.json'))).output).toMatch(/^web is registered/);
   const file = machine.write('two.hcl', 'service { name = "a" }\nservice { name = "b" }\nserver = true\n');
   const { output } = await run('register', '--file', file);
-  expect(output).toMatch(/two\.hcl:3: server is no service/);
+  expect(output).toMatch(/two\.hcl:3: server is not a service/);
   expect(output).toMatch(/a is registered.*\nb is registered/);
   expect(await run('register', '--file', sample('two-ways.json'))).toEqual({
     code: 2,
