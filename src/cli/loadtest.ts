@@ -148,6 +148,8 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   terminal.clearLive();
   print(terminal, report);
   for (const problem of report.overload) terminal.line(`  ${yellow('the machine, not the protocol:')} ${problem}`);
+  if (report.differences) terminal.line(dim('\n  how these nodes differ from a Cluster'));
+  for (const difference of report.differences ?? []) terminal.line(dim(`    ${difference}`));
   const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
   if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where));
   const text = `${JSON.stringify({ command: 'loadtest', where, ...report }, undefined, 1)}\n`;

@@ -37,8 +37,15 @@ ${ending(report)}
 <tr><td>packets sent per node and second</td>${spread(report.perNode.packets)}</tr>
 <tr><td>bytes sent per node and second</td>${spread(report.perNode.bytes)}</tr></table>
 ${isSimulated ? '' : machine(report)}
+${differenceList(report)}
 </body></html>
 `;
+}
+
+function differenceList({ differences }: LoadTestReport): string {
+  if (!differences) return '';
+  const items = differences.map((line) => `<li>${escapeHtml(line)}</li>`);
+  return `<h2>How these nodes differ from a Cluster</h2>\n<ul>${items.join('')}</ul>`;
 }
 
 /** How the run ended, and which live nodes were declared dead. */

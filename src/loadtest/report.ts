@@ -53,6 +53,8 @@ export interface LoadTestReport {
   readonly kernelDrops: number;
   readonly sendDrops: number;
   readonly loopDelay: { readonly p50: number; readonly p99: number; readonly max: number };
+  /** How the nodes differ from a Cluster. Absent in a simulation. */
+  readonly differences?: readonly string[];
   readonly lateness: { readonly mean: number; readonly max: number };
   /** Used share of all processors. */
   readonly cpu: number;
@@ -88,7 +90,7 @@ export interface Spread {
 }
 
 /** When timers are later than this, ms, the figures depend mostly on the machine, not on the protocol. */
-const LATE_MS_MAX = 25;
+export const LATE_MS_MAX = 25;
 const DROPS_MAX = 0.001;
 
 /** Data that the shards do not count. */

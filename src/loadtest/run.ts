@@ -7,7 +7,8 @@ import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { Casualties } from './casualties.ts';
-import { type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
+import { differencesOf } from './differences.ts';
+import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import type { Fault, FromShard, Sample, ShardInput, ToShard } from './types.ts';
 
@@ -61,6 +62,8 @@ const JOINS_AT_ONCE = 32;
 const REHEARSAL_NODES = 10;
 const REHEARSAL_SETTLES = 3;
 const REHEARSAL_MS_MAX = 30_000;
+/** Longest wait for late timers after the rehearsal, ms. */
+const BACKLOG_MS_MAX = 60_000;
 
 /** Approximate memory for this many nodes, bytes. */
 export function estimateBytes(nodes: number): number {
@@ -146,7 +149,7 @@ class LoadFleet implements Stage {
     const samples = await this.#sample(true);
     const measuredMs = performance.now() - measuredFromMs;
     const { nodes, shards, profile, seed } = this.#options;
-    return reportOf(samples, {
+    const report = reportOf(samples, {
       nodes,
       shards,
       profile,
@@ -163,6 +166,7 @@ class LoadFleet implements Stage {
       trace: this.#trace,
       ...processFacts(this.#cpu, measuredMs),
     });
+    return { ...report, differences: differencesOf(report, this.#options.rehearse === true && !scenario.startsAlone) };
   }
 
   async joinAll(limitMs: number): Promise<void> {
@@ -250,6 +254,7 @@ class LoadFleet implements Stage {
     const { scenario } = this.#options;
     if (scenario.rehearse) await scenario.rehearse(this);
     else await this.#failAndRestart();
+    await this.#untilOnTime();
     // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
@@ -263,6 +268,14 @@ class LoadFleet implements Stage {
     await this.untilVerdicts(REHEARSAL_MS_MAX);
     this.restart(nodes);
     await this.untilViews(REHEARSAL_MS_MAX);
+  }
+
+  /** On a slow machine the backlog of the rehearsal would otherwise be measured with the scenario. */
+  async #untilOnTime(): Promise<void> {
+    await this.#until(BACKLOG_MS_MAX, (samples) => {
+      this.#sendAll({ kind: 'reset' });
+      return samples.every(({ lateness }) => lateness.mean <= LATE_MS_MAX);
+    });
   }
 
   async stop(): Promise<void> {

@@ -39,6 +39,8 @@ describe('a load test', () => {
       expect(report.curve.at(-1)?.[1]).toBe(4 * 36);
       const html = htmlReport(report, 'here & now.');
       expect(html).toContain('here &#38; now.');
+      expect(html).toContain('<li>compression: off</li>');
+      expect(html.includes('<li>heartbeats: ')).toBe(udp === 'batched');
       expect(html).not.toMatch(/NaN|undefined|https?:/);
     },
   );

@@ -1,0 +1,19 @@
+import type { LoadTestReport } from './report.ts';
+
+/** How the nodes of a run on sockets differ from a Cluster. docs/internals/loadtest.md gives the reasons. */
+export function differencesOf(run: Pick<LoadTestReport, 'packets' | 'start'>, wasRehearsed: boolean): string[] {
+  const isBatched = run.packets === 'batched';
+  return [
+    'threads: nodes share them, with codec, names and TCP listener; there is no application thread',
+    isBatched && 'sockets: one UDP socket per thread',
+    isBatched && 'heartbeats: sent and compared outside the engines; silence is reported later under load',
+    'layers: only broadcast',
+    'events: only suspect, alive, dead and leave',
+    'pauses: not announced',
+    'scheduling: slice leaders and awaited timers run first',
+    'compression: off',
+    'digests: all nodes start with the same hash key',
+    run.start === 'acquainted' && 'start: all nodes know each other without a join',
+    wasRehearsed && 'warm-up: the JIT compiler has seen a rehearsal',
+  ].filter((line) => line !== false);
+}
