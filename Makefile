@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -97,7 +97,10 @@ papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more
 fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
 	@node bench/fast/experiments.mjs $(ARGS)
 
-fast-sockets: build ## Measure the load test by size and scenario, beside the simulator and memberlist (45 minutes)
+detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (40 minutes; needs Go)
+	@node --import ./test/helpers/typescript.mjs bench/fast/detection.ts $(ARGS)
+
+fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)
 
 leaves: build ## 100,000 leaves of 1,000 simulated members, 2,000 on sockets, and an idle one (10 minutes)

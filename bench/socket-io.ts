@@ -191,8 +191,8 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
     row('highest throughput, events/s', (one) => median(one, 'flood', 'perSecond')),
     row('latency at 50 events/s, p50 / p99, ms', latency('light')),
     row('latency at 10,000 events/s, p50 / p99, ms', latency('steady')),
-    row('CPU per event at 50 events/s, servers and broker, us', (one) => median(one, 'light', 'cpuUs')),
-    row('CPU per event at 10,000 events/s, us', (one) => median(one, 'steady', 'cpuUs')),
+    row('CPU per event at 50 events/s, servers and broker, µs', (one) => median(one, 'light', 'cpuUs')),
+    row('CPU per event at 10,000 events/s, µs', (one) => median(one, 'steady', 'cpuUs')),
     row('events lost or out of order, all rounds', ({ results }) =>
       Object.values(results)
         .flat()

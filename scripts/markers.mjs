@@ -6,6 +6,7 @@ import { cpus, loadavg } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
+const [loadBefore] = loadavg();
 
 /** Puts `text` between the markers of a document. Throws when the markers are missing. */
 export function insertBetweenMarkers(document, name, text) {
@@ -32,5 +33,5 @@ export function commit() {
 export function methodLine(command) {
   const [cpu] = cpus();
   const day = new Date().toISOString().slice(0, 10);
-  return `${cpu?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores (load ${loadavg()[0]?.toFixed(1)} at the end), ${process.platform}-${process.arch}, Node ${process.version}, commit ${commit()}, ${day}. Command: \`${command}\`.`;
+  return `${cpu?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores (load ${loadBefore?.toFixed(1)} before, ${loadavg()[0]?.toFixed(1)} with the benchmark), ${process.platform}-${process.arch}, Node ${process.version}, commit ${commit()}, ${day}. Command: \`${command}\`.`;
 }

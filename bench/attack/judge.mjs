@@ -52,7 +52,7 @@ function absenceMsMax(result) {
  */
 const COSTS = [
   {
-    title: 'longest stop of an engine, ms',
+    title: 'longest pause of an engine, ms',
     limit: '50',
     text: ({ paid }) => whole(paid.stopMs),
     holds: ({ paid, slack }) => paid.stopMs <= 50 * slack,
@@ -83,7 +83,7 @@ const COSTS = [
     holds: (result) => result.paid.detectionMs <= result.detectionMs * slowness(result),
   },
   {
-    title: 'live members held for dead, ms',
+    title: 'live members declared dead, ms',
     limit: '0; when forged 2,000',
     text: ({ paid }) => whole(paid.absenceMs),
     holds: (result) => result.paid.absenceMs <= absenceMsMax(result),

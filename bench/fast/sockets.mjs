@@ -1,18 +1,18 @@
-// The load test on real sockets, beside the simulator and memberlist.
+// The load test on real sockets, beside the simulator.
 //
-//   node bench/fast/sockets.mjs [--part detection,rest,scenarios,scale,broadcast,steady,joins,picture]
+//   node bench/fast/sockets.mjs [--part rest,scenarios,scale,broadcast,steady,joins,picture]
 //                               [--nodes 1000,5000,10000] [--where sockets,simulated]
 //                               [--scenario kill-50%,flip-flop,loss-80%-some,paused] [--write]
 //
-// Needs `make build`. Each row is a separate process: `hearsay loadtest`, or bench/drivers/memberlist-pool.
-// --write puts `detection` into docs/performance.md, and the picture into docs/diagrams/. All parts together
+// Needs `make build`. Each row is a separate process: `hearsay loadtest`.
+// --write puts the picture into docs/diagrams/. All parts together
 // take about two hours, most of it for `steady` (ten minutes per row) and `scale`.
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { reportPicture } from '../../modules/loadtest/html.js';
-import { commit, methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { commit, methodLine } from '../../scripts/markers.mjs';
 import { packetFloorUs } from './packet-floor.mjs';
 import { TARGET } from './target.mjs';
 
@@ -21,7 +21,7 @@ const SCALE_SCENARIOS = 'kill-50%,flip-flop,loss-80%-some,paused';
 
 const { values } = parseArgs({
   options: {
-    part: { type: 'string', default: 'detection,rest,scenarios,scale,broadcast,steady,joins,picture' },
+    part: { type: 'string', default: 'rest,scenarios,scale,broadcast,steady,joins,picture' },
     nodes: { type: 'string', default: '1000,5000,10000' },
     where: { type: 'string', default: 'sockets,simulated' },
     scenario: { type: 'string', default: SCALE_SCENARIOS },
@@ -39,8 +39,6 @@ const TOLERANCE = { ratio: 0.25, ms: 250 };
 const SCENARIO_NODES = 1000;
 const PICTURE_NODES = 2000;
 const STEADY_SECONDS = 600;
-/** memberlist runs up to this size: above it, two cores are its limit. */
-const PEER_NODES = 100;
 
 const reports = new Map();
 
@@ -74,26 +72,8 @@ const number = (value, digits = 0) => value.toLocaleString('en-US', { maximumFra
 const ms = (value) => (value === undefined ? '' : number(value));
 const seconds = (value) => (value === undefined ? 'not in 10 min' : `${number(value / 1000, 1)} s`);
 const mib = (bytes) => `${number(bytes / 2 ** 30, 2)} GiB`;
-const latencies = ({ every }) => (every ? [ms(every.p50), ms(every.p99), ms(every.p999), ms(every.max)] : ['', '', '', '']);
 const row = (...cells) => `| ${cells.join(' | ')} |`;
 const table = (head, rows) => [row(...head), row(...head.map((_, i) => (i === 0 ? '---' : '---:'))), ...rows.map((cells) => row(...cells))];
-
-async function detection() {
-  const rows = [];
-  const idle = [];
-  const both = ({ every }) => (every ? `${ms(every.p50)} / ${ms(every.p99)}` : 'not in a minute');
-  for (const nodes of sizes) {
-    const options = ['--nodes', `${nodes}`, '--kill', '1'];
-    const [real, simulated] = [await loadTest(options), await loadTest(options, 'simulated')];
-    const peer = nodes <= PEER_NODES ? memberlist(nodes, 1) : undefined;
-    rows.push([number(nodes), both(real), both(simulated), peer ? both(peer) : 'not run', real.accused, mib(real.rssBytes)]);
-    if (peer === undefined || nodes !== PEER_NODES) continue;
-    const { perNode } = await loadTest(['--nodes', `${nodes}`, '--scenario', 'steady', '--duration', '10']);
-    const traffic = (packets, bytes) => `${number(packets, 1)} packets and ${number(bytes)} bytes`;
-    idle.push('', `When idle, each of ${nodes} members sends ${traffic(perNode.packets.mean, perNode.bytes.mean)} of UDP payload per second. With memberlist it is ${traffic(peer.idlePackets, peer.idleBytes)}.`);
-  }
-  return [...table(['members', 'hearsay, ms: p50 / p99', 'simulated', 'memberlist, LAN preset', 'false dead declarations', 'memory of all'], rows), ...idle];
-}
 
 async function atRest() {
   const rows = [];
@@ -230,16 +210,7 @@ async function steady() {
   return table([`nodes and loss, ${STEADY_SECONDS / 60} minutes`, 'live nodes declared dead', 'suspicions', 'packets per node and second', 'bytes per node and second', 'of one processor', 'timers late'], rows);
 }
 
-/** The result of memberlist itself, or the reason why there is none. */
-function memberlist(nodes, kill) {
-  const directory = `${root}bench/drivers/memberlist-pool`;
-  const binary = `${root}out/bench/memberlist-pool`;
-  mkdirSync(`${root}out/bench`, { recursive: true });
-  execFileSync('go', ['build', '-o', binary, '.'], { cwd: directory, stdio: ['ignore', 'ignore', 'inherit'] });
-  const { stdout, stderr, status } = spawnSync(binary, ['-nodes', `${nodes}`, '-kill', `${kill}`, '-limit', '120s'], { encoding: 'utf8', timeout: 480_000 });
-  console.log(`memberlist ${nodes}: ${stdout.trim()}${stderr.trim().slice(0, 200)}`);
-  return status === 0 ? JSON.parse(stdout) : undefined;
-}
+const joined = ({ joinMs, seen }) => (joinMs === undefined ? `not in 10 min: ${number(seen.min)} to ${number(seen.max)} seen` : seconds(joinMs));
 
 async function joins() {
   const rows = [];
@@ -260,10 +231,10 @@ async function picture() {
   return [];
 }
 
-const PARTS = { detection, joins, picture, rest: atRest, scenarios: byScenario, scale: byScale, broadcast: broadcasts, steady };
+const PARTS = { joins, picture, rest: atRest, scenarios: byScenario, scale: byScale, broadcast: broadcasts, steady };
 
 /** Parts that use the sizes of --nodes. */
-const SIZED = ['detection', 'rest', 'scale', 'steady', 'joins', 'broadcast'];
+const SIZED = ['rest', 'scale', 'steady', 'joins', 'broadcast'];
 /** Parts that use --where. */
 const LOCATED = ['scale', 'joins', 'broadcast'];
 
@@ -278,13 +249,9 @@ for (const where of places) {
   console.error(`sockets: --where: expected sockets, simulated or both with a comma, got ${where}`);
   process.exit(2);
 }
-const results = [];
 for (const part of parts) {
   const measure = PARTS[part];
   const command = `node bench/fast/sockets.mjs --part ${part}${SIZED.includes(part) ? ` --nodes ${values.nodes}` : ''}${LOCATED.includes(part) ? ` --where ${values.where}` : ''}${part === 'scale' && values.scenario !== SCALE_SCENARIOS ? ` --scenario ${values.scenario}` : ''}`;
   const lines = [...(await measure()), '', methodLine(command)];
   console.log(lines.join('\n'));
-  results.push({ part, lines });
 }
-// Write at the end. Otherwise the first table would make the commit "dirty" for the next ones.
-if (values.write) for (const { part, lines } of results) if (part === 'detection') writeBetween('docs/performance.md', part, lines);

@@ -13,6 +13,8 @@ const MESSAGES = 10_000;
 const LOOKUPS = 300;
 /** Background work of a phase, such as compiling, has this long to end before the phase is charged, ms. */
 const SETTLE_MS = 300;
+const EMPTY_THREAD = `import { Worker } from 'node:worker_threads';
+  new Worker('', { eval: true, execArgv: [] }).on('online', () => console.log(0));`;
 
 const FIGURES = {
   joinMs: ['join 10,000 members, with all events and `members()`', 'ms'],
@@ -30,12 +32,19 @@ export async function measurePrograms(rounds: number): Promise<string> {
   const hearsay = [process.execPath, buildProgram('member')];
   const memberlist = buildPeer();
   const [ours, theirs]: [Round[], Round[]] = [[], []];
-  const alone = { start: [] as number[], empty: [] as number[], few: [] as number[], many: [] as number[] };
+  const alone: Record<'start' | 'empty' | 'thread' | 'few' | 'many', number[]> = {
+    start: [],
+    empty: [],
+    thread: [],
+    few: [],
+    many: [],
+  };
   for (let i = 0; i < rounds; i++) {
     ours.push({ ...(await round(hearsay)), plainJoinMs: await plainJoinMs(hearsay) });
     if (memberlist) theirs.push({ ...(await round([memberlist])), plainJoinMs: await plainJoinMs([memberlist]) });
     alone.start.push(await startMs(hearsay));
     alone.empty.push(await startMs([process.execPath, '--input-type=module', '-e', 'console.log(0)']));
+    alone.thread.push(await startMs([process.execPath, '--input-type=module', '-e', EMPTY_THREAD]));
     alone.few.push(await lookupUs(hearsay, FEW_MEMBERS));
     alone.many.push(await lookupUs(hearsay, MEMBERS));
   }
@@ -49,7 +58,7 @@ export async function measurePrograms(rounds: number): Promise<string> {
     '|---|---:|---:|---:|',
     ...rows,
     '',
-    `Import and \`Cluster.start()\` take ${show(median(alone.start) - median(alone.empty), 'ms')} on top of the ${show(median(alone.empty), 'ms')} of an empty Node process. ` +
+    `Import and \`Cluster.start()\` take ${show(median(alone.start) - median(alone.empty), 'ms')} on top of the ${show(median(alone.empty), 'ms')} of an empty Node process; an empty worker thread takes ${show(median(alone.thread) - median(alone.empty), 'ms')}. ` +
       `\`member(name)\` after a change takes ${show(median(alone.few), 'µs')} among 1,000 members and ${show(median(alone.many), 'µs')} among 10,000.`,
   ].join('\n');
 }

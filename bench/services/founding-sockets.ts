@@ -91,7 +91,7 @@ const gone = await timed('the crashed instance is gone', () => {
 });
 const memory =
   process.platform === 'linux' ? `, with ${hosts.reduce((sum, host) => sum + peakGb(host), 0).toFixed(1)} GB` : '';
-const slowed = slowdown > 1 ? `, and failure detection ${slowdown} times slower than the default` : '';
+const slowed = slowdown > 1 ? `, with failure detection ${slowdown} times slower than the default` : '';
 for (const host of hosts) host.disconnect();
 
 const lines = [
@@ -99,9 +99,9 @@ const lines = [
   '|---|---:|',
   `| all register at once, until all list all | ${allListed} |`,
   `| a new instance is listed everywhere | ${newListed} |`,
-  `| a crashed instance is gone everywhere | ${gone} |`,
+  `| a crashed instance is gone everywhere${slowed} | ${gone} |`,
   '',
-  `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}${slowed}; false dead declarations: ${falseDeaths}. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
+  `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
 ];
 console.log(lines.join('\n'));
 if (write) writeBetween('docs/performance.md', 'founding-sockets', lines);

@@ -151,7 +151,7 @@ function mapCase(differences: number): VersusCase {
     id: `maps-${differences}`,
     title: `two maps of ${keys} keys, ${differences === KEYS ? 'all' : some} differ`,
     operations: 1,
-    targets: [{ who: 'native', atMostTimes: 1.5, than: 'chitchat' }],
+    targets: [{ who: 'native', atMostTimes: 1.2, than: 'chitchat' }],
     byteTargets: [{ who: 'native', atMostTimes: 1, than: 'chitchat' }],
     // The records are written once, and read once on the other side.
     floor: { copy: 2 * differences * RECORD_BYTES },

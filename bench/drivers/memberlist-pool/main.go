@@ -1,5 +1,5 @@
 // Members of hashicorp/memberlist in one process, each with an address of its own in 127.0.0.0/8: they join through the first, some stop without a word, and
-// when the others were told is printed as one line of JSON. What `hearsay loadtest` does, for memberlist (bench/fast/sockets.mjs).
+// when the others were told is printed as one line of JSON. What `hearsay loadtest` does, for memberlist (bench/fast/detection.ts).
 package main
 
 import (
@@ -95,7 +95,7 @@ func main() {
 	nodes := flag.Int("nodes", 100, "members")
 	kill := flag.Int("kill", 1, "members that stop at once")
 	profile := flag.String("profile", "lan", "lan or local")
-	limit := flag.Duration("limit", 60*time.Second, "longest wait for joining, and for verdicts")
+	limit := flag.Duration("limit", 60*time.Second, "longest wait for verdicts")
 	settle := flag.Duration("settle", 5*time.Second, "rest before and after")
 	flag.Parse()
 
@@ -109,7 +109,10 @@ func main() {
 		}
 		members[i] = made
 	}
-	joinedIn, seenByAll := join(members, *limit)
+	if err := acquaint(members); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	time.Sleep(*settle)
 
 	idlePackets, idleBytes := sent(members)
@@ -159,7 +162,6 @@ func main() {
 	}
 	out, _ := json.Marshal(map[string]any{
 		"nodes": *nodes, "killed": *kill, "profile": *profile, "go": runtime.Version(),
-		"joinMs": round(joinedIn), "seenByAll": seenByAll,
 		"first": quantiles(firsts), "every": quantiles(all.every),
 		"verdicts": len(all.every), "verdictsExpected": expected,
 		"falsePositives": all.wrong, "accused": len(all.accused),
@@ -196,40 +198,6 @@ func start(i int, profile string, all *verdicts) (*member, error) {
 	config.EnableCompression = false
 	made.list, err = memberlist.Create(config)
 	return made, err
-}
-
-// join has each member join through the first, some at a time; how long until all saw all, ms.
-func join(members []*member, limit time.Duration) (float64, bool) {
-	began := time.Now()
-	seed := members[0].list.LocalNode().Address()
-	places := make(chan struct{}, 8)
-	var joining sync.WaitGroup
-	for _, each := range members[1:] {
-		joining.Add(1)
-		places <- struct{}{}
-		go func() {
-			defer func() { <-places; joining.Done() }()
-			for time.Since(began) < limit {
-				if _, err := each.list.Join([]string{seed}); err == nil {
-					return
-				}
-			}
-		}()
-	}
-	joining.Wait()
-	for deadline := began.Add(2 * limit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		isComplete := true
-		for _, each := range members {
-			if each.list.NumMembers() != len(members) {
-				isComplete = false
-				break
-			}
-		}
-		if isComplete {
-			return float64(time.Since(began).Microseconds()) / 1000, true
-		}
-	}
-	return float64(time.Since(began).Microseconds()) / 1000, false
 }
 
 func sent(members []*member) (packets, bytes int64) {

@@ -1,0 +1,91 @@
+// Failure detection on sockets, beside the simulator and memberlist. Each run is a process of its own.
+//
+//   make detection ARGS="--nodes 5,100 --runs 3"      --write puts the result into docs/performance.md
+import { execFileSync, spawnSync } from 'node:child_process';
+import { resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import type { LoadTestReport } from '../../src/loadtest/report.ts';
+import { median } from '../program/measure.ts';
+
+/** memberlist runs up to this size. Each of its members needs over a kilobyte for each other one. */
+const PEER_NODES_MAX = 1000;
+const IDLE_NODES = 100;
+const PEER = resolve('out/bench/memberlist-pool');
+
+type Outcome = Pick<LoadTestReport, 'accused' | 'every' | 'verdicts' | 'verdictsExpected'>;
+type PeerReport = Outcome & { readonly idlePackets: number; readonly idleBytes: number };
+
+const { values } = parseArgs({
+  options: {
+    nodes: { type: 'string', default: '5,100,1000,10000' },
+    runs: { type: 'string', default: '5' },
+    write: { type: 'boolean' },
+  },
+});
+
+/** A run with a false dead declaration exits with 1, and still has a report. */
+function reportOf<T extends Outcome>(program: string, args: readonly (string | number)[]): T {
+  const { stdout, stderr } = spawnSync(program, args.map(String), { encoding: 'utf8' });
+  if (!stdout) throw new Error(`${program} ${args.join(' ')} gave no report: ${stderr}`);
+  const report: T = JSON.parse(stdout);
+  console.error(`${args.join(' ')}: p99 ${report.every?.p99 ?? '-'}`);
+  return report;
+}
+
+function loadTest(nodes: number, ...args: (string | number)[]): LoadTestReport {
+  return reportOf(process.execPath, ['dist/cli/main.js', 'loadtest', '--json', '-', '--nodes', nodes, ...args]);
+}
+
+function text(value: number): string {
+  return Number.isFinite(value) ? Math.round(value).toLocaleString('en-US') : 'incomplete';
+}
+
+function p99Of({ every, verdicts, verdictsExpected }: Outcome): number {
+  return every && verdicts >= verdictsExpected ? every.p99 : Number.POSITIVE_INFINITY;
+}
+
+/** An overloaded run has a long tail, so its p50 says more about the protocol. */
+function peerCell(peer: PeerReport): string {
+  const overload = ` (overloaded: p50 ${text(peer.every?.p50 ?? Number.NaN)}, ${peer.accused} live members declared dead)`;
+  return text(p99Of(peer)) + (peer.accused > 0 ? overload : '');
+}
+
+function rowOf(nodes: number, killed: number, peer?: PeerReport): string {
+  const runs = Array.from({ length: Number(values.runs) }, () => loadTest(nodes, '--kill', killed));
+  const cells = [
+    `${killed} of ${text(nodes)}`,
+    `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`,
+    text(p99Of(loadTest(nodes, '--kill', killed, '--simulate'))),
+    peer ? peerCell(peer) : 'not run',
+    runs.reduce((sum, { accused }) => sum + accused, 0),
+    `${(median(runs.map(({ rssBytes }) => rssBytes)) / 2 ** 30).toFixed(2)} GiB`,
+  ];
+  return `| ${cells.join(' | ')} |`;
+}
+
+function idleLine({ idlePackets, idleBytes }: PeerReport): string {
+  const { packets, bytes } = loadTest(IDLE_NODES, '--scenario', 'steady', '--duration', 10).perNode;
+  return (
+    `When idle, each of ${IDLE_NODES} members sends ${packets.mean.toFixed(1)} packets and ${text(bytes.mean)} bytes of UDP payload per second. ` +
+    `With memberlist it is ${idlePackets.toFixed(1)} packets and ${text(idleBytes)} bytes.`
+  );
+}
+
+execFileSync('go', ['build', '-o', PEER, '.'], { cwd: 'bench/drivers/memberlist-pool', stdio: 'inherit' });
+const sizes = values.nodes.split(',').map(Number);
+const lines = [
+  `| killed | hearsay, p99 in ms: median / worst of ${values.runs} runs | simulated | memberlist, LAN preset | live members that hearsay declared dead | memory of all |`,
+  '|---|---:|---:|---:|---:|---:|',
+];
+const idle: string[] = [];
+for (const nodes of sizes) {
+  const peer = nodes <= PEER_NODES_MAX ? reportOf<PeerReport>(PEER, ['-nodes', nodes]) : undefined;
+  lines.push(rowOf(nodes, 1, peer));
+  if (peer && nodes === IDLE_NODES) idle.push('', idleLine(peer));
+}
+const largest = Math.max(...sizes);
+if (largest >= 200) lines.push(rowOf(largest, Math.round(largest / 100)));
+lines.push(...idle, '', methodLine(`make detection ARGS="--nodes ${values.nodes} --runs ${values.runs}"`));
+console.log(lines.join('\n'));
+if (values.write) writeBetween('docs/performance.md', 'detection', lines);
