@@ -18,7 +18,7 @@ const PARAMS = { [BROTLI_PARAM_QUALITY]: 2, [BROTLI_PARAM_LGWIN]: 18 };
 /** Compresses a message of an exchange. Returns the message itself when that does not make it shorter. */
 export function packMessage(message: Uint8Array): Uint8Array {
   if (message.length < PACKED_FROM_BYTES) return message;
-  const packed = brotliCompressSync(message, { params: PARAMS });
+  const packed = brotliCompressSync(message, { params: PARAMS, chunkSize: message.length });
   if (packed.length + 1 >= message.length) return message;
   const out = new Uint8Array(packed.length + 1);
   out[0] = PACKED;

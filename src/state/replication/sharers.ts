@@ -50,6 +50,8 @@ export class Sharers {
 
   /** A peer has changed, and was `before`. Returns true when it shared the map then. */
   update(name: string, before: Peer | undefined): boolean {
+    const peer = this.#peers.get(name);
+    if (before?.isLive && peer?.isLive && peer.zone === before.zone && this.has(name)) return true;
     const did = this.#remove(name, before);
     this.#add(name);
     return did;
