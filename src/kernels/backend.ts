@@ -150,7 +150,7 @@ export function chooseBackendFrom(requested: string, load: () => NativeLoad, ask
   throw new HearsayError(
     'ERR_BACKEND_UNAVAILABLE',
     `${asker} asks for the native backend, which cannot be used: ${problem}. Without ${asker} the TypeScript version runs: same ` +
-      'results, more processor time',
+      'results, more CPU time',
   );
 }
 

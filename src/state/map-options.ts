@@ -22,6 +22,7 @@ export type StrategyName = keyof typeof STRATEGY_NAMES;
  * all nodes.
  */
 export interface MapOptions {
+  /** Bounds on keys, values and the whole map. A write beyond them throws ERR_MAP_LIMIT. */
   readonly limits?: Partial<MapLimits>;
   /**
    * Pause between two exchanges with a random member, ms. 0 = this node opens none. Default 10,000. After an
@@ -38,8 +39,9 @@ export interface MapOptions {
    * comparison with the literature.
    */
   readonly mode?: ExchangeMode;
-  /** How often new records are sent to other members, ms, and to how many. Default 200 and 3. */
+  /** How often new records are sent to other members, ms. Default 200. */
   readonly gossipIntervalMs?: number;
+  /** To how many members each time. Default 3. */
   readonly gossipFanout?: number;
   /** Most bytes of state in one packet. Default 1,200. */
   readonly packetBytes?: number;
@@ -52,13 +54,11 @@ export interface MapOptions {
   readonly clockDriftMaxMs?: number;
   /** How often nodes compare their tombstones, ms. Default 30,000. */
   readonly certificateIntervalMs?: number;
-  /**
-   * After all members have seen a tombstone, some still keep it: how many, for how long (ms), and how many
-   * tombstones each keeps at most. Default 4, seven days, 100,000. The parts of a counter are kept apart for
-   * `retentionMs` too.
-   */
+  /** How many members still keep a tombstone after all have seen it. Default 4. */
   readonly retentionSites?: number;
+  /** How long they keep it, and how long the parts of a counter are kept apart, ms. Default seven days. */
   readonly retentionMs?: number;
+  /** Most such tombstones that a member keeps. Default 100,000. */
   readonly retentionMax?: number;
   /**
    * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.

@@ -13,7 +13,7 @@ export function targetAddress(text: string): Address | undefined {
 
 /** `to` is neither a member, nor an address, nor a leaf that answers. */
 export function unknownTarget(to: string): HearsayError {
-  const text = `no member and no leaf is named ${JSON.stringify(to)}, and it is no "ip:port" either`;
+  const text = `no member and no leaf is named ${JSON.stringify(to)}, and it is not an "ip:port" either`;
   return new HearsayError('ERR_MEMBER_UNKNOWN', text);
 }
 

@@ -15,12 +15,15 @@ export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left';
  * to another thread and kept. Later changes do not appear in it.
  */
 export interface Member {
+  /** Unique in the cluster. */
   readonly name: string;
   /** The address for gossip: `ip:port` or `[ipv6]:port`. */
   readonly address: string;
   /** The IP alone, in the form that sockets need. */
   readonly host: string;
+  /** The port for gossip, UDP and TCP. */
   readonly port: number;
+  /** A `suspect` member still counts as live. `dead`: it has failed. `left`: it has left gracefully. */
   readonly status: MemberStatus;
   /** Only the member itself increments it. */
   readonly incarnation: number;
