@@ -204,6 +204,24 @@ it.each(['js', 'auto'])('a read is current, whichever events were late or merged
   }
 });
 
+it('a reader of an outgrown table does not give a known member the profile of another', async () => {
+  const { host, hear, join } = await sharedHost('js');
+  join(0, 2);
+  const reader = new SharedTableReader(host.arenas());
+  const before = reader.find('member-0').toInfo();
+  // Long names move the table, and the profiles stay.
+  for (let i = 0; !reader.isStale; i++) {
+    const node = text(String(i).padEnd(120, 'x'));
+    hear({ node, incarnation: 1, addr: Uint8Array.of(10, 9, i >> 8, i), port: 1, meta: null, vsn: VSN });
+  }
+  hear({ node: text('member-0'), incarnation: 2, addr: before.address.ip, port: 7946, meta: null, vsn: VSN });
+  join(2, 3);
+  expect(reader.find('member-0').toInfo()).toEqual(before);
+  reader.read();
+  reader.replace(host.arenas());
+  expect(reader.read().find(({ name }) => name === 'member-0').incarnation).toBe(2);
+});
+
 it('finding a member after a change copies one row, however many there are', async () => {
   const { host, join } = await sharedHost('js');
   join(0, 400);

@@ -27,8 +27,8 @@ const SEQ = HEADER.seq / 4;
  * The engine makes the table's sequence word odd before it changes anything (names and profiles too), and
  * even afterwards. The reader copies the rows that differ from those it has. It reads the word before and
  * after, and starts again if the word has changed. Reading an idle cluster costs two loads. When the engine
- * moves to larger arenas, the old ones stay as they were. So a reader that does not know this yet gets old
- * but consistent data.
+ * moves to a larger table, the old one stays as it was, so a reader that does not have the new one yet gets
+ * old data. The ids of its profiles may be reused meanwhile, so such a reader keeps the profiles that it has.
  */
 export class SharedTableReader {
   #arenas!: SharedArenas;
@@ -118,7 +118,7 @@ export class SharedTableReader {
       const self = (table[TABLE.selfSlot / 4] as number) - 1;
       if (!this.#refresh(self < 0 ? [] : [self], before)) continue;
       if (!this.#cache.isCurrentAt(changeCount) && !this.#refresh(order, before)) continue;
-      this.#cache.setCurrentAt(changeCount);
+      if (!this.isStale) this.#cache.setCurrentAt(changeCount);
       const { rows } = this.#cache;
       const members = new Array<MemberInfo>(order.length);
       for (let i = 0; i < order.length; i++) members[i] = rows[order[i] as number] as MemberRow;
@@ -131,11 +131,12 @@ export class SharedTableReader {
 
   /** Copies the changed ones of these rows. Returns false when the sequence word is no longer `before`. */
   #refresh(slots: ArrayLike<number>, before: number): boolean {
-    const changed = this.#copier.changed(slots, this.#cache.rows);
+    const { isStale } = this;
+    const changed = this.#copier.changed(slots, this.#cache.rows, isStale);
     if (changed.length === 0) return this.#isUnchanged(before);
     const words = new Int32Array(this.#copier.wordsOf(changed));
     this.#copier.copy(0, changed, words, 0);
-    if (!this.#isUnchanged(before)) return false;
+    if (!this.#isUnchanged(before) || isStale !== this.isStale) return false;
     this.#cache.take(words);
     return true;
   }
