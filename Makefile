@@ -97,7 +97,7 @@ papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more
 fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
 	@node bench/fast/experiments.mjs $(ARGS)
 
-detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (40 minutes; needs Go)
+detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
 	@node --import ./test/helpers/typescript.mjs bench/fast/detection.ts $(ARGS)
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
