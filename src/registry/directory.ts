@@ -61,6 +61,8 @@ export class Directory {
   readonly #changed: (name: string) => void;
   readonly #zoneOf: ZoneReader;
   readonly #lostZones = new Set<string | undefined>();
+  /** Names of services by their lower case. Made when it is needed, until the names change. */
+  #spellings: Map<string, string[]> | undefined;
   /** Number of records that were unreadable, or beyond the limit for one member. */
   refused = 0;
 
@@ -148,6 +150,24 @@ export class Directory {
     return service ? this.#instancesOf(service).all() : [];
   }
 
+  /** The names of the services that have this name in lower case. */
+  spellingsOf(lowerCase: string): readonly string[] {
+    if (this.#spellings === undefined) {
+      this.#spellings = new Map();
+      for (const name of this.#services.keys()) {
+        const key = name.toLowerCase();
+        this.#spellings.set(key, [...(this.#spellings.get(key) ?? []), name]);
+      }
+    }
+    return this.#spellings.get(lowerCase) ?? [];
+  }
+
+  /** Whether any instance of the same service at the same address is draining. */
+  isPortDraining(instance: Instance<unknown>): boolean {
+    const service = this.#services.get(instance.name);
+    return service !== undefined && this.#instancesOf(service).isPortDraining(instance);
+  }
+
   #instancesOf({ instances, changed }: Service): InstanceList {
     if (changed.size === 0) return instances;
     const [removed, added]: [Instance[], Instance[]] = [[], []];
@@ -197,6 +217,7 @@ export class Directory {
     if (service === undefined) {
       service = { name, size: 0, instances: new InstanceList(), changed: new Set(), lists: new Map() };
       this.#services.set(name, service);
+      this.#spellings = undefined;
     }
     return service;
   }
@@ -205,7 +226,10 @@ export class Directory {
     const { owner, service } = entry;
     owner.entries = owner.entries.filter((other) => other !== entry);
     entry.record = undefined;
-    if (--service.size === 0) this.#services.delete(service.name);
+    if (--service.size === 0) {
+      this.#services.delete(service.name);
+      this.#spellings = undefined;
+    }
     this.#touch(entry);
   }
 

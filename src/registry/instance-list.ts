@@ -6,6 +6,8 @@ export class InstanceList {
   /** How many instances accept calls: altogether, and at each address. */
   #accepting = 0;
   readonly #atAddress = new Map<string, number>();
+  /** How many instances are draining at each address. */
+  readonly #drainingAt = new Map<string, number>();
 
   /** Whatever their status. A new array. */
   all(): Instance[] {
@@ -16,6 +18,10 @@ export class InstanceList {
   offered(): Instance[] {
     const accepting = this.#accepting === this.#all.length ? this.all() : this.#all.filter(accepts);
     return this.#atAddress.size === accepting.length ? accepting : withoutDoubles(accepting);
+  }
+
+  isPortDraining(instance: Instance<unknown>): boolean {
+    return this.#drainingAt.size > 0 && this.#drainingAt.has(addressOf(instance));
   }
 
   /** `removed` must be in the list. Sorts `added`. */
@@ -42,20 +48,24 @@ export class InstanceList {
   }
 
   #count(instance: Instance, by: 1 | -1): void {
+    if (instance.status === 'draining') addTo(this.#drainingAt, addressOf(instance), by);
     if (!accepts(instance)) return;
-    const address = addressOf(instance);
-    const count = (this.#atAddress.get(address) ?? 0) + by;
-    if (count === 0) this.#atAddress.delete(address);
-    else this.#atAddress.set(address, count);
+    addTo(this.#atAddress, addressOf(instance), by);
     this.#accepting += by;
   }
+}
+
+function addTo(counts: Map<string, number>, key: string, by: number): void {
+  const count = (counts.get(key) ?? 0) + by;
+  if (count === 0) counts.delete(key);
+  else counts.set(key, count);
 }
 
 function accepts({ status }: Instance): boolean {
   return status !== 'critical' && status !== 'draining';
 }
 
-function addressOf({ host, port }: Instance): string {
+function addressOf({ host, port }: Instance<unknown>): string {
   return `${port} ${host}`;
 }
 

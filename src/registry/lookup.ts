@@ -1,9 +1,6 @@
 import { lookup as lookupAddress } from 'node:dns';
 import { isIPv6 } from 'node:net';
-import type { Call } from './upstream.ts';
-
-/** Names with this ending are services: `web.service.hearsay`. */
-export const SERVICE_SUFFIX = '.service.hearsay';
+import { type HostNames, SERVICE_SUFFIX } from './host-names.ts';
 
 interface LookupRecord {
   readonly address: string;
@@ -20,15 +17,15 @@ export type Lookup = (
   callback: (error: Error | null, records: LookupRecord[]) => void,
 ) => void;
 
-/** Finds services with `pick`, and all other names through the system. */
-export function makeLookup(pick: (name: string) => Call<unknown>): Lookup {
+/** Finds services in `hosts`, and all other names through the system. */
+export function makeLookup(hosts: HostNames): Lookup {
   return ({ hostname }, _, callback) => {
     if (!hostname.endsWith(SERVICE_SUFFIX)) {
       lookupAddress(hostname, { all: true }, callback);
       return;
     }
     try {
-      const call = pick(hostname.slice(0, -SERVICE_SUFFIX.length));
+      const { call } = hosts.pick(hostname);
       call.ok();
       const { host, port } = call.instance;
       callback(null, [{ address: host, family: isIPv6(host) ? 6 : 4, port, ttl: 0 }]);

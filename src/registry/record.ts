@@ -92,9 +92,10 @@ export function encodeRecord({ host, status, tags, meta, weight, since, life }: 
   // The difference is shorter than the time itself. A record that has no room for it goes without.
   const tied = JSON.stringify({ ...fields, l: life ? since - life : undefined });
   if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
+  const [tagBytes, metaBytes] = [fields.t, fields.m].map((field) => bytesOf(JSON.stringify(field) ?? '').length);
   throw new HearsayError(
     'ERR_ARGUMENT_INVALID',
-    `tags and meta: expected at most ${RECORD_BYTES_MAX} bytes as JSON, with ${length - bytesOf(JSON.stringify(meta)).length} for the rest, got ${length}; every member keeps them, so store larger data elsewhere and announce its address`,
+    `tags and meta: expected at most ${RECORD_BYTES_MAX} bytes as JSON for the whole instance, got ${length}, of which ${tagBytes} are tags and ${metaBytes} are meta; every member keeps them, so store larger data elsewhere and announce its address`,
   );
 }
 

@@ -25,6 +25,8 @@ import type { Meta, ServiceStatus } from './types.ts';
  * (docs/services.md).
  */
 const SPREAD_MS = 2000;
+/** Added for a shared port, ms. Meanwhile idle connections reach the keep-alive timeout of node:http. */
+const KEEP_ALIVE_MS = 5000;
 /** An explanation must fit into one packet. */
 const PROBLEM_CHARACTERS = 300;
 const ID = /^\P{Cc}{1,255}$/u;
@@ -55,12 +57,18 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
 export type Announcement = Pick<ServiceRecord, 'name' | 'id'> &
   Partial<Pick<ServiceRecord, 'host' | 'port' | 'tags' | 'meta' | 'weight'>>;
 
+/** What a registration needs from its registry. */
+interface Registrar {
+  forget(): void;
+  isPortShared(): boolean;
+}
+
 /** An instance that this process runs. `await using` drains and closes it. */
 export class Registration implements AsyncDisposable {
   readonly name: string;
   readonly port: number;
   readonly #host: RegistryHost;
-  readonly #forget: () => void;
+  readonly #registrar: Registrar;
   readonly #checker: Checker | undefined;
   #record: ServiceRecord;
   /** The status from set(). The result of the check is added to it. */
@@ -73,13 +81,13 @@ export class Registration implements AsyncDisposable {
   #isClosed = false;
 
   /** @internal Made by Registry.register() and announce(). */
-  constructor(record: ServiceRecord, check: Check | undefined, host: RegistryHost, forget: () => void) {
+  constructor(record: ServiceRecord, check: Check | undefined, host: RegistryHost, registrar: Registrar) {
     encodeRecord(record);
     this.#record = record;
     this.name = record.name;
     this.port = record.port;
     this.#host = host;
-    this.#forget = forget;
+    this.#registrar = registrar;
     this.#checker = makeChecker(check, record, host, (isPassing) => {
       this.#isChecked = isPassing;
       if (!isPassing && lacksDescriptors(this.problem)) {
@@ -150,7 +158,8 @@ export class Registration implements AsyncDisposable {
     this.#said = 'draining';
     this.#updateStatus();
     const { clock, map } = this.#host;
-    if (map.peers.length > 0) await clock.during(new Promise<void>((resolve) => clock.after(SPREAD_MS, resolve)));
+    const waitMs = SPREAD_MS + (this.#registrar.isPortShared() ? KEEP_ALIVE_MS : 0);
+    if (map.peers.length > 0) await clock.during(new Promise<void>((resolve) => clock.after(waitMs, resolve)));
   }
 
   /** @internal For the cluster: an operator drains the instance, or puts it back. */
@@ -163,7 +172,7 @@ export class Registration implements AsyncDisposable {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.end();
-    this.#forget();
+    this.#registrar.forget();
     this.#host.map.own.delete(this.key);
   }
 

@@ -7,8 +7,10 @@ import { differences } from './changes.ts';
 import type { Check } from './check.ts';
 import { Directory, type RegistryMember } from './directory.ts';
 import { Distances } from './distances.ts';
-import { type Fetch, ServiceFetch } from './fetch/service-fetch.ts';
+import type { Fetch } from './fetch/global-fetch.ts';
+import { ServiceFetch } from './fetch/service-fetch.ts';
 import type { InstanceFilter, RegistryHost, ZonedHost } from './host.ts';
+import { HostNames } from './host-names.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
@@ -57,12 +59,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #waiting = new Map<string, Set<() => void>>();
   readonly #dirty = new Set<string>();
   readonly #followers = new Set<(name: string) => void>();
-  /** The upstreams of lookup(). */
-  readonly #upstreams = new Map<string, Upstream<unknown>>();
-  readonly #fetcher = new ServiceFetch(
-    (name, tag) => this.upstream(name as keyof S & string, { pick: 'two-choices', ...(tag && { tag }) }),
-    this.#signals,
-  );
+  readonly #fetcher: ServiceFetch;
   #isEnded = false;
 
   /** @internal Created by Cluster.registry(). */
@@ -77,6 +74,9 @@ export class Registry<S extends ServicesOf<S> = Services> {
     };
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
     this.#distances = new Distances(host);
+    const isPortDraining = (instance: Instance<unknown>): boolean => this.#directory.isPortDraining(instance);
+    this.#fetcher = new ServiceFetch(this.#hostNames('two-choices'), this.#signals, isPortDraining);
+    this.lookup = makeLookup(this.#hostNames('round-robin'));
     this.#guard = massLoss ? this.#makeGuard(massLoss) : undefined;
     for (const member of host.members()) this.onMemberChange(member);
     const { map } = host;
@@ -125,7 +125,10 @@ export class Registry<S extends ServicesOf<S> = Services> {
     status: Parameters<Registration['set']>[0] = 'passing',
   ): Promise<Registration> {
     this.#assertRunning();
-    const registration = new Registration(record, check, this.#host, () => this.#own.delete(registration.key));
+    const registration: Registration = new Registration(record, check, this.#host, {
+      forget: () => this.#own.delete(registration.key),
+      isPortShared: () => this.#isPortShared(registration),
+    });
     registration.set(status);
     if (this.#own.has(registration.key))
       throw invalid(`register: this node runs ${registration.key} already; close() that instance first`);
@@ -248,13 +251,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
    * A `lookup` for the DNS interceptor of undici. The instances take turns, but it does not learn of failed
    * calls. Prefer fetch().
    */
-  readonly lookup: Lookup = makeLookup((name) => {
-    const known = this.#upstreams.get(name) ?? this.upstream(name as keyof S & string);
-    const call = known.pick();
-    // Store it only now, or names of services that do not exist would fill the memory.
-    this.#upstreams.set(name, known);
-    return call;
-  });
+  readonly lookup: Lookup;
 
   /** @internal For the cluster: another member asks for the problem of an instance on this node. */
   explainOwn(key: string): string {
@@ -287,6 +284,21 @@ export class Registry<S extends ServicesOf<S> = Services> {
     this.#guard?.stop();
     for (const registration of this.#own.values()) registration.end();
     for (const waiting of this.#waiting.values()) for (const wake of [...waiting]) wake();
+  }
+
+  #hostNames(pick: NonNullable<UpstreamOptions['pick']>): HostNames {
+    return new HostNames(this.#directory, (name, tag, instances) => {
+      const options = { pick, ...(tag && { tag }) };
+      return new Upstream(checkName(name), options, this.#host, this.#distances, instances, this.#signals);
+    });
+  }
+
+  /** Whether another member has an instance at the address of one of ours, as workers of node:cluster do. */
+  #isPortShared({ name, key, port }: Registration): boolean {
+    const { node } = this.#host;
+    const all = this.#directory.all(name).filter((instance) => instance.port === port);
+    const own = all.find(({ id }) => id === `${node}/${key}`);
+    return all.some(({ member, host }) => member !== node && host === own?.host);
   }
 
   #makeGuard(options: MassLossOptions): MassLossGuard {

@@ -72,6 +72,7 @@ export interface Call<M = Meta> {
  */
 export class Upstream<M = Meta> {
   readonly #name: string;
+  readonly #tag: string | undefined;
   readonly #pick: NonNullable<UpstreamOptions['pick']>;
   readonly #protocol: string;
   readonly #host: ZonedHost;
@@ -110,12 +111,13 @@ export class Upstream<M = Meta> {
     signals = new CallSignals(() => true),
   ) {
     const forms = { tag: AS_IS, pick: choice(PICKS), protocol: choice(PROTOCOLS) };
-    const { pick = 'round-robin', protocol = 'http' } = readOptions('upstream()', options, forms);
+    const { tag, pick = 'round-robin', protocol = 'http' } = readOptions('upstream()', options, forms);
     if (!PROTOCOLS.includes(protocol))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `protocol: expected http or https, got ${String(protocol)}`);
     if (!PICKS.includes(pick))
       throw new HearsayError('ERR_ARGUMENT_INVALID', `pick: expected one of ${PICKS.join(', ')}, got ${String(pick)}`);
     this.#name = name;
+    this.#tag = tag;
     this.#pick = pick;
     this.#protocol = protocol;
     this.#host = host;
@@ -193,9 +195,10 @@ export class Upstream<M = Meta> {
     const { key } = readOptions(method, options, { key: AS_IS });
     const all = this.#candidates();
     if (all.length === 0) {
+      const tagged = this.#tag === undefined ? '' : ` with the tag ${JSON.stringify(this.#tag)}`;
       throw new HearsayError(
         'ERR_SERVICE_UNAVAILABLE',
-        `no instance of ${JSON.stringify(this.#name)} is in rotation; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
+        `no instance of ${JSON.stringify(this.#name)}${tagged} is in rotation; wait for one with registry.ready(${JSON.stringify(this.#name)})`,
       );
     }
     return key === undefined ? this.#balance(all) : (chooseByKey(key, all, ({ id }) => id)[0] as Instance<M>);

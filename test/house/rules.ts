@@ -65,7 +65,10 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   leaf: { rooms: ['util', 'wire', 'wire/constants', 'layers', ...ENGINE], modules: [] },
   state: { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
-  registry: { rooms: ['util', 'wire/constants', 'state'], modules: ['node:dns', 'node:net', 'node:stream'] },
+  registry: {
+    rooms: ['util', 'wire/constants', 'state'],
+    modules: ['node:async_hooks', 'node:dns', 'node:net', 'node:stream'],
+  },
   // Requests and replies over links, on the application's thread.
   calls: { rooms: ['util'], modules: [] },
   // Like the registry, it knows the cluster only as an interface.

@@ -3,7 +3,8 @@ import { getEventListeners, once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterEach, describe, expect, it } from 'vitest';
+import { runInNewContext } from 'node:vm';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 
 const WEB = 'http://web.service.hearsay';
@@ -11,6 +12,7 @@ type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
 const servers: Server[] = [];
 afterEach(() => {
+  vi.unstubAllGlobals();
   for (const server of servers.splice(0)) server.close().closeAllConnections();
 });
 
@@ -57,7 +59,7 @@ async function service(...handlers: (Handler | 'refuses')[]) {
     sim.crash(name);
     await sim.untilAsync(() => registry.all('web').every(({ member }) => member !== name), 5000);
   };
-  return { fetch: registry.fetch, registry, seen, kill };
+  return { fetch: registry.fetch, registry, seen, kill, sim };
 }
 
 const times = <T>(count: number, call: (i: number) => Promise<T>) =>
@@ -177,6 +179,122 @@ describe('registry.fetch', () => {
       return getEventListeners(signal, 'abort').length;
     };
     await expect.poll(listeners, { timeout: 30_000 }).toBe(0);
+  });
+
+  it('sends each user their own authorization from a reused Headers object, also in a retry', async () => {
+    const { fetch } = await service('refuses', ({ headers }, response) => response.end(headers.authorization));
+    const headers = new Headers();
+    const users = Array.from({ length: 20 }, (_, i) => `user${i}`);
+    const replies = users.map(async (user) => {
+      headers.set('authorization', user);
+      return (await fetch(WEB, { headers })).text();
+    });
+    expect(await Promise.all(replies)).toEqual(users);
+  });
+
+  it('uses the dispatcher of the options, and up to Node 22 that of a Request', async () => {
+    const { fetch } = await service(answers);
+    const cause = new Error('dispatched');
+    const dispatch = () => {
+      throw cause;
+    };
+    const init = { dispatcher: { dispatch } } as never;
+    await expect(fetch(new Request(WEB), init)).rejects.toMatchObject({ cause });
+    if (Number.parseInt(process.versions.node, 10) <= 22)
+      await expect(fetch(new Request(WEB, init))).rejects.toMatchObject({ cause });
+  });
+
+  it("follows a redirect to an instance's own address to that instance, with the same bytes", async () => {
+    const handler: Handler = ({ url, headers }, response) =>
+      response.writeHead(url === '/' ? 307 : 200, { location: `http://${headers.host}/job/7` }).end();
+    const { fetch, seen } = await service(handler, handler);
+    for (let i = 0; i < 20; i++) {
+      await fetch(WEB, { method: 'POST', body: Buffer.from('x') });
+      expect(seen.splice(0).join()).toMatch(/^(n\d) POST \/ x,\1 POST \/job\/7 x$/);
+    }
+  });
+
+  it('ignores the case of tags and names, and names a tag that no instance has', async () => {
+    const { fetch, registry } = await service(resets);
+    await expect(fetch('http://Primary.web.service.hearsay/')).rejects.toThrow('"web" with the tag "primary"');
+    await registry.announce({ name: 'Web', id: 'a', tags: ['Primary'], ...(await listen(answers)) }, 'passing');
+    expect(await (await fetch('http://Primary.web.service.hearsay/', { method: 'POST' })).text()).toBe('ok');
+  });
+
+  it('works as globalThis.fetch, also behind an asynchronous wrapper, and calls a mock of it', async () => {
+    const { fetch, seen } = await service(answers);
+    const { port } = await listen(answers);
+    for (const replacement of [fetch, async (url: string, init: object) => fetch(await new Request(url, init))]) {
+      vi.stubGlobal('fetch', replacement);
+      for (const url of [WEB, `http://127.0.0.1:${port}`])
+        expect(await (await globalThis.fetch(url)).text()).toBe('ok');
+    }
+    vi.stubGlobal('fetch', async () => new Response('mock'));
+    expect([await (await fetch(WEB)).text(), seen.length]).toEqual(['mock', 2]);
+  });
+
+  it('retries when the errors of fetch() come from another realm', async () => {
+    const { fetch } = await service(answers, answers);
+    const refusal = "new AggregateError([Object.assign(new Error(), { syscall: 'connect' })])";
+    const error = runInNewContext(`new TypeError('fetch failed', { cause: ${refusal} })`);
+    vi.stubGlobal('fetch', vi.fn(globalThis.fetch).mockRejectedValueOnce(error));
+    expect((await fetch(WEB, { method: 'POST' })).status).toBe(200);
+  });
+
+  it('retries a GET on a new connection when the only instance has closed the idle ones', async () => {
+    const { fetch } = await service(answers);
+    await times(8, async () => (await fetch(WEB)).text());
+    await new Promise(setImmediate);
+    servers[0]?.closeAllConnections();
+    expect(await (await fetch(WEB)).text()).toBe('ok');
+  });
+
+  it.each(['answers 503', 'hangs', 'stalls in the body'])('ejects an instance that %s five times', async (fault) => {
+    let controller = new AbortController();
+    const timeOut = () => controller.abort(new DOMException('late', 'TimeoutError'));
+    const sick: Handler = (_, response) => {
+      if (fault === 'hangs') timeOut();
+      else if (fault === 'answers 503') response.writeHead(503).end();
+      else response.writeHead(206).write('a part');
+    };
+    const { fetch, seen, sim } = await service(sick, answers, answers);
+    const sickCalls = async (): Promise<number> => {
+      for (let i = 0; i < 60; i++) {
+        controller = new AbortController();
+        const read = (response: Response) => Promise.all([response.text(), response.status === 206 && timeOut()]);
+        await Promise.allSettled([fetch(WEB, { signal: controller.signal }).then(read)]);
+        await new Promise(setImmediate);
+      }
+      return seen.splice(0).filter((line) => line.startsWith('n0')).length;
+    };
+    expect(await sickCalls()).toBe(5);
+    sim.run(10_000);
+    expect(await sickCalls()).toBe(1);
+  });
+
+  it('ejects no instance for sporadic 5xx, and at most half of them when all answer 5xx', async () => {
+    let calls = 0;
+    const sporadic = await service((_, response) => response.writeHead(++calls % 5 ? 500 : 200).end(), answers);
+    for (let i = 0; i < 60; i++) await sporadic.fetch(WEB);
+    expect(calls).toBeGreaterThan(15);
+    const fails: Handler = (_, response) => response.writeHead(500).end();
+    const { fetch, seen } = await service(fails, fails, fails, fails);
+    await times(60, () => fetch(WEB));
+    await times(30, () => fetch(WEB));
+    expect(new Set(seen.slice(60)).size).toBe(2);
+  });
+
+  it('keeps no connection to a shared port while one of its workers drains, which takes 7 s', async () => {
+    const { fetch, registry, sim } = await service(({ headers }, response) => response.end(headers.connection));
+    const [{ host, port }] = registry.instances('web');
+    const worker = await registry.register({ name: 'web', host, port });
+    const connection = async () => (await fetch(WEB)).text();
+    expect(await connection()).toBe('keep-alive');
+    const beganMs = sim.nowMs;
+    await worker.drain();
+    expect([await connection(), sim.nowMs - beganMs]).toEqual(['close', 7000]);
+    await worker.close();
+    expect(await connection()).toBe('keep-alive');
   });
 
   it('an upstream builds https URLs with the host that the instance has registered', async () => {

@@ -1,7 +1,15 @@
 /** A call of fetch() in a form that can be sent more than once, and to another URL. */
 export interface ServiceRequest {
   readonly url: URL;
-  readonly init: RequestInit;
+  readonly method: string;
+  readonly headers: Headers;
+  readonly body: ArrayBuffer | ReadableStream | null;
+  /** The call as the platform has read it. */
+  readonly source: Request;
+  /** The first argument. A Request passes aborts on only until it is garbage-collected. */
+  readonly input: string | Request;
+  /** Options beyond the Fetch standard, such as undici's `dispatcher`. */
+  readonly extensions: object;
 }
 
 /** RFC 9110, section 9.2.2. fetch() does not allow TRACE. */
@@ -10,66 +18,92 @@ const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const BODY_HEADERS = ['content-type', 'content-length', 'content-encoding', 'content-language', 'content-location'];
 const CREDENTIAL_HEADERS = ['authorization', 'proxy-authorization', 'cookie'];
 
-/** Merges the two arguments of fetch(). */
-export async function requestOf(url: URL, input: unknown, init: RequestInit | undefined): Promise<ServiceRequest> {
-  if (!(input instanceof Request)) return { url, init: init ?? {} };
-  const given = Object.fromEntries(Object.entries(init ?? {}).filter(([, value]) => value !== undefined));
-  const { method, headers, redirect, signal, integrity, keepalive, referrer } = input;
-  const body = init?.body ?? (await bodyOf(input));
-  const referrerPolicy = input.referrerPolicy as NonNullable<RequestInit['referrerPolicy']>;
-  const own = { method, headers, redirect, signal, integrity, keepalive, referrer, referrerPolicy };
-  return { url, init: { ...own, ...given, body, duplex: 'half' } };
+/** Reads, checks and copies the arguments of fetch() before it returns. */
+export async function requestOf(url: URL, input: string | Request, init?: RequestInit): Promise<ServiceRequest> {
+  const source = new Request(input, init);
+  const extensions: Record<string, unknown> = {};
+  for (const key in init) if (!(key in source)) extensions[key] = init[key as keyof RequestInit];
+  // A Request has no getter for its dispatcher. Node 20 and 22 keep it under a symbol.
+  const symbol = Object.getOwnPropertySymbols(source).find(({ description }) => description === 'dispatcher');
+  if (symbol) extensions['dispatcher'] = Reflect.get(source, symbol);
+  return { url, method: source.method, headers: source.headers, body: await bodyOf(source), source, input, extensions };
 }
 
 /** A Request exposes every body as a stream. One that was not made from a stream is read, for retries. */
-async function bodyOf(request: Request): Promise<ArrayBuffer | ReadableStream | null> {
+async function bodyOf(request: Request): Promise<ServiceRequest['body']> {
   if (request.body === null) return null;
   let copy: Request;
   try {
     // The Fetch standard refuses this mode exactly when the body's source is a stream.
-    copy = new Request(request, { method: 'POST', mode: 'no-cors' });
+    copy = new Request(request, { method: 'POST', mode: 'no-cors', cache: 'default', signal: null } as RequestInit);
   } catch {
     return request.body;
   }
   return copy.arrayBuffer();
 }
 
-export function isIdempotent({ init }: ServiceRequest): boolean {
-  return IDEMPOTENT.has(methodOf(init));
+/** The options for one exchange with one server. Redirects and `integrity` are left to the caller. */
+export function initOf({ method, headers, body, source, extensions }: ServiceRequest): RequestInit {
+  const { cache, credentials, keepalive, mode, referrer, referrerPolicy } = source;
+  const unchanged = { cache, credentials, keepalive, mode, referrer, referrerPolicy } as RequestInit;
+  return { ...extensions, ...unchanged, method, headers, body, duplex: 'half', redirect: 'manual' };
+}
+
+/** The same request, after which its connection is closed. */
+export function withoutKeepAlive(request: ServiceRequest): ServiceRequest {
+  const headers = new Headers(request.headers);
+  headers.set('connection', 'close');
+  return { ...request, headers };
+}
+
+export function isIdempotent({ method }: ServiceRequest): boolean {
+  return IDEMPOTENT.has(method);
 }
 
 /** A stream can be read only once. */
-export function hasStreamBody({ init: { body } }: ServiceRequest): boolean {
-  return typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
+export function hasStreamBody({ body }: ServiceRequest): boolean {
+  return body !== null && 'getReader' in body;
 }
 
-export function isRedirect({ status, headers }: Response): boolean {
-  return REDIRECTS.has(status) && headers.has('location');
+/** False when the response is for the caller. */
+export function isRedirect({ source: { redirect } }: ServiceRequest, { status, headers }: Response): boolean {
+  return REDIRECTS.has(status) && (redirect === 'error' || (redirect === 'follow' && headers.has('location')));
 }
 
-/** The request that follows a redirect, by the rules of the Fetch standard. Throws as fetch() does. */
-export function redirected(request: ServiceRequest, response: Response): ServiceRequest {
+/**
+ * The request that follows a redirect, by the rules of the Fetch standard. `origins` count as that of the
+ * request. Throws as fetch() does.
+ */
+export function redirected(request: ServiceRequest, response: Response, origins: readonly string[]): ServiceRequest {
+  const { method, source } = request;
   const { status } = response;
-  const location = response.headers.get('location') as string;
-  if (request.init.redirect === 'error') throw fetchFailed('unexpected redirect');
+  if (source.redirect === 'error') throw fetchFailed('unexpected redirect');
   if (status !== 303 && hasStreamBody(request)) throw fetchFailed('a stream body cannot be redirected');
-  let url = URL.canParse(location, request.url.href) ? new URL(location, request.url) : undefined;
-  if (url?.protocol !== 'http:' && url?.protocol !== 'https:') throw fetchFailed('the redirect has no HTTP URL');
-  // The instance sees its own address in the Host header, and may build the location from that.
-  if (url.origin === new URL(response.url).origin) url = new URL(`${request.url.origin}${url.pathname}${url.search}`);
-  const headers = new Headers(request.init.headers);
-  if (url.origin !== request.url.origin) for (const name of CREDENTIAL_HEADERS) headers.delete(name);
-  const method = methodOf(request.init);
-  const becomesGet = status === 303 ? method !== 'HEAD' : status <= 302 && method === 'POST';
-  if (!becomesGet) return { url, init: { ...request.init, headers } };
+  // Headers has one character for each byte.
+  const location = Buffer.from(response.headers.get('location') as string, 'latin1').toString();
+  const url = urlOf(location, request.url);
+  if (url === undefined) throw fetchFailed('the redirect has no HTTP URL, or one with credentials');
+  const headers = new Headers(request.headers);
+  if (!origins.includes(url.origin)) {
+    if (source.mode === 'same-origin') throw fetchFailed('the redirect leaves the origin');
+    for (const name of CREDENTIAL_HEADERS) headers.delete(name);
+  }
+  const becomesGet = status === 303 ? method !== 'GET' && method !== 'HEAD' : status <= 302 && method === 'POST';
+  if (!becomesGet) return { ...request, url, headers };
   for (const name of BODY_HEADERS) headers.delete(name);
-  return { url, init: { ...request.init, headers, method: 'GET', body: null } };
+  return { ...request, url, headers, method: 'GET', body: null };
+}
+
+/** undefined unless it is an HTTP URL without credentials, which fetch() refuses. */
+export function urlOf(text: string, base?: URL): URL | undefined {
+  try {
+    const url = new URL(text, base);
+    return /^https?:$/.test(url.protocol) && !url.username && !url.password ? url : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 export function fetchFailed(reason: string): TypeError {
   return new TypeError('fetch failed', { cause: new Error(reason) });
-}
-
-function methodOf({ method = 'GET' }: RequestInit): string {
-  return String(method).toUpperCase();
 }

@@ -1,113 +1,147 @@
 import { formatHostPort } from '../../util/address.ts';
 import type { CallSignals } from '../call-signals.ts';
-import { SERVICE_SUFFIX } from '../lookup.ts';
-import type { Call, Upstream } from '../upstream.ts';
-import { afterBody, follow } from './aborts.ts';
-import { type Failure, failureOf } from './failures.ts';
+import { type HostNames, SERVICE_SUFFIX } from '../host-names.ts';
+import type { Instance } from '../types.ts';
+import type { Call } from '../upstream.ts';
+import { failureOf } from './failures.ts';
+import { globalFetch } from './global-fetch.ts';
+import { Outliers } from './outliers.ts';
 import {
   fetchFailed,
   hasStreamBody,
+  initOf,
   isIdempotent,
   isRedirect,
   redirected,
   requestOf,
   type ServiceRequest,
+  urlOf,
+  withoutKeepAlive,
 } from './request.ts';
+import { afterBody, asRedirected, checkIntegrity } from './response.ts';
 
-/** The signature of the global fetch(). */
-export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
-
-/** Instances that one request is sent to. More would multiply the load during an outage. */
+/** How often one request is sent. More would multiply the load during an outage. */
 const TRIES_MAX = 3;
 /** The limit of the Fetch standard. */
 const REDIRECTS_MAX = 20;
 
-type Attempt = { readonly response: Response } | { readonly error: unknown; readonly failure: Failure };
+/** The instance that has answered for a service. */
+interface Responder {
+  readonly instance: Instance<unknown>;
+  /** Those of the service and of the instance. */
+  readonly origins: readonly string[];
+}
 
 /** fetch() for `http://web.service.hearsay/` (docs/recipes.md). */
 export class ServiceFetch {
-  readonly #open: (name: string, tag: string | undefined) => Upstream<unknown>;
+  readonly #hosts: HostNames;
   readonly #signals: CallSignals;
-  /** By host name. */
-  readonly #upstreams = new Map<string, Upstream<unknown>>();
+  readonly #isPortDraining: (instance: Instance<unknown>) => boolean;
+  readonly #outliers = new Outliers();
 
-  constructor(open: (name: string, tag: string | undefined) => Upstream<unknown>, signals: CallSignals) {
-    this.#open = open;
+  constructor(hosts: HostNames, signals: CallSignals, isPortDraining: (instance: Instance<unknown>) => boolean) {
+    this.#hosts = hosts;
     this.#signals = signals;
+    this.#isPortDraining = isPortDraining;
+  }
+
+  async fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
+    const given = input instanceof Request ? input : String(input);
+    const url = urlOf(typeof given === 'string' ? given : given.url);
+    if (!url?.hostname.endsWith(SERVICE_SUFFIX)) return globalFetch(input, init);
+    const request = await requestOf(url, given, init);
+    const response = await this.#follow(request);
+    if (request.source.integrity) await checkIntegrity(response, request.source.integrity);
+    return response;
   }
 
   /**
-   * Follows redirects itself. If fetch() did, a refused connection to the second URL would look like one to
-   * the instance, and a POST would be sent twice.
+   * Follows redirects. If fetch() did, a refused connection to the second URL would look like one to the
+   * instance, and a POST would be sent twice.
    */
-  async fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
-    const href = input instanceof Request ? input.url : String(input);
-    const url = URL.canParse(href) ? new URL(href) : undefined;
-    if (url === undefined || !isService(url)) return fetch(input, init);
-    let request = await requestOf(url, input, init);
+  async #follow(first: ServiceRequest): Promise<Response> {
+    let request = first;
+    let responder: Responder | undefined;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-      const isOurs = isService(request.url);
-      const response = await (isOurs ? this.#send(request) : fetch(request.url, request.init));
-      if (!isOurs || !isRedirect(response) || request.init.redirect === 'manual')
-        return redirects === 0 ? response : Object.defineProperty(response, 'redirected', { value: true });
+      const { url, source } = request;
+      source.signal.throwIfAborted();
+      let response: Response;
+      // A foreign host must not be able to redirect a request to a service.
+      if (url.hostname.endsWith(SERVICE_SUFFIX) && (redirects === 0 || responder)) {
+        [response, responder] = await this.#balance(request);
+      } else {
+        if (!responder?.origins.includes(url.origin)) responder = undefined;
+        response = await this.#send(request, responder?.instance);
+      }
+      if (!isRedirect(request, response)) return redirects === 0 ? response : asRedirected(response);
       await response.body?.cancel().catch(() => undefined);
-      request = redirected(request, response);
+      request = redirected(request, response, responder?.origins ?? [url.origin]);
     }
     throw fetchFailed('redirect count exceeded');
   }
 
-  async #send(request: ServiceRequest): Promise<Response> {
-    const { hostname } = request.url;
-    const upstream = this.#upstreams.get(hostname) ?? this.#upstreamOf(hostname);
-    let call = upstream.pick();
-    // Stored only now, so that names of services that do not exist take no memory.
-    this.#upstreams.set(hostname, upstream);
+  /** Sends a request to an instance of its service, and again when it has failed and that is safe. */
+  async #balance(request: ServiceRequest): Promise<[Response, Responder]> {
+    const { protocol, hostname, origin, href } = request.url;
+    let { call, upstream } = this.#hosts.pick(hostname);
     const tried = new Set<string>();
-    for (;;) {
-      const attempt = await this.#attempt(request, call);
-      if ('response' in attempt) return attempt.response;
-      tried.add(call.instance.id);
-      const isSafe = attempt.failure === 'unsent' || (attempt.failure === 'broken' && isIdempotent(request));
-      const next = isSafe && !hasStreamBody(request) && tried.size < TRIES_MAX && upstream.pickOther(tried);
-      if (!next) throw attempt.error;
-      call = next;
+    for (let tries = 1; ; tries++) {
+      const { instance } = call;
+      try {
+        const url = new URL(`${protocol}//${formatHostPort(instance.host, instance.port)}${href.slice(origin.length)}`);
+        const response = await this.#send({ ...request, url }, instance);
+        this.#report(call, response, request.source.signal);
+        return [response, { instance, origins: [origin, url.origin] }];
+      } catch (error) {
+        const failure = request.source.signal.aborted ? 'aborted' : failureOf(error);
+        // Many clients implement their timeout as an abort without a reason.
+        if (failure === 'aborted') this.#outliers.failed(call);
+        else if (failure === 'caller') call.ok();
+        else call.failed();
+        const isSafe =
+          failure === 'unsent' || ((failure === 'closed' || failure === 'broken') && isIdempotent(request));
+        if (!isSafe || hasStreamBody(request) || tries === TRIES_MAX) throw error;
+        // A healthy instance closes idle connections too, so it is worth a new connection.
+        const next =
+          upstream.pickOther(tried.add(instance.id)) ?? (failure === 'closed' && upstream.pickOther(new Set()));
+        if (!next) throw error;
+        call = next;
+      }
     }
   }
 
-  async #attempt({ url, init }: ServiceRequest, call: Call<unknown>): Promise<Attempt> {
-    const { member, host, port } = call.instance;
+  #report(call: Call<unknown>, response: Response, signal: AbortSignal): void {
+    if (response.status >= 500) {
+      this.#outliers.failed(call);
+      return;
+    }
+    // Counted now, because the body may never be read. A timeout while it is read takes the success back.
+    const streak = this.#outliers.succeeded(call);
+    afterBody(response, (wasReading) => {
+      if (wasReading && signal.reason?.name === 'TimeoutError') this.#outliers.failed(call, streak + 1);
+    });
+  }
+
+  /** One exchange. Until its body ends, it is aborted by the caller and by the death of the instance. */
+  async #send(request: ServiceRequest, instance: Instance<unknown> | undefined): Promise<Response> {
     // Not call.signal: that ends with ok(), and the body may still stall afterwards.
-    const { controller, release: unwatch } = this.#signals.open(member);
-    let unfollow: (() => void) | undefined;
+    const watch = instance && this.#signals.open(instance.member);
+    const controller = watch?.controller ?? new AbortController();
+    const abort = (): void => controller.abort(request.source.signal.reason);
+    request.source.signal.addEventListener('abort', abort);
     const release = (): void => {
-      unwatch();
-      unfollow?.();
+      watch?.release();
+      request.source.signal.removeEventListener('abort', abort);
     };
+    // Any connection to a shared port may end at the worker that is about to close its idle connections.
+    const init = initOf(instance && this.#isPortDraining(instance) ? withoutKeepAlive(request) : request);
     try {
-      unfollow = init.signal ? follow(init.signal, controller) : undefined;
-      const target = `${url.protocol}//${formatHostPort(host, port)}${url.pathname}${url.search}`;
-      const response = await fetch(target, { ...init, redirect: 'manual', signal: controller.signal });
-      call.ok();
+      const response = await globalFetch(request.url.href, { ...init, signal: controller.signal });
       afterBody(response, release);
-      return { response };
+      return response;
     } catch (error) {
       release();
-      const failure = init.signal?.aborted ? 'caller' : controller.signal.aborted ? 'broken' : failureOf(error);
-      if (failure === 'caller') call.ok();
-      else call.failed();
-      return { error, failure };
+      throw error;
     }
   }
-
-  /** As in DNS, `v2.web.service.hearsay` means the instances of `web` with the tag `v2`. */
-  #upstreamOf(hostname: string): Upstream<unknown> {
-    const labels = hostname.slice(0, -SERVICE_SUFFIX.length);
-    const dot = labels.lastIndexOf('.');
-    return this.#open(labels.slice(dot + 1), dot < 0 ? undefined : labels.slice(0, dot));
-  }
-}
-
-/** fetch() refuses a URL with credentials before it connects, and says why. */
-function isService({ protocol, hostname, username, password }: URL): boolean {
-  return (protocol === 'http:' || protocol === 'https:') && hostname.endsWith(SERVICE_SUFFIX) && !username && !password;
 }

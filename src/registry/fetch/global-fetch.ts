@@ -1,0 +1,16 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+/** The signature of the global fetch(). */
+export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
+
+/** Read before a program can have replaced it with registry.fetch. */
+const original: Fetch = globalThis.fetch;
+/** Has a value while a replacement of the global fetch() runs for us. */
+const inReplacement = new AsyncLocalStorage<true>();
+
+/**
+ * Calls the current global fetch(), so that mocks and instrumentation see the request. When that leads back
+ * here, because it is or wraps registry.fetch, the original one takes the call.
+ */
+export const globalFetch: Fetch = (input, init) =>
+  fetch === original || inReplacement.getStore() ? original(input, init) : inReplacement.run(true, fetch, input, init);

@@ -1,0 +1,33 @@
+import type { Call } from '../upstream.ts';
+
+/** Consecutive timeouts and 5xx responses that eject an instance. Sporadic errors should not. */
+const STREAK_MAX = 5;
+/** Instances whose streak is remembered. One that disappears never ends its streak. */
+const STREAKS_MAX = 4096;
+
+/** Outlier detection for instances that accept connections, but time out or answer with 5xx. */
+export class Outliers {
+  /** By the id of the instance, the least recent first. */
+  readonly #streaks = new Map<string, number>();
+
+  /** Ends a call that went well. Returns the length of the streak that this has ended. */
+  succeeded(call: Call<unknown>): number {
+    call.ok();
+    return this.#take(call);
+  }
+
+  /** Ends a call that went badly. A streak outlasts an ejection, so one more failure ejects again. */
+  failed(call: Call<unknown>, count = 1): void {
+    const streak = this.#take(call) + count;
+    if (this.#streaks.size >= STREAKS_MAX) this.#streaks.delete(this.#streaks.keys().next().value as string);
+    this.#streaks.set(call.instance.id, streak);
+    if (streak >= STREAK_MAX) call.failed();
+    else call.ok();
+  }
+
+  #take({ instance: { id } }: Call<unknown>): number {
+    const streak = this.#streaks.get(id) ?? 0;
+    this.#streaks.delete(id);
+    return streak;
+  }
+}

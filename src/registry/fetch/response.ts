@@ -1,0 +1,41 @@
+import { finished } from 'node:stream';
+import { globalFetch } from './global-fetch.ts';
+import { fetchFailed } from './request.ts';
+
+type BodyListener = (wasReading: boolean) => void;
+
+const unread = new FinalizationRegistry<BodyListener>((listener) => listener(false));
+
+/** Calls `listener` when the body was read, has failed, or was garbage-collected unread. */
+export function afterBody({ body }: Response, listener: BodyListener): void {
+  if (body === null) {
+    listener(false);
+    return;
+  }
+  unread.register(body, listener, listener);
+  // It takes web streams too, and does not lock them.
+  finished(body as unknown as NodeJS.ReadableStream, () => {
+    unread.unregister(listener);
+    listener(body.locked);
+  });
+}
+
+/** Sets `redirected`, also on its clones. */
+export function asRedirected(response: Response): Response {
+  const clone = response.clone.bind(response);
+  return Object.defineProperties(response, {
+    redirected: { value: true, configurable: true },
+    clone: { value: () => asRedirected(clone()), configurable: true, writable: true },
+  });
+}
+
+/** Lets fetch() check a copy of the body, so that its rules for `integrity` apply. Rejects as it does. */
+export async function checkIntegrity(response: Response, integrity: string): Promise<void> {
+  if (response.body === null) throw fetchFailed('integrity mismatch');
+  const url = URL.createObjectURL(await response.clone().blob());
+  try {
+    await globalFetch(url, { integrity });
+  } finally {
+    URL.revokeObjectURL(url);
+  }
+}
