@@ -204,12 +204,13 @@ it.each(['js', 'auto'])('a read is current, whichever events were late or merged
   }
 });
 
-it('a reader of an outgrown table does not give a known member the profile of another', async () => {
+it('a reader of an outgrown table gives no member the profile of another', async () => {
   const { host, hear, join } = await sharedHost('js');
   join(0, 2);
   const reader = new SharedTableReader(host.arenas());
+  const idleReader = new SharedTableReader(host.arenas());
   const before = reader.find('member-0').toInfo();
-  // Long names move the table, and the profiles stay.
+  // Long names move the table, while the profiles have room.
   for (let i = 0; !reader.isStale; i++) {
     const node = text(String(i).padEnd(120, 'x'));
     hear({ node, incarnation: 1, addr: Uint8Array.of(10, 9, i >> 8, i), port: 1, meta: null, vsn: VSN });
@@ -217,6 +218,7 @@ it('a reader of an outgrown table does not give a known member the profile of an
   hear({ node: text('member-0'), incarnation: 2, addr: before.address.ip, port: 7946, meta: null, vsn: VSN });
   join(2, 3);
   expect(reader.find('member-0').toInfo()).toEqual(before);
+  expect(idleReader.find('member-0').toInfo()).toEqual(before);
   reader.read();
   reader.replace(host.arenas());
   expect(reader.read().find(({ name }) => name === 'member-0').incarnation).toBe(2);

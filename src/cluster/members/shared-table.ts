@@ -28,7 +28,7 @@ const SEQ = HEADER.seq / 4;
  * even afterwards. The reader copies the rows that differ from those it has. It reads the word before and
  * after, and starts again if the word has changed. Reading an idle cluster costs two loads. When the engine
  * moves to a larger table, the old one stays as it was, so a reader that does not have the new one yet gets
- * old data. The ids of its profiles may be reused meanwhile, so such a reader keeps the profiles that it has.
+ * old data.
  */
 export class SharedTableReader {
   #arenas!: SharedArenas;
@@ -131,12 +131,11 @@ export class SharedTableReader {
 
   /** Copies the changed ones of these rows. Returns false when the sequence word is no longer `before`. */
   #refresh(slots: ArrayLike<number>, before: number): boolean {
-    const { isStale } = this;
-    const changed = this.#copier.changed(slots, this.#cache.rows, isStale);
+    const changed = this.#copier.changed(slots, this.#cache.rows);
     if (changed.length === 0) return this.#isUnchanged(before);
     const words = new Int32Array(this.#copier.wordsOf(changed));
     this.#copier.copy(0, changed, words, 0);
-    if (!this.#isUnchanged(before) || isStale !== this.isStale) return false;
+    if (!this.#isUnchanged(before)) return false;
     this.#cache.take(words);
     return true;
   }

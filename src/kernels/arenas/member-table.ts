@@ -154,12 +154,9 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
 }
 
 /**
- * Tells readers on other threads that the table, or an interner that it uses, has moved to another arena, and
- * that their copy no longer changes. `before` and `after` are views of the old and the new arena of the
- * table. They are equal when only an interner has grown. Call this before a row refers to anything that the
- * old arenas do not contain.
+ * Tells readers on other threads that the table and its interners have moved to other arenas, and that their
+ * copies no longer change. `before` and `after` are views of the old and the new arena of the table.
  */
 export function raiseHome(before: Uint32Array, after: Uint32Array): void {
-  const home = Atomics.add(before, HEADER.home / 4, 1) + 1;
-  if (after !== before) Atomics.store(after, HEADER.home / 4, home);
+  Atomics.store(after, HEADER.home / 4, Atomics.add(before, HEADER.home / 4, 1) + 1);
 }

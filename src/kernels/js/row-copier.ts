@@ -114,7 +114,7 @@ export class RowCopier {
    * Those of the slots whose rows differ from their `copies`. The loop makes no calls, because it also runs
    * right after a join, before V8 has optimised anything.
    */
-  changed(slots: ArrayLike<number>, copies: readonly (CopyAt | undefined)[], ignoresProfiles: boolean): number[] {
+  changed(slots: ArrayLike<number>, copies: readonly (CopyAt | undefined)[]): number[] {
     const { table } = this;
     const { words: profiles, entries } = this.#profiles;
     const rows = this.#rows;
@@ -128,7 +128,7 @@ export class RowCopier {
         const profile = entries + (table[row + (ROW.profileId >> 2)] as number) * (INTERNER_ENTRY.stride >> 2);
         // The generation in the status shows when another member uses the slot.
         const isSame =
-          (ignoresProfiles || words[at + ROW_COPY.profileHash] === profiles[profile + (INTERNER_ENTRY.hash >> 2)]) &&
+          words[at + ROW_COPY.profileHash] === profiles[profile + (INTERNER_ENTRY.hash >> 2)] &&
           words[at + ROW_COPY.status] === ((table[row + (ROW.status >> 2)] as number) & STATUS_BITS) &&
           words[at + ROW_COPY.incarnation] === table[row + (ROW.incarnation >> 2)] &&
           words[at + ROW_COPY.ext] === table[row + (ROW.ext >> 2)] &&

@@ -1,4 +1,3 @@
-import { raiseHome } from '../../kernels/arenas/member-table.ts';
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../../kernels/contract.ts';
 import { CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
@@ -155,11 +154,7 @@ export class Membership {
       const need = table.u32[TABLE.need >>> 2] as number;
       // When only the list of changes was full, it is empty again by now. Everything else must grow first.
       if (need === NEED.out && used > 0) continue;
-      const before = table.u32;
-      if (need !== NEED.refusal && growTable(this.#context, need)) {
-        raiseHome(before, table.u32);
-        continue;
-      }
+      if (need !== NEED.refusal && growTable(this.#context, need)) continue;
       // Not for packets: they can bring thousands of invented members at once.
       if (need === NEED.rows && cause.source !== SOURCE.packets && unverified.mayEvict(nowMs) && this.#evict(nowMs))
         continue;

@@ -1,6 +1,10 @@
 import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../../kernels/arenas/interner.ts';
-import { grownMemberTableArena, raiseHome } from '../../kernels/arenas/member-table.ts';
-import { type EngineKernels, type Interner, NEED } from '../../kernels/contract.ts';
+import {
+  type GrownMemberTableArenaOptions,
+  grownMemberTableArena,
+  raiseHome,
+} from '../../kernels/arenas/member-table.ts';
+import { type Arena, type EngineKernels, type Interner, NEED } from '../../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../../kernels/layout.ts';
 import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import type { Context } from './context.ts';
@@ -11,7 +15,7 @@ import type { Context } from './context.ts';
  * a member can use, for each member. So its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
-/** From which size they count as large. The sizes differ, so that they are not copied in the same turn. */
+/** From which size they count as large. */
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
 
 /** Room in an interner for the name or the profile of a usual member, bytes. */
@@ -29,41 +33,53 @@ export function reserveTable({ config, kernels, unverified }: Context, members: 
     2 ** Math.ceil(Math.log2(members + 1)),
   );
   if (capacity <= 2 * table.capacity) return;
+  const before = { names: names.arena, profiles: profiles.arena };
   for (const interner of [names, profiles]) {
     if (interner.capacity >= capacity) continue;
     const heapBytes = Math.max(interner.u32[INTERNER.heapBytes >>> 2] as number, capacity * USUAL_BYTES);
     interner.rehome(grownInternerArena(interner.arena, { capacity, heapBytes }));
   }
-  const before = table.u32;
-  table.rehome(grownMemberTableArena(table.arena, { capacity, nameCapacity: nameCapacityOf(kernels) }));
-  raiseHome(before, table.u32);
+  moveTable(kernels, before, { capacity, nameCapacity: nameCapacityOf(kernels) });
 }
 
 /** Enlarges what a merge needs (NEED). Returns false when the limit of members is reached. */
 export function growTable({ config, kernels, unverified }: Context, need: number): boolean {
   const { table, names, profiles } = kernels;
-  if (need === NEED.out) {
-    table.rehome(
-      grownMemberTableArena(table.arena, { outCapacity: 2 * (table.u32[TABLE.outCapacity >>> 2] as number) }),
-    );
-    return true;
-  }
-  if (need === NEED.rows) {
+  const before = { names: names.arena, profiles: profiles.arena };
+  if (need === NEED.out)
+    moveTable(kernels, before, { outCapacity: 2 * (table.u32[TABLE.outCapacity >>> 2] as number) });
+  else if (need === NEED.rows) {
     const wanted = Math.max(2 * table.capacity, table.capacity >= LARGE.rows ? LEAP.members : 0);
     const capacity = Math.min(unverified.membersMax(config.membersMax), wanted);
     if (capacity <= table.capacity) return false;
-    table.rehome(grownMemberTableArena(table.arena, { capacity }));
+    moveTable(kernels, before, { capacity });
   } else if (need === NEED.profiles) {
     grow(profiles, config.membersMax);
-    // Move the rows together with the data that they refer to. So another thread that still reads the old
-    // arenas finds them complete.
-    if (table.arena instanceof SharedArrayBuffer) table.rehome(grownMemberTableArena(table.arena, {}));
+    if (table.arena instanceof SharedArrayBuffer) moveTable(kernels, before, {});
   } else {
     // Names are shared: another engine may have made the interner larger than our index by name.
     if ((table.u32[TABLE.nameCapacity >>> 2] as number) > names.capacity) grow(names, config.membersMax);
-    table.rehome(grownMemberTableArena(table.arena, { nameCapacity: nameCapacityOf(kernels) }));
+    moveTable(kernels, before, { nameCapacity: nameCapacityOf(kernels) });
   }
   return true;
+}
+
+/**
+ * Moves the table to a new arena. In shared memory, interners that are still in their arenas of `before` move
+ * too: other threads go on reading the old table, and the engine reuses the ids that its rows refer to.
+ */
+function moveTable(
+  { table, names, profiles }: EngineKernels,
+  before: { readonly names: Arena; readonly profiles: Arena },
+  sizes: GrownMemberTableArenaOptions,
+): void {
+  if (table.arena instanceof SharedArrayBuffer) {
+    if (names.arena === before.names) names.rehome(grownInternerArena(names.arena, {}));
+    if (profiles.arena === before.profiles) profiles.rehome(grownInternerArena(profiles.arena, {}));
+  }
+  const outgrown = table.u32;
+  table.rehome(grownMemberTableArena(table.arena, sizes));
+  raiseHome(outgrown, table.u32);
 }
 
 /**
