@@ -39,15 +39,16 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return number(info, kernel_.merge(now_ms, view, first, count, flags));
   }
 
-  /// (nowMs: f64, slot: i32, kind: u32, incarnation: u32) -> number of changes listed.
+  /// (nowMs: f64, slot: i32, kind: u32, incarnation: u32, evidence: u32) -> number of changes listed.
   Napi::Value accuse(const Napi::CallbackInfo& info) {
     Args args(info);
     const double now_ms = args.f64(0, "nowMs");
     const int32_t slot = args.i32(1, "slot");
     const uint32_t kind = args.u32(2, "kind");
     const uint32_t incarnation = args.u32(3, "incarnation");
+    const uint32_t evidence = args.u32(4, "evidence");
     if (args.failed()) return {};
-    return number(info, kernel_.accuse(now_ms, static_cast<uint32_t>(slot), kind, incarnation));
+    return number(info, kernel_.accuse(now_ms, static_cast<uint32_t>(slot), kind, incarnation, evidence));
   }
 
   /// (nowMs: f64, reapAfterMs: f64) -> slot, or -1.

@@ -70,7 +70,7 @@
   X(orderIndex, 24) X(ext, 28) X(stride, 32)
 
 #define HEARSAY_ROW_FLAG(X) \
-  X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8)
+  X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8) X(evidence, 48) X(crashed, 16)
 
 #define HEARSAY_ROW_COPY(X) \
   X(type, 0) X(slot, 1) X(changeCount, 2) X(profileHash, 3) X(status, 4) X(incarnation, 5) X(ext, 6) X(sinceLow, 7)   \
@@ -189,6 +189,8 @@ inline constexpr char kExtKey[] = "Hs";
 inline constexpr char kLayersKey[] = "Hl";
 /// Map key of a member's start (START_KEY).
 inline constexpr char kStartKey[] = "Hb";
+/// Map key of the digest in a heartbeat (DIGEST_KEY).
+inline constexpr char kDigestKey[] = "Hd";
 
 #define HEARSAY_DEFINE_SCALAR(cpp, ts, value) inline constexpr uint32_t cpp = value;
 HEARSAY_SCALARS(HEARSAY_DEFINE_SCALAR)

@@ -221,6 +221,7 @@ class MemberRows {
     count(at.status, 0xffffffffu);
     count(status, 1);
     at.status = static_cast<uint8_t>(status);
+    at.flags &= static_cast<uint8_t>(~layout::row_flag::evidence);
     at.status_since_ms = now_ms;
   }
 

@@ -57,7 +57,7 @@ class MemberTable {
     return used;
   }
 
-  uint32_t accuse(double now_ms, uint32_t slot, uint32_t kind, uint32_t incarnation) {
+  uint32_t accuse(double now_ms, uint32_t slot, uint32_t kind, uint32_t incarnation, uint32_t evidence) {
     using namespace layout;
     if (!rows_.is_used(slot) || (kind != message::suspect && kind != message::dead)) return 0;
     const bool began = rows_.begin();
@@ -65,7 +65,7 @@ class MemberTable {
     // News about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4 step
     // 4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
-    accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord);
+    accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord, evidence);
     rows_.end(began);
     return rows_.word(table::outCount);
   }
@@ -133,7 +133,7 @@ class MemberTable {
       if (!records.is_inside(record.from_offset, record.from_length)) return 0;
       if (kFixedBytes + name.size() + uint64_t{record.from_length} > room) return 0;
       const uint32_t type = change.kind == change_kind::dead ? message::dead : message::suspect;
-      writer.write_accusation(type, records.bytes(record.from_offset, record.from_length), change.incarnation, name);
+      writer.write_accusation(type, records.bytes(record.from_offset, record.from_length), record.ext & row_flag::evidence, change.incarnation, name);
     }
     return static_cast<uint32_t>(sink.end() - out);
   }
@@ -281,7 +281,7 @@ class MemberTable {
         same_bytes(view.bytes(record.from_offset, record.from_length), name)) {
       claim = status::left;
     }
-    accuse_row(now_ms, slot, claim, record.number, index);
+    accuse_row(now_ms, slot, claim, record.number, index, record.ext);
     return need::none;
   }
 
@@ -449,7 +449,7 @@ class MemberTable {
   }
 
   /// Applies suspect, dead or left to a known member (§9.3, §9.4).
-  void accuse_row(double now_ms, uint32_t slot, uint32_t claim, uint32_t told, uint32_t record) {
+  void accuse_row(double now_ms, uint32_t slot, uint32_t claim, uint32_t told, uint32_t record, uint32_t evidence) {
     using namespace layout;
     Row& row = rows_.row(slot);
     const uint32_t incarnation = counted_incarnation(row.incarnation, told);
@@ -474,6 +474,7 @@ class MemberTable {
         row.incarnation = incarnation;
         if (is_suspect) row.flags |= row_flag::suspicion;
         rows_.set_status(slot, claim, now_ms);
+        if (claim == status::dead) row.flags |= static_cast<uint8_t>(evidence & row_flag::evidence);
         rows_.list_change(is_suspect ? change_kind::suspect : change_kind::dead, slot, known_status, incarnation,
                           record, change_flag::rebroadcast | ended);
         break;

@@ -68,12 +68,16 @@ class NodeStateWriter {
   }
 
   /// A suspect or a dead message.
-  void write_accusation(uint32_t type, std::span<const uint8_t> from, uint32_t incarnation,
+  void write_accusation(uint32_t type, std::span<const uint8_t> from, uint32_t evidence, uint32_t incarnation,
                         std::span<const uint8_t> name) {
     sink_.byte(type);
-    sink_.byte(0x83);
+    sink_.byte(evidence == 0 ? 0x83 : 0x84);
     key("From");
     raw(from);
+    if (evidence != 0) {
+      key(layout::kExtKey);
+      unsigned_integer(evidence);
+    }
     key("Incarnation");
     unsigned_integer(incarnation);
     key("Node");

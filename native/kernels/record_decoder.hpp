@@ -90,6 +90,7 @@ class RecordDecoder {
     buf,
     layers,
     start,
+    digest,
   };
 
   /// The fields of a kind in declaration order, which is the order of the list form (§3.2), and as a set.
@@ -111,7 +112,7 @@ class RecordDecoder {
     constexpr uint32_t kExt = bit(Field::ext);
     constexpr uint32_t kMember = kExt | bit(Field::layers) | bit(Field::start);
     static constexpr Order kPing =
-        make_order(kExt, Field::seq_no, Field::node, Field::source_addr, Field::source_port, Field::source_node);
+        make_order(kExt | bit(Field::digest), Field::seq_no, Field::node, Field::source_addr, Field::source_port, Field::source_node);
     static constexpr Order kIndirectPing =
         make_order(kExt, Field::seq_no, Field::target, Field::port, Field::node, Field::nack, Field::source_addr,
                    Field::source_port, Field::source_node);
@@ -159,6 +160,7 @@ class RecordDecoder {
   static Field field_of(const uint8_t* key, uint32_t length) {
     switch (length) {
       case 2:
+        if (key[1] == 'd') return when(key, layout::kDigestKey, Field::digest);
         if (key[1] == 'b') return when(key, layout::kStartKey, Field::start);
         return key[1] == 's' ? when(key, layout::kExtKey, Field::ext) : when(key, layout::kLayersKey, Field::layers);
       case 3:
@@ -242,6 +244,7 @@ class RecordDecoder {
       }
       case Field::meta:
       case Field::payload:
+      case Field::digest:
         return read_bytes(reader, target, record::dataOffset);
       case Field::vsn: {
         uint32_t offset = 0;

@@ -150,7 +150,7 @@ class Members {
         const uint32_t slot = input.u8() % (kCapacity + 2) - 1;
         const uint32_t kind = (input.u8() & 1) != 0 ? message::dead : message::suspect;
         const uint32_t known = slot < kCapacity ? table.rows().row(slot).incarnation : 0;
-        table.accuse(now_ms_, slot, kind, known + input.u8() % 4 - 1);
+        table.accuse(now_ms_, slot, kind, known + input.u8() % 4 - 1, known << 4);
         break;
       }
       case 2:

@@ -15,6 +15,9 @@ import type { StreamAccount } from './stream-budget.ts';
  */
 export const STREAM_MESSAGES_MAX = 4;
 
+/** Most watch connections that we hold. There is one predecessor, but earlier ones may have vanished. */
+export const WATCHERS_MAX = 8;
+
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -65,6 +68,10 @@ export class AcceptedStream {
   }
 
   #read(chunk: Uint8Array): void {
+    if (this.#streams.watchers.has(this.#connection)) {
+      this.#streams.engine.noteStreamError(REJECT.oversized, this.#connection.remote);
+      this.#abandon();
+    }
     if (this.#isOver || this.#isServing) return;
     this.#isBegun = true;
     this.#received += chunk.length;
@@ -108,14 +115,30 @@ export class AcceptedStream {
   }
 
   /** Writes a complete answer, unless it is too long for this receiver. */
-  #choose({ bytes, state, more }: StreamAnswer): void {
-    if (state) {
+  #choose({ bytes, state, more, isWatch }: StreamAnswer): void {
+    if (isWatch && !this.#isHeard && this.#isShort(bytes)) this.#hold(bytes);
+    else if (state) {
       this.#streams.ownState.answer(state, (own) => {
         if (own instanceof Error) this.#abandon();
         else this.#answer(own, false);
       });
     } else if (more && !this.#isShort(bytes) && this.#isKnown()) this.#answer(bytes, true);
     else this.#answerShortly(bytes, more);
+  }
+
+  /** Keeps the stream open and idle, so that the other side sees it close when this process ends. */
+  #hold(ack: Uint8Array): void {
+    const { watchers } = this.#streams;
+    for (const oldest of watchers) {
+      if (watchers.size < WATCHERS_MAX) break;
+      watchers.delete(oldest);
+      oldest.destroy();
+    }
+    watchers.add(this.#connection);
+    this.#forgetDeadline();
+    this.#account.close();
+    this.#connection.persist?.();
+    this.#connection.write(ack);
   }
 
   /**
@@ -176,7 +199,7 @@ export class AcceptedStream {
       const left = this.#reader.finish();
       if (left.kind === 'error') this.#streams.engine.noteStreamError(left.code, this.#connection.remote);
     }
-    if (error !== undefined || isWaiting) this.#abandon();
+    if (error !== undefined || isWaiting || this.#streams.watchers.has(this.#connection)) this.#abandon();
     else this.#closeIfDone();
   }
 
@@ -188,6 +211,7 @@ export class AcceptedStream {
 
   /** Closes the stream and frees its memory. */
   #abandon(): void {
+    this.#streams.watchers.delete(this.#connection);
     this.#isOver = true;
     this.#forgetDeadline();
     this.#account.close();

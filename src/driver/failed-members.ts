@@ -9,6 +9,8 @@ export const REMEMBER_COUNT_MAX = 1024;
  * Each failed member is looked for by about this many members per interval, whatever the size of the cluster.
  */
 const SEEKERS = 3;
+/** About this many members take part in a quick round. */
+export const QUICK_SEEKERS = 4;
 /** Values of an event: the member, and when it failed. NEVER: it is back or has left. */
 const STRIDE = 2;
 const NEVER = -1;
@@ -93,6 +95,13 @@ export class FailedMembers {
       else due.push(member);
     }
     return due.reverse();
+  }
+
+  /** Our share of a quick round, as one of `alive` members: the latest failure, and a random one. */
+  some(prng: Prng, alive: number): FailedMember[] {
+    if (prng.unit() * alive >= QUICK_SEEKERS) return [];
+    const all = [...this.#failed.values()];
+    return all.length === 0 ? [] : [...new Set([all.at(-1), all[prng.below(all.length)]] as FailedMember[])];
   }
 }
 

@@ -2,6 +2,7 @@ import type { GossipEngine } from '../protocol/engine.ts';
 import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import { AcceptedStream } from './accepted-stream.ts';
+import { CrashWatch } from './crash-watch.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { OpenedStream } from './opened-stream.ts';
@@ -22,6 +23,9 @@ export class NodeDriver {
   /** Without it, links are refused. */
   linkOwner: LinkOwner | undefined;
   #links: PeerLinks | undefined;
+  /** Set it where the end of a process closes its connections. */
+  watchesForCrashes = false;
+  #watch: CrashWatch | undefined;
   /** The time of the last wakeAt() call. */
   #dueMs: number | undefined;
   #isStopped = false;
@@ -99,6 +103,7 @@ export class NodeDriver {
     world.flush();
     for (let request = engine.pollStream(true); request; request = engine.pollStream(true))
       new OpenedStream(request, this.#streams);
+    if (this.watchesForCrashes) this.#followWatchTarget();
     for (let event = engine.pollEvent(); event; event = engine.pollEvent()) world.onEvent(event);
     const dueMs = engine.pollTimeout();
     if (dueMs !== undefined && dueMs !== this.#dueMs) {
@@ -113,6 +118,14 @@ export class NodeDriver {
     this.#isStopped = true;
     this.#openStreams?.stop();
     this.#links?.stop();
+    this.#watch?.stop();
+  }
+
+  #followWatchTarget(): void {
+    const target = this.engine.watchTarget;
+    if (target === this.#watch?.target) return;
+    this.#watch?.close();
+    this.#watch = target && new CrashWatch(target, this.#streams);
   }
 
   get #streams(): NodeStreams {

@@ -1,5 +1,6 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
+import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLinks } from './links/peer-links.ts';
 import { OwnState } from './own-state.ts';
@@ -24,6 +25,8 @@ export class NodeStreams {
   /** undefined when no program would answer on a link. */
   links: () => PeerLinks | undefined = () => undefined;
   readonly pace: Pace;
+  /** The watch connections of other members, the oldest first. */
+  readonly watchers = new Set<StreamConnection>();
 
   constructor(engine: GossipEngine, world: StreamWorld, turn: Turn, bytesMax?: number) {
     this.engine = engine;

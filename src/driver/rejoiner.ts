@@ -11,6 +11,9 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
 export const SOUGHT_AT_ONCE = 32;
 /** The longest list of failed members takes this share of an interval, which is the shortest pause. */
 const ROUND_SHARE = 0.75;
+/** Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure. */
+const QUICK_MS = 1000;
+const QUICK_ROUNDS = 120;
 
 /**
  * Finds the way back into the cluster, and brings others back: asks seeds that are no living members, looks
@@ -25,6 +28,9 @@ export class Rejoiner {
   readonly #notices: ReturnNotices;
   #cancelRound: (() => void) | undefined;
   #cancelStep: (() => void) | undefined;
+  #cancelQuick: (() => void) | undefined;
+  /** When the last member failed. */
+  #failedMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(port: RejoinPort, seeds?: Seeds) {
@@ -45,6 +51,7 @@ export class Rejoiner {
     if (event.type === 'join' && this.#failed.has(event.member)) this.#notices.add(event.member.name);
     this.#failed.onEvent(event, this.#port.clock.now());
     if (this.#cancelRound === undefined && this.#failed.mayHaveSome) this.#planRound();
+    if (event.type === 'dead') this.#onFailure();
   }
 
   stop(): void {
@@ -53,11 +60,33 @@ export class Rejoiner {
     this.#notices.stop();
     this.#cancelRound?.();
     this.#cancelStep?.();
+    this.#cancelQuick?.();
   }
 
   /** We were alone, and have found a cluster. If we had lost one, nobody there may remember us to say so. */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
+  }
+
+  #onFailure(): void {
+    const nowMs = this.#port.clock.now();
+    const isPlanned = this.#cancelQuick !== undefined && nowMs - this.#failedMs <= QUICK_MS * QUICK_ROUNDS;
+    this.#failedMs = nowMs;
+    if (isPlanned) return;
+    this.#cancelQuick?.();
+    this.#planQuick();
+  }
+
+  /** Quick rounds look for a few failed members. One that answers leads to all on its side of a partition. */
+  #planQuick(): void {
+    const { clock, engine, intervalMs, prng } = this.#port;
+    const pauseMs = Math.max(QUICK_MS, (clock.now() - this.#failedMs) / QUICK_ROUNDS);
+    this.#cancelQuick = undefined;
+    if (pauseMs >= intervalMs || !this.#failed.mayHaveSome) return;
+    this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
+      this.#planQuick();
+      this.#ping(this.#failed.some(prng, engine.aliveCount));
+    });
   }
 
   #planRound(): void {
@@ -73,10 +102,15 @@ export class Rejoiner {
   }
 
   #seek(due: FailedMember[]): void {
-    const { clock, engine, intervalMs, turn } = this.#port;
+    const { clock, intervalMs } = this.#port;
     const some = due.splice(0, SOUGHT_AT_ONCE);
     const pauseMs = (ROUND_SHARE * intervalMs * SOUGHT_AT_ONCE) / REMEMBER_COUNT_MAX;
     this.#cancelStep = due.length > 0 ? clock.after(pauseMs, () => this.#seek(due)) : undefined;
+    this.#ping(some);
+  }
+
+  #ping(some: readonly FailedMember[]): void {
+    const { engine, turn } = this.#port;
     if (some.length === 0) return;
     turn((nowMs) => {
       for (const { name, address } of some) engine.reconnect(nowMs, name, address);

@@ -1,9 +1,9 @@
+import { STREAM_REFUSED } from '../protocol/base/types.ts';
 import { REJECT, type RejectCode } from '../wire/constants.ts';
 
 /** Explains to people why an exchange with another node failed. "It" in these texts is the other node. */
 
 const BY_CODE: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'nobody listens there',
   ECONNRESET: 'it closed the connection',
   EHOSTUNREACH: 'there is no route to it',
   ENETUNREACH: 'there is no route to it',
@@ -19,6 +19,7 @@ const ONLY_WE_ENCRYPT = 'it does not encrypt, and this node does';
 export function whyFailed(error: Error): string {
   const { code: outer = '' } = error as { readonly code?: string };
   const { code = outer } = (error.cause ?? {}) as { readonly code?: string };
+  if (code === 'ECONNREFUSED') return STREAM_REFUSED;
   const known = BY_CODE[code];
   return known ? `${known} (${code})` : error.message;
 }

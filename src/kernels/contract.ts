@@ -199,9 +199,9 @@ export interface MemberTable extends Kernel {
   /**
    * Like merge() for one local decision without a record: `kind` is MESSAGE.suspect or MESSAGE.dead, about
    * `slot` at `incarnation`, from ourselves. (While TABLE.leaving is set, dead about our own slot means that
-   * we leave.) Returns 1 if a change was listed, else 0.
+   * we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
    */
-  accuse(nowMs: number, slot: number, kind: number, incarnation: number): number;
+  accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence?: number): number;
 
   /** The slot of a name, or -1. */
   find(name: Uint8Array): number;

@@ -69,11 +69,11 @@ export class HeartbeatBoard {
       this.#board = board;
       this.#row = row;
     }
-    send(packet: Uint8Array, to: Address, firstMs: number, everyMs: number): void {
+    send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void {
       this.#board.#packets[this.#row] = packet;
       this.#board.#receivers[this.#row] = to;
       this.#board.#everyMs[this.#row] = everyMs;
-      this.#board.#sendMs[this.#row] = firstMs;
+      if (firstMs !== undefined) this.#board.#sendMs[this.#row] = firstMs;
     }
     rest(): void {
       this.#board.#sendMs[this.#row] = NEVER;

@@ -8,13 +8,22 @@ import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
 import { type EngineConfig, inOneShape, validateConfig } from './base/config.ts';
+import { HEARTBEAT } from './base/sequences.ts';
 import { countReject, type EngineStats } from './base/stats.ts';
 import { TIMER, type Timer } from './base/timers.ts';
 import { answerOf } from './base/turns.ts';
-import type { GossipEvent, MemberInfo, StreamAnswer, StreamRequest, Transmit, WantedState } from './base/types.ts';
+import type {
+  GossipEvent,
+  MemberInfo,
+  StreamAnswer,
+  StreamRequest,
+  Transmit,
+  WantedState,
+  WatchTarget,
+} from './base/types.ts';
+import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
 import type { StateDraft } from './sync/state-draft.ts';
-import { digestOf } from './table/member-digest.ts';
 import type { Suspicion } from './table/suspicion.ts';
 import type { SuspicionRecord } from './table/suspicion-log.ts';
 
@@ -160,6 +169,13 @@ export class GossipEngine {
     this.#advance(nowMs);
     this.#parts.ring.onSilence(dueMs);
     this.handleTimeout(nowMs);
+  }
+
+  /** The watch connection to this member has closed, and its host has refused a new one. */
+  handleWatchRefused(nowMs: number, name: string): void {
+    this.#advance(nowMs);
+    const slot = this.#parts.members.find(bytesOf(name));
+    if (slot >= 0) this.#parts.crashProbe.start(nowMs, slot);
   }
 
   // Commands
@@ -320,6 +336,11 @@ export class GossipEngine {
     return this.#parts.fast?.leaders.isLeader ?? false;
   }
 
+  /** The member to which the driver should keep a watch connection. The same object while that holds. */
+  get watchTarget(): WatchTarget | undefined {
+    return this.#parts.watchTargets.current;
+  }
+
   /** The next event. */
   pollEvent(): GossipEvent | undefined {
     // Queue the remaining updates now, so that the broadcasts that they replace are reported in this turn.
@@ -358,7 +379,7 @@ export class GossipEngine {
    * Computed from the names of all living members. Nodes that see the same members have the same checksum.
    */
   get checksum(): number {
-    return digestOf(this.#parts.members).sums[0];
+    return this.#parts.context.digest.value;
   }
 
   member(name: string): MemberInfo | undefined {
@@ -396,6 +417,11 @@ export class GossipEngine {
   /** Number of known members of any status. */
   get memberCount(): number {
     return this.#parts.members.count;
+  }
+
+  /** The farthest member, once its round trip has stayed too long for the timeouts of the fast profile. */
+  get distantMember(): { readonly name: string; readonly roundTripMs: number } | undefined {
+    return this.#parts.context.farthest.lasting;
   }
 
   /** 0 = we consider ourselves healthy. Higher is worse, below awarenessMaxMultiplier. */
@@ -474,7 +500,9 @@ export class GossipEngine {
     if (answer === undefined) return { bytes: NO_BYTES, more: false };
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };
     const { streamSeal } = this.#parts;
-    return { bytes: yield* streamSeal.wrapInTurns(streamSeal.pack(answer), false), more: answer[0] === MESSAGE.sync };
+    const bytes = yield* streamSeal.wrapInTurns(streamSeal.pack(answer), false);
+    if (this.#parts.self.isFast && ackSeqNo(answer) === HEARTBEAT) return { bytes, more: false, isWatch: true };
+    return { bytes, more: answer[0] === MESSAGE.sync };
   }
 
   #advance(nowMs: number): void {
@@ -572,6 +600,15 @@ export class GossipEngine {
         break;
       case TIMER.joinList:
         this.#parts.fast?.lists.tick(nowMs);
+        break;
+      case TIMER.accusationCheck:
+        this.#parts.checks.onTimer(nowMs, timer);
+        break;
+      case TIMER.crashProbe:
+        this.#parts.crashProbe.step(nowMs, lateMs);
+        break;
+      case TIMER.repair:
+        this.#parts.repair.tick(nowMs, lateMs);
         break;
       case TIMER.streamEnd:
         this.#parts.streams.finish(nowMs, timer.subject, undefined, 'timed out');

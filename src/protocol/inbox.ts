@@ -32,9 +32,6 @@ export interface InboxParts {
   readonly ring: RingProber;
 }
 
-/** For so long we believe that somebody is still the member, or the unknown sender, that it was. */
-const SENDER_MS = 1000;
-
 const allSenders = new WeakMap<PacketCodec, Address[]>();
 
 /** The senders belong to the datagrams in the codec, so engines that share the codec share them too. */
@@ -66,10 +63,6 @@ export class Inbox {
    * something to poll.
    */
   #wasFull = false;
-  /** The last sender that told of deaths, when we looked for it, and whether it is no member. */
-  #sender: Address | undefined;
-  #senderMs = 0;
-  #isSenderUnknown = false;
   /** True when the neighbour's heartbeat has come again with the same bytes. Then it need not be decoded. */
   #hasRepeatedHeartbeat = false;
 
@@ -77,7 +70,6 @@ export class Inbox {
     this.#parts = parts;
     this.#context = parts.context;
     this.#froms = sendersOf(parts.context.kernels.codec);
-    parts.membership.onDeathReceived((slot, packet) => this.#warn(slot, this.#froms[packet] as Address));
   }
 
   /** Collects a datagram. When there is no room for it, the earlier ones are applied first. */
@@ -152,17 +144,20 @@ export class Inbox {
       const first = codec.u32[at + (PACKET.firstRecord >>> 2)] as number;
       const own = codec.u32[at + (PACKET.recordCount >>> 2)] as number;
       let tellsOfLife = false;
+      let accuses = false;
       for (let i = first; i < first + own; i++) {
         const { kind } = this.#record.of(codec, i);
         if (kind === MESSAGE.alive) tellsOfLife = true;
         else if (kind === MESSAGE.suspect || kind === MESSAGE.dead) {
-          hasUpdates = true;
+          accuses = true;
           hasOthers ||= this.#record.isNamed(this.#context.self.name);
         } else hasOthers = true;
       }
-      hasUpdates ||= tellsOfLife;
+      hasUpdates ||= tellsOfLife || accuses;
       if (!this.#parts.gate.isOpen) this.#parts.gate.filter(codec, first, own);
       if (tellsOfLife) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+      if (accuses)
+        this.#parts.membership.accusations.screenPacket(nowMs, this.#froms[packet] as Address, codec, first, own);
     }
     let incarnation = 0;
     if (hasUpdates) {
@@ -199,23 +194,6 @@ export class Inbox {
     // no member's may be that of the accuser behind NAT.
     const from = this.#froms[packet] as Address;
     if (sameEndpoint(members.address(slot), from) || members.slotAt(from) < 0) this.#parts.direct.sendAlive(slot);
-  }
-
-  /**
-   * We believe that a member is dead, whoever says so, as memberlist does. But members hear of deaths from
-   * members. When an unknown sender says it, it is probably a lie, so we tell the accused at once. Otherwise
-   * its refutation would have to wait until gossip has reached it.
-   */
-  #warn(slot: number, from: Address): void {
-    const { members, timers } = this.#context;
-    const { nowMs } = timers;
-    const { direct } = this.#parts;
-    if (from !== this.#sender || nowMs - this.#senderMs >= SENDER_MS) {
-      this.#sender = from;
-      this.#senderMs = nowMs;
-      this.#isSenderUnknown = members.slotAt(from) < 0;
-    }
-    if (this.#isSenderUnknown && members.hasAddress(slot) && direct.mayWarn()) direct.warn(slot);
   }
 
   #reject(code: number, from: Address): void {
@@ -255,7 +233,7 @@ export class Inbox {
       case MESSAGE.nack: {
         const waiting = sequences.get(record.number);
         if (waiting === undefined) stats.acksUnknown++;
-        else waiting.onNack(nowMs);
+        else waiting.onNack(nowMs, record.ext);
         break;
       }
       case MESSAGE.user:

@@ -15,16 +15,21 @@ import { Self } from './base/self.ts';
 import { Sequences } from './base/sequences.ts';
 import { createStats } from './base/stats.ts';
 import { Timers } from './base/timers.ts';
-import type { GossipEvent } from './base/types.ts';
+import { type GossipEvent, STREAM_REFUSED } from './base/types.ts';
 import { Commands } from './commands.ts';
+import { CrashProbe } from './fast/crash-probe.ts';
 import { FastPath } from './fast/fast-path.ts';
+import { ListRepair } from './fast/list-repair.ts';
 import { RingProber } from './fast/ring-prober.ts';
+import { WatchTargets } from './fast/watch-targets.ts';
 import { Dissemination } from './gossip/dissemination.ts';
 import { GossipTicks } from './gossip/gossip-ticks.ts';
 import { Rumors } from './gossip/rumors.ts';
 import { GOSSIP_ONLY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layer-host/layers.ts';
+import { AccusationChecks } from './membership/accusation-checks.ts';
+import { MajorityPolls } from './membership/majority-poll.ts';
 import { MemberEvents } from './membership/member-events.ts';
 import { Membership } from './membership/membership.ts';
 import { Pauses } from './membership/pauses.ts';
@@ -48,7 +53,9 @@ import { Moves } from './sync/moves.ts';
 import { PushPull } from './sync/push-pull.ts';
 import { Reconnect } from './sync/reconnect.ts';
 import type { Context } from './table/context.ts';
+import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
+import { RunningDigest } from './table/member-digest.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
 import { TableView } from './table/table-view.ts';
@@ -109,6 +116,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     reachability: new Reachability(config, timers, emit),
     stats,
     updateMemory: new UpdateMemory(members),
+    digest: new RunningDigest(members),
+    farthest: new FarthestMember(members, config.ringTimeoutMs),
     suspicionLog: new SuspicionLog(config.name, members),
     zoneTraffic,
     rejectedFrom,
@@ -132,21 +141,20 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       ? new FastPath({
           context,
           outbox,
-          direct,
           queue,
           events,
           onQueued: (isSent) => ticks.onQueued(isSent),
-          announceDeath: (slot) => updates.announceAccusation(MESSAGE.dead, slot, members.incarnation(slot), self.name),
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
           listSender: (slots) => pushPull.listSender(slots),
         })
       : undefined;
   const urgent = fast ?? GOSSIP_ONLY;
-  const ticks = new GossipTicks(context, queue, outbox, urgent);
+  const ticks = new GossipTicks(context, queue, outbox);
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
-  const membership = new Membership(context, queue, updates, direct, urgent, events);
+  const checks = new AccusationChecks(context, direct, sequences);
+  const membership = new Membership(context, queue, updates, direct, urgent, events, checks);
   const streams = new Streams(context, streamSeal);
   const mail = new Mail(context, outbox, streams, overheadBytes);
   const carrier: LayerCarrier = {
@@ -186,22 +194,35 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     layers.onExchanged(...exchange);
   });
   const acceptor = new Acceptor(context, pushPull, sync, layers);
-  const responder = new Responder(context, membership, direct, gate, outbox, sequences, layers, (nowMs, slot) =>
-    ring.onHeartbeat(nowMs, slot),
-  );
-  const pings = new Pings(context, outbox, sequences);
-  const reconnect = new Reconnect(context, pings, pushPull);
-  responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
   const streamPing: StreamPing = (_, to, ping, seqNo, deadlineMs, report) =>
     streams.start({
       to,
       expectsReply: true,
       deadlineMs,
       message: () => ping,
-      finish: (__, reply) => report(reply !== undefined && ackSeqNo(reply) === seqNo),
+      finish: (__, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error === STREAM_REFUSED),
     });
+  const onHeartbeat = (nowMs: number, slot: number, digest: number | undefined): void => {
+    ring.onHeartbeat(nowMs, slot);
+    if (slot >= 0 && digest !== undefined) repair.onDigest(nowMs, slot, digest);
+  };
+  const responder = new Responder(
+    context,
+    membership,
+    direct,
+    gate,
+    outbox,
+    sequences,
+    layers,
+    streamPing,
+    onHeartbeat,
+  );
+  const pings = new Pings(context, outbox, sequences);
+  const reconnect = new Reconnect(context, membership, pings, pushPull);
+  responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
   const pace = new ProbePace(context);
-  const probing: ProbeParts = { context, membership, outbox, pace, sequences, direct };
+  const polls = new MajorityPolls(context, direct, sequences);
+  const probing: ProbeParts = { context, membership, outbox, pace, polls, sequences, direct };
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));
   const moves = new Moves(context, membership, pings, pushPull);
@@ -211,6 +232,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   const phi = new PhiMonitor(probing);
   const ring = new RingProber(probing, streamPing);
+  const crashProbe = new CrashProbe(probing);
+  const repair = new ListRepair(context, outbox, ring, checks, pushPull);
   const forgetPlaces = (): void => {
     ring.forgetNeighbours();
     fast?.leaders.forget();
@@ -226,7 +249,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       if (ring.knowsNeighbours || fast?.leaders.areKnown) for (const slot of slots) onChange(nowMs, slot);
     },
     afterChanges: (nowMs) => {
-      pace.disturb(nowMs);
+      repair.onChanges(nowMs);
       ticks.wake();
       commands.onMemberChange();
     },
@@ -278,8 +301,10 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     // All others.
     acceptor,
     awareness,
+    checks,
     commands,
     context,
+    crashProbe,
     fast,
     gate,
     kernels,
@@ -290,6 +315,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     pushPull,
     reconnect,
     rejectedFrom,
+    repair,
     responder,
     ring,
     members,
@@ -299,6 +325,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     stats,
     streamSeal,
     ticks,
+    watchTargets: new WatchTargets(context, ring),
     zoneUpdates,
   };
 }

@@ -4,6 +4,7 @@ export { BoundsChecker } from './checkers/bounds.ts';
 export { CalmChecker } from './checkers/calm.ts';
 export { FalsePositiveChecker } from './checkers/false-positives.ts';
 export { IncarnationChecker } from './checkers/incarnations.ts';
+export { MajorityChecker } from './checkers/majority.ts';
 export { OwnershipChecker } from './checkers/ownership.ts';
 export { RecordChecker } from './checkers/records.ts';
 export { SuspicionChecker } from './checkers/suspicions.ts';

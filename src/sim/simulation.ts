@@ -162,6 +162,7 @@ export class Simulation {
       const { engine, kernels, backend } = this.#engines.make(node, index, own, { lacks, hasZone: zone !== undefined });
       const world = new SimWorld(node, this.#outside, kernels.codec);
       const driver = new NodeDriver(engine, world);
+      driver.watchesForCrashes = true;
       return { driver, kernels, backend, rejoiner: this.#rejoinerOf(node, driver, world, options.seeds) };
     });
     this.nodes.set(name, node);
@@ -285,9 +286,14 @@ export class Simulation {
     return this.#agreement.holds(this.nodes.values());
   }
 
-  /** Ends a process without telling the others. */
-  crash(name: string): void {
-    this.node(name).end();
+  /**
+   * Ends a process without telling the others. By default it falls silent, as after a loss of power. With
+   * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash.
+   */
+  crash(name: string, options?: { readonly closeSockets?: boolean }): void {
+    const node = this.node(name);
+    if (options?.closeSockets) for (const stream of node.streams) stream.end();
+    node.end();
     this.#agreement.reset();
   }
 

@@ -39,6 +39,8 @@ export interface TcpHandlers {
 }
 
 const IDLE_TIMEOUT_MS = 10_000;
+/** A NAT forgets an idle connection after a minute or more, and tells neither side. */
+const KEEPALIVE_MS = 30_000;
 
 /**
  * Listens for streams and opens them. Half-open streams work: a side that has finished sending can still
@@ -255,6 +257,7 @@ class NetStream implements StreamConnection {
 
   persist(): void {
     this.#socket.setTimeout(0);
+    this.#socket.setKeepAlive(true, KEEPALIVE_MS);
     this.releaseSlot?.();
   }
 

@@ -21,7 +21,7 @@ export interface StreamConnection {
    */
   write(bytes: Uint8Array, sent?: () => void): void;
   /**
-   * The stream has become a link, which has its own limits and keepalive. It no longer counts as one of the
+   * The stream has become a link or a watch connection, which has its own limits. It no longer counts as one of the
    * short streams.
    */
   persist?(): void;

@@ -86,6 +86,21 @@ export const START_BYTES = 6;
  * reads the sender's tag in packets of layers. Older members relay this bit, though not the start itself.
  */
 export const START_BIT = 0x8000;
+/**
+ * The bit among a member's layers that says: it compares the digests in heartbeats, holds watch connections
+ * and witnesses crashes (protocol §24.9, §24.10).
+ */
+export const WATCH_BIT = 0x4000;
+/** Map key in a heartbeat: a digest of the sender's living members, DIGEST_BYTES bytes. */
+export const DIGEST_KEY = 'Hd';
+export const DIGEST_BYTES = 4;
+/** What the accuser has observed. In a dead message these bits take the place of the extension word. */
+export const EVIDENCE = {
+  /** The member's host refuses connections. In an indirect ping it asks for that test, which a nack answers. */
+  crashed: 16,
+  /** The accuser reached a majority of the cluster while it did not reach the member. */
+  confirmed: 32,
+} as const;
 /** Map key in the answer to a join: many others join too, and a list of them follows (protocol §24.5). */
 export const BATCH_KEY = 'Hc';
 

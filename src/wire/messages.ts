@@ -1,5 +1,5 @@
 import { bytesOf } from '../util/bytes.ts';
-import { BATCH_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
+import { BATCH_KEY, DIGEST_KEY, EXT_KEY, LAYERS_KEY, MESSAGE, START_BYTES, START_KEY } from './constants.ts';
 import { MsgpackWriter } from './msgpack.ts';
 
 /**
@@ -38,6 +38,8 @@ export interface IndirectPing {
   readonly node: Uint8Array;
   /** Whether the prober wants a nack. */
   readonly nack: boolean;
+  /** EVIDENCE bits that the helper is asked for. */
+  readonly evidence?: number;
   readonly sourceAddr: Uint8Array | null;
   readonly sourcePort: number;
   readonly sourceNode: Uint8Array;
@@ -54,6 +56,8 @@ export interface Accusation {
   readonly incarnation: number;
   readonly node: Uint8Array;
   readonly from: Uint8Array;
+  /** EVIDENCE bits. */
+  readonly evidence?: number;
 }
 
 export interface Alive {
@@ -97,6 +101,7 @@ const KEY = {
   algo: key('Algo'),
   buf: key('Buf'),
   batch: key(BATCH_KEY),
+  digest: key(DIGEST_KEY),
   error: key('Error'),
   ext: key(EXT_KEY),
   from: key('From'),
@@ -149,9 +154,11 @@ export function encodePing(
   node: Uint8Array,
   ext: number,
   from: PingSource,
+  digest?: Uint8Array,
 ): number {
   const w = writer.reset(out, at).byte(MESSAGE.ping);
-  w.mapHeader(2 + (ext === 0 ? 0 : 1) + from.count);
+  w.mapHeader(2 + (digest ? 1 : 0) + (ext === 0 ? 0 : 1) + from.count);
+  if (digest) w.verbatim(KEY.digest).raw(digest);
   extWord(w, ext);
   w.verbatim(KEY.node).raw(node).verbatim(KEY.seqNo).uint(seqNo).verbatim(from.bytes);
   return w.finish();
@@ -159,7 +166,8 @@ export function encodePing(
 
 export function encodeIndirectPing(out: Uint8Array, at: number, ping: IndirectPing): number {
   const w = writer.reset(out, at).byte(MESSAGE.indirectPing);
-  w.mapHeader(5 + sourceCount(ping));
+  w.mapHeader((ping.evidence ? 6 : 5) + sourceCount(ping));
+  extWord(w, ping.evidence ?? 0);
   w.verbatim(KEY.nack).bool(ping.nack);
   w.verbatim(KEY.node).raw(ping.node);
   w.verbatim(KEY.port).uint(ping.port);
@@ -179,8 +187,10 @@ export function encodeAck(out: Uint8Array, at: number, ack: Ack): number {
   return w.finish();
 }
 
-export function encodeNack(out: Uint8Array, at: number, seqNo: number): number {
-  return writer.reset(out, at).byte(MESSAGE.nack).mapHeader(1).verbatim(KEY.seqNo).uint(seqNo).finish();
+export function encodeNack(out: Uint8Array, at: number, seqNo: number, evidence = 0): number {
+  const w = writer.reset(out, at).byte(MESSAGE.nack);
+  extWord(w.mapHeader(evidence === 0 ? 1 : 2), evidence);
+  return w.verbatim(KEY.seqNo).uint(seqNo).finish();
 }
 
 export function encodeSuspect(out: Uint8Array, at: number, suspect: Accusation): number {
@@ -339,8 +349,10 @@ export function compressHeaderBytes(length: number): number {
 }
 
 function accusation(out: Uint8Array, at: number, type: number, message: Accusation): number {
-  const w = writer.reset(out, at).byte(type).mapHeader(3);
+  const w = writer.reset(out, at).byte(type);
+  w.mapHeader(message.evidence ? 4 : 3);
   w.verbatim(KEY.from).raw(message.from);
+  extWord(w, message.evidence ?? 0);
   w.verbatim(KEY.incarnation).uint(message.incarnation);
   w.verbatim(KEY.node).raw(message.node);
   return w.finish();

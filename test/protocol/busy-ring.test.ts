@@ -54,7 +54,7 @@ describe('a crash is found in time', () => {
   });
 });
 
-it('each of many deaths is counted, logged with its accuser, reported and queued for gossip', () => {
+it('each of many deaths is counted, logged with its accuser and reported', () => {
   const { sim, names } = ring(300, { gossipIntervalMs: 0 });
   sim.run(3000);
   const crashed = names.filter((name, i) => i % 30 === 1 && !sim.node(name).engine.isLeader);
@@ -66,7 +66,6 @@ it('each of many deaths is counted, logged with its accuser, reported and queued
   const verdicts = crashed.map((name) => `${name} by ${names[names.indexOf(name) - 1]}`).sort();
   for (const { engine } of sim.up) {
     expect(engine.stats.memberEvents.dead).toBe(crashed.length);
-    expect(engine.stats.broadcastsQueued).toBeGreaterThan(crashed.length);
     const logged = engine.suspicions(sim.nowMs).map(({ name, steps }) => `${name} by ${steps.at(-1)?.by}`);
     expect(logged.sort()).toEqual(verdicts);
   }

@@ -1,7 +1,6 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { ringPosition } from '../../src/protocol/base/ring.ts';
-import { GOSSIPED_DEATHS_MAX } from '../../src/protocol/fast/deaths.ts';
 import { sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -48,7 +47,7 @@ it('one living leader is enough for all members to hear of all deaths, without g
   expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
 });
 
-it('members gossip only some of hundreds of deaths, and all hear of all although packets are lost', () => {
+it('members gossip only their own of hundreds of deaths, and all hear of all although packets are lost', () => {
   const { sim, names } = cluster(400, {});
   const random = new Prng(1);
   sim.rule(({ kind }) => (kind === 'packet' && random.unit() < 0.02 ? 'drop' : undefined));
@@ -59,5 +58,5 @@ it('members gossip only some of hundreds of deaths, and all hear of all although
     return isKnownToAll(sim);
   };
   expect(sim.until(isOver, 20_000)).toBeLessThan(8000);
-  expect(queued).toBeLessThan(1.5 * GOSSIPED_DEATHS_MAX);
+  expect(queued).toBeLessThan(20);
 });

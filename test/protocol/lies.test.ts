@@ -95,8 +95,9 @@ it('the accused hears at once of a forged death, and refutes it before gossip ha
         told,
         message((out) => encodeDead(out, 0, accusation)),
       );
-      expect(told.status(victim.name)).toBe(STATUS.dead);
-      expect(group.until(() => told.status(victim.name) === STATUS.alive, REFUTED_MS)).toBeLessThan(limitMs);
+      const isRefuted = () => told.engine.member(victim.name).incarnation > accusation.incarnation;
+      expect(group.until(isRefuted, REFUTED_MS)).toBeLessThan(limitMs);
+      expect(told.story()).not.toContain(`dead ${victim.name}`);
       group.run(1000);
     }
   }

@@ -108,9 +108,17 @@ describe('a large push/pull state', () => {
     expect(node.status(last)).toBeUndefined();
     const alive = { incarnation: 9, node: text(last), addr: addressOf(2999), port: 7946, meta: null, vsn: VSN, ext: 0 };
     group.inject(node.address, node, out.slice(0, encodeAlive(out, 0, alive)));
-    group.inject(FROM, node, out.slice(0, encodeDead(out, 0, { incarnation: 9, node: text(last), from: text('b') })));
+    group.inject(
+      node.address,
+      node,
+      out.slice(0, encodeDead(out, 0, { incarnation: 9, node: text(last), from: text('b') })),
+    );
     const merged = nameOf(0);
-    group.inject(FROM, node, out.slice(0, encodeDead(out, 0, { incarnation: 5, node: text(merged), from: text('b') })));
+    group.inject(
+      node.address,
+      node,
+      out.slice(0, encodeDead(out, 0, { incarnation: 5, node: text(merged), from: text('b') })),
+    );
     untilMerged();
     expect([node.status(last), node.status(merged)]).toEqual([STATUS.dead, STATUS.dead]);
     expect(node.engine.memberCount).toBe(3001);

@@ -27,12 +27,12 @@ function rate(sim: Simulation, counter: 'probesSent' | 'packetsSent', ms: number
 }
 
 describe('a calm cluster', () => {
-  it('a member sends fewer than five packets in a second, and one more after a failure', () => {
+  it('a member sends fewer than five packets in a second, and stays idle after a failure', () => {
     const sim = calm(40);
     expect(rate(sim, 'packetsSent', 16_000)).toBeLessThan(5);
     sim.crash('n7');
     sim.run(2000);
-    expect(rate(sim, 'probesSent', 3000)).toBeGreaterThan(0.9);
+    expect(rate(sim, 'probesSent', 3000)).toBeLessThan(0.6);
     sim.run(10_000);
     expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
   });

@@ -41,7 +41,7 @@ describe('load shedding', () => {
       sim.run(3000);
       sim.crash('n7');
       const isKnownToAll = (): boolean => sim.up.every(({ engine }) => (engine.member('n7')?.status ?? 0) >= 2);
-      for (let round = 0; round < 20 || (round < 200 && !isKnownToAll()); round++) {
+      for (let round = 0; round < 40 || (round < 200 && !isKnownToAll()); round++) {
         for (const { name } of sim.up) sim.pause(name, 150);
         sim.run(200);
       }

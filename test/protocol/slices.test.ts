@@ -124,7 +124,10 @@ describe('a suspicion without witnesses', () => {
     const { stats } = sim.node(next).engine;
     sim.until(() => stats.refutations > 0, 100);
     sim.run(1);
-    heard.delete(ill);
+    // They check it, which shows in no event.
+    expect([...heard]).toEqual([ill]);
+    heard.clear();
+    for (const { name, engine } of sim.up) if (engine.stats.accusationsChecked > 0) heard.add(name);
     const others = [...heard].filter((name) => !leaders.includes(name));
     expect(heard.size - others.length).toBeGreaterThan(leaders.length / 2);
     // Only the first members that gossip reached. If slices had been used, all 199 would know.

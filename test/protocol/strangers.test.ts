@@ -148,7 +148,9 @@ it('a member that tells of many deaths is looked up once', () => {
   const nodes = group.addMany(12);
   group.joinAll();
   const [a, b, ...others] = nodes as [TestNode, TestNode, ...TestNode[]];
-  const deaths = others.map(({ name }) => message(MESSAGE.dead, { Incarnation: 1, Node: name, From: 'b' }));
+  const deaths = others.map(({ name }) =>
+    message(MESSAGE.dead, { Incarnation: 1, Node: name, From: 'b', Hs: EVIDENCE.confirmed }),
+  );
   const search = vi.spyOn(TableView.prototype, 'slotAt');
   group.inject(b.address, a, compound(...deaths));
   const searches = search.mock.calls.length;

@@ -70,7 +70,7 @@ export interface ClusterEventMap {
   suspect: [member: Member];
   /** A suspicion was refuted. */
   alive: [member: Member];
-  /** A member failed: it did not refute its suspicion in time, or a new process has taken its place. */
+  /** A member failed. `member.failure` says whether it has crashed or fallen silent. */
   dead: [member: Member];
   /** A member left on purpose. Also this node itself (`isSelf`), when leave() is called. */
   leave: [member: Member];

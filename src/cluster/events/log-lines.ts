@@ -21,7 +21,8 @@ const MEMBER_LINES: Record<MemberEventName, readonly [level: LogLevel, message: 
 /** Logs an event about a member. */
 export function logMember(logger: Logger, cluster: string, event: MemberEventName, member: Member): void {
   const [level, message] = MEMBER_LINES[event];
-  logger[level]({ cluster, event, member: member.name, address: member.address }, message);
+  const { name, address, failure } = member;
+  logger[level]({ cluster, event, member: name, address, ...(failure && { failure }) }, message);
 }
 
 /** Another process claims the name of a member. When it is our own name, the host has warned already. */

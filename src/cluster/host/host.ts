@@ -137,6 +137,7 @@ export class ClusterHost {
       this.#engine = new GossipEngine({ ...config, memberLog: this.#changes }, kernels);
       this.#members = SharedTableReader.of(kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
+      this.#driver.watchesForCrashes = true;
       this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
       const commands = new CommandRunner({
         pool: this.#pool,

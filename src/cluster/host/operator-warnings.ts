@@ -152,7 +152,7 @@ export class OperatorWarnings {
   }
 
   /**
-   * Checks whether nodes with other settings were rejected, and how many packets the system dropped because
+   * Checks whether nodes with other settings were rejected, whether a member is far away, and how many packets the system dropped because
    * its receive buffer was full. May be called often.
    */
   checkRejected(engine: GossipEngine, overflowed: () => number): void {
@@ -164,11 +164,19 @@ export class OperatorWarnings {
       if (from === undefined || from === this.#rejected[code]) continue;
       if (this.#noteMismatch(code, from)) this.#rejected[code] = from;
     }
+    this.#checkDistance(engine);
     const dropped = overflowed();
     if (dropped === 0) return;
     const message =
       'the system dropped packets because its receive buffer was full: allow a larger one with the system setting net.core.rmem_max (4194304 is a good value), then start the node again';
     this.#warn('HEARSAY_BUFFER_FULL', { dropped }, message);
+  }
+
+  #checkDistance({ distantMember }: GossipEngine): void {
+    if (distantMember === undefined || this.#told.has('HEARSAY_FAR_MEMBER')) return;
+    const { name, roundTripMs } = distantMember;
+    const message = `a round trip to ${JSON.stringify(name)} takes ${roundTripMs} ms, so this node detects all failures more slowly. If the members run at several sites, give each site its own \`zone\`.`;
+    this.#warn('HEARSAY_FAR_MEMBER', { member: name, roundTripMs }, message);
   }
 
   /** Returns the error of a stream that could not be opened. It is reported if this process is its cause. */

@@ -1,6 +1,6 @@
 import { metaAt, metaEnd, startOf } from '../../kernels/arenas/profile.ts';
 import { PROFILE } from '../../kernels/contract.ts';
-import { ROW_COPY } from '../../kernels/layout.ts';
+import { ROW_COPY, ROW_FLAG } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
@@ -52,6 +52,9 @@ export class MemberRow implements MemberInfo {
   }
   get status(): Status {
     return ((this.words[this.at + ROW_COPY.status] as number) & 255) as Status;
+  }
+  get crashed(): boolean {
+    return ((this.words[this.at + ROW_COPY.status] as number) & (ROW_FLAG.crashed << 8)) !== 0;
   }
   get incarnation(): number {
     return (this.words[this.at + ROW_COPY.incarnation] as number) >>> 0;
@@ -106,13 +109,14 @@ export class MemberRow implements MemberInfo {
   /** A plain value. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
-    const { statusSinceMs, startedMs } = this;
+    const { crashed, statusSinceMs, startedMs } = this;
     return {
       name,
       address,
       meta,
       incarnation,
       status,
+      crashed,
       stalled,
       extended,
       replicates,

@@ -25,6 +25,12 @@ export interface Member {
   readonly port: number;
   /** A `suspect` member still counts as live. `dead`: it has failed. `left`: it has left gracefully. */
   readonly status: MemberStatus;
+  /**
+   * How a `dead` member has failed; absent with any other status. `crashed`: its process has ended, because
+   * its host refuses connections or a new process has taken its place. `silent`: it does not answer, and may
+   * be paused or cut off.
+   */
+  readonly failure?: 'crashed' | 'silent';
   /** Only the member itself increments it. */
   readonly incarnation: number;
   /**
@@ -105,7 +111,7 @@ function memberOfInfo(info: MemberInfo, selfName: string): Member {
     versions: info.vsn,
     isSelf: name === selfName,
   };
-  return completed(fields, info.startedMs);
+  return completed(fields, info, info.startedMs);
 }
 
 const OCTETS = Array.from({ length: 256 }, (_, octet) => String(octet));
@@ -144,13 +150,16 @@ function memberOfRow(row: MemberRow, selfName: string): Member {
     versions: row.vsn,
     isSelf: name === selfName,
   };
-  return completed(fields, metaEnd < profileEnd ? readStart(bytes, metaEnd) : 0);
+  return completed(fields, row, metaEnd < profileEnd ? readStart(bytes, metaEnd) : 0);
 }
 
 /** Adds an enumerable getter in half the time of Object.defineProperty(). */
 const { __defineGetter__: defineGetter } = Object.prototype as { __defineGetter__(key: string, get: unknown): void };
 
-function completed(member: Omit<Member, 'tags' | 'startedAt'> & { startedAt?: number }, startedMs: number): Member {
+type MemberDraft = { -readonly [Field in keyof Omit<Member, 'tags'>]: Member[Field] };
+
+function completed(member: MemberDraft, info: MemberInfo, startedMs: number): Member {
+  if (member.status === 'dead') member.failure = info.crashed ? 'crashed' : 'silent';
   if (startedMs > 0) member.startedAt = startedMs;
   defineGetter.call(member, 'tags', tags);
   Object.defineProperty(member, inspect.custom, INSPECT);

@@ -161,6 +161,7 @@ export class MemberRows {
     this.#count(this.u8[at + ROW.status] as number, -1);
     this.#count(status, 1);
     this.u8[at + ROW.status] = status;
+    this.u8[at + ROW.flags] = (this.u8[at + ROW.flags] as number) & ~ROW_FLAG.evidence;
     this.f64[(at + ROW.statusSinceMs) >>> 3] = nowMs;
   }
 

@@ -111,7 +111,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     return used;
   }
 
-  accuse(nowMs: number, slot: number, kind: number, incarnation: number): number {
+  accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence = 0): number {
     const rows = this.#rows;
     if (!rows.isUsed(slot) || (kind !== MESSAGE.suspect && kind !== MESSAGE.dead)) return 0;
     const began = rows.begin();
@@ -120,7 +120,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     // step 4).
     const isSelf = rows.word(TABLE.selfSlot) === slot + 1;
     const status = kind === MESSAGE.suspect ? STATUS.suspect : isSelf ? STATUS.left : STATUS.dead;
-    this.#accuseRow(nowMs, slot, status, incarnation >>> 0, NO_RECORD);
+    this.#accuseRow(nowMs, slot, status, incarnation >>> 0, NO_RECORD, evidence);
     rows.end(began);
     return rows.word(TABLE.outCount);
   }
@@ -191,7 +191,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const fromLength = codec.u32[span + 1] as number;
     if (from + fromLength > codec.u8.length || bytes + fromLength > room) return 0;
     const type = kind === CHANGE_KIND.dead ? MESSAGE.dead : MESSAGE.suspect;
-    return writeAccusation(type, codec.u8, from, fromLength, incarnation, names, nameId, out, at) - at;
+    const evidence = (codec.u32[span + ((RECORD.ext - RECORD.fromOffset) >>> 2)] as number) & ROW_FLAG.evidence;
+    return writeAccusation(type, codec.u8, from, fromLength, evidence, incarnation, names, nameId, out, at) - at;
   }
 
   encodeState(out: Uint8Array, at: number, first = 0, count = this.capacity): number {
@@ -241,7 +242,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       const fromLength = codec.u32[(at + RECORD.fromLength) >>> 2] as number;
       if (fromLength === nameLength && sameBytes(u8, fromOffset, u8, nameOffset, nameLength)) status = STATUS.left;
     }
-    this.#accuseRow(nowMs, slot, status, codec.u32[(at + RECORD.number) >>> 2] as number, index);
+    const evidence = codec.u32[(at + RECORD.ext) >>> 2] as number;
+    this.#accuseRow(nowMs, slot, status, codec.u32[(at + RECORD.number) >>> 2] as number, index, evidence);
     return NEED.none;
   }
 
@@ -456,7 +458,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /** Applies suspect, dead or left to a known member (§9.3, §9.4). */
-  #accuseRow(nowMs: number, slot: number, newStatus: number, told: number, record: number): void {
+  #accuseRow(nowMs: number, slot: number, newStatus: number, told: number, record: number, evidence: number): void {
     const rows = this.#rows;
     const row = rows.at(slot);
     const incarnationWord = (row + ROW.incarnation) >>> 2;
@@ -485,6 +487,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.u32[incarnationWord] = incarnation;
         if (isSuspect) rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.suspicion;
         rows.setStatus(slot, newStatus, nowMs);
+        if (newStatus === STATUS.dead)
+          rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | (evidence & ROW_FLAG.evidence);
         const kind = isSuspect ? CHANGE_KIND.suspect : CHANGE_KIND.dead;
         rows.listChange(kind, slot, status, incarnation, record, CHANGE_FLAG.rebroadcast | ended);
         break;

@@ -102,6 +102,7 @@ export function writeAccusation(
   source: Uint8Array,
   from: number,
   fromLength: number,
+  evidence: number,
   incarnation: number,
   names: JsInterner,
   nameId: number,
@@ -109,8 +110,9 @@ export function writeAccusation(
   at: number,
 ): number {
   out[at] = type;
-  out[at + 1] = 0x83;
+  out[at + 1] = evidence === 0 ? 0x83 : 0x84;
   let to = writeRaw(out, writeBytes(out, at + 2, KEY_FROM, 0, KEY_FROM.length), source, from, fromLength);
+  if (evidence !== 0) to = writeUnsigned(out, writeBytes(out, to, KEY_EXT, 0, KEY_EXT.length), evidence);
   to = writeUnsigned(out, writeBytes(out, to, KEY_INCARNATION, 0, KEY_INCARNATION.length), incarnation);
   to = writeBytes(out, to, KEY_NODE, 0, KEY_NODE.length);
   return writeRaw(out, to, names.u8, names.offsetOf(nameId), names.lengthOf(nameId));

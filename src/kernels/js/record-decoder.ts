@@ -1,5 +1,6 @@
 import { bytesOf } from '../../util/bytes.ts';
 import {
+  DIGEST_KEY,
   EXT_KEY,
   LAYERS_KEY,
   MESSAGE,
@@ -41,6 +42,7 @@ const FIELD = {
   buf: 19,
   layers: 20,
   start: 21,
+  digest: 22,
 } as const;
 
 /** The fields of each kind in declaration order, which is the order of the list form (§3.2). */
@@ -77,6 +79,7 @@ for (let kind = 0; kind < KINDS; kind++) {
   if (!order) continue;
   let mask = kind === MESSAGE.compress ? 0 : 1 << FIELD.ext;
   if (kind === MESSAGE.alive || kind === MESSAGE.pushPull) mask |= (1 << FIELD.layers) | (1 << FIELD.start);
+  if (kind === MESSAGE.ping) mask |= 1 << FIELD.digest;
   for (const field of order) mask |= 1 << field;
   FIELDS_OF[kind] = mask;
 }
@@ -99,6 +102,7 @@ const ALGO = word('Algo');
 const KEY_EXT = bytesOf(EXT_KEY);
 const KEY_LAYERS = bytesOf(LAYERS_KEY);
 const KEY_START = bytesOf(START_KEY);
+const KEY_DIGEST = bytesOf(DIGEST_KEY);
 const KEY_VSN = bytesOf('Vsn');
 const KEY_BUF = bytesOf('Buf');
 const KEY_SEQ_NO = bytesOf('SeqNo');
@@ -188,6 +192,7 @@ export class RecordDecoder {
     const { u8 } = this;
     switch (length) {
       case 2:
+        if (u8[at + 1] === KEY_DIGEST[1]) return this.keyIs(KEY_DIGEST, at, FIELD.digest);
         if (u8[at + 1] === KEY_START[1]) return this.keyIs(KEY_START, at, FIELD.start);
         return u8[at + 1] === KEY_EXT[1]
           ? this.keyIs(KEY_EXT, at, FIELD.ext)
@@ -278,6 +283,7 @@ export class RecordDecoder {
         break;
       case FIELD.meta:
       case FIELD.payload:
+      case FIELD.digest:
         this.readBytes(record + RECORD.dataOffset);
         break;
       case FIELD.vsn:

@@ -1,10 +1,10 @@
 import { internerSections } from '../arenas/interner.ts';
 import { memberTableSections } from '../arenas/member-table.ts';
 import type { Arena } from '../contract.ts';
-import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY } from '../layout.ts';
+import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from '../layout.ts';
 
-/** Of a row's status word: without the flags, which programs do not see. */
-const STATUS_BITS = 0xffff00ff | 0;
+/** Of a row's status word: without the flags that programs do not see. */
+const STATUS_BITS = 0xffff00ff | (ROW_FLAG.crashed << 8);
 /** Names and profiles are shorter than a block. The mask bounds a length that another thread is writing. */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
 

@@ -10,7 +10,7 @@ import { type KernelHandle, NativeKernel } from './native-kernel.ts';
 /** The addon's object in a NativeMemberTable. */
 export interface MemberTableHandle extends KernelHandle {
   merge(nowMs: number, codec: Uint8Array, first: number, count: number, flags: number): number;
-  accuse(nowMs: number, slot: number, kind: number, incarnation: number): number;
+  accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence: number): number;
   nextProbe(nowMs: number, reapAfterMs: number): number;
   setOwnExt(ext: number): void;
   noteExt(slot: number, ext: number): number;
@@ -51,8 +51,8 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     return this.handle.merge(nowMs, codec.u8, first, count, flags);
   }
 
-  accuse(nowMs: number, slot: number, kind: number, incarnation: number): number {
-    return this.handle.accuse(nowMs, slot, kind, incarnation);
+  accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence = 0): number {
+    return this.handle.accuse(nowMs, slot, kind, incarnation, evidence);
   }
 
   /** The twin finds a name in half the time of a call into C++. */

@@ -1,6 +1,6 @@
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
-import { EXT, START_BIT } from '../../wire/constants.ts';
+import { EXT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
 import { senderTag } from '../../wire/sender-tag.ts';
 import type { LayerSetup } from '../layer.ts';
@@ -56,7 +56,8 @@ export class Self {
     this.meta = config.meta.slice();
     this.#flags = flagsOf(config);
     this.startedMs = config.extensions ? config.startedMs : 0;
-    this.layers = config.extensions ? (layerBits(config.layers) | (this.startedMs === 0 ? 0 : START_BIT)) >>> 0 : 0;
+    const abilities = (this.startedMs === 0 ? 0 : START_BIT) | (config.ringIntervalMs > 0 ? WATCH_BIT : 0);
+    this.layers = config.extensions ? (layerBits(config.layers) | abilities) >>> 0 : 0;
     this.ext = config.extensions ? this.#flags | (1 << EXT.sequenceShift) : 0;
   }
 
@@ -112,8 +113,8 @@ export class Self {
   }
 
   /** Encodes a ping of ours to the member with this name. */
-  encodePing(out: Uint8Array, at: number, seqNo: number, node: Uint8Array): number {
-    return encodePing(out, at, seqNo, node, this.ext, this.#source);
+  encodePing(out: Uint8Array, at: number, seqNo: number, node: Uint8Array, digest?: Uint8Array): number {
+    return encodePing(out, at, seqNo, node, this.ext, this.#source, digest);
   }
 
   /** Encodes our alive message at an incarnation. `address` can be another one than ours. */

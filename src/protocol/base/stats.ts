@@ -92,6 +92,13 @@ export interface EngineStats {
   suspicionsExpired: number;
   refutations: number;
   conflicts: number;
+  /** Those `dead` events in which the member had crashed. In the others it had fallen silent. */
+  membersCrashed: number;
+  /** Accusations that were checked before they counted, and those among them that the accused answered. */
+  accusationsChecked: number;
+  accusationsAnswered: number;
+  /** Packets and state exchanges with a ring neighbour whose member list differed. */
+  repairs: number;
   membersReaped: number;
   /** Records that a filter has refused. */
   refusedByAliveFilter: number;
@@ -202,6 +209,10 @@ export function createStats(): EngineStats {
     suspicionsExpired: 0,
     refutations: 0,
     conflicts: 0,
+    membersCrashed: 0,
+    accusationsChecked: 0,
+    accusationsAnswered: 0,
+    repairs: 0,
     membersReaped: 0,
     refusedByAliveFilter: 0,
     refusedByCidr: 0,

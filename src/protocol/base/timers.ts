@@ -34,7 +34,7 @@ export const TIMER = {
   ringWalk: 16,
   /** Send urgent updates, or end the pause after them. */
   urgentNews: 17,
-  /** Remind a suspect when nobody else knows of the suspicion; `subject` is the slot. */
+  /** Tell a suspect of our suspicion; `subject` is the slot. */
   remind: 18,
   /**
    * The successor on the ring should have sent a heartbeat by now; `subject` is 1 when this check was
@@ -55,6 +55,12 @@ export const TIMER = {
   addressValidation: 25,
   /** Send others the list of a join burst. */
   joinList: 26,
+  /** The next step of the check of an accusation; `subject` is the id of the check. */
+  accusationCheck: 27,
+  /** The next step of the probe of a member whose host refuses connections. */
+  crashProbe: 28,
+  /** Compare our member list with that of our successor. */
+  repair: 29,
 } as const;
 export type TimerKind = (typeof TIMER)[keyof typeof TIMER];
 
@@ -69,6 +75,7 @@ const URGENT_KINDS = [
   TIMER.ringWalk,
   TIMER.ringWatch,
   TIMER.urgentNews,
+  TIMER.crashProbe,
 ].reduce<number>((bits, kind) => bits | (1 << kind), 0);
 
 export interface Timer {

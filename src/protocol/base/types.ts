@@ -10,6 +10,8 @@ export interface MemberInfo {
   readonly meta: Uint8Array;
   readonly incarnation: number;
   readonly status: Status;
+  /** It is dead, and the end of its process was observed. */
+  readonly crashed?: boolean;
   /** Its process answers, but its application thread is blocked. Only hearsay members can announce this. */
   readonly stalled: boolean;
   /** The member announced hearsay's extensions. */
@@ -100,6 +102,17 @@ export interface StreamRequest {
   readonly deadlineMs: number;
 }
 
+/** The error for handleStreamFailure() when the other host has refused the connection. */
+export const STREAM_REFUSED = 'nobody listens there (ECONNREFUSED)';
+
+/** The member to which the driver keeps a watch connection (protocol §24.10). */
+export interface WatchTarget {
+  readonly name: string;
+  readonly address: Address;
+  /** The first message, for sealStream(). The member answers it with an ack. */
+  readonly hello: Uint8Array;
+}
+
 /**
  * What to write next on a stream; `bytes` may be empty. With `more`, read one more message and pass it to the
  * same handler; it may never come. Otherwise close the stream.
@@ -114,6 +127,8 @@ export interface StreamAnswer {
    */
   readonly rest?: (nowMs: number) => StreamAnswer;
   readonly more: boolean;
+  /** The stream is a watch connection: keep it open after this answer. */
+  readonly isWatch?: boolean;
 }
 
 /**

@@ -6,14 +6,8 @@ import type { UpdateQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import { RecordView } from '../table/record-view.ts';
-import { COUNTED_MS } from './recent-count.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
-/**
- * Deaths that came from a leader are gossiped only while fewer updates than this are queued. To gossip
- * thousands, each member would need a thousand packets. A state exchange finds the same gaps with one stream.
- */
-export const GOSSIPED_DEATHS_MAX = 120;
 const OTHER_EFFECTS = CHANGE_FLAG.self | CHANGE_FLAG.suspicionEnded;
 
 /** All engines of a thread use these views, each only during one call. */
@@ -25,9 +19,6 @@ export interface DeathGossip {
   readonly events: MemberEvents;
   /** Updates were queued. `isSent`: leaders have sent them to everybody. */
   onQueued(isSent: boolean): void;
-  announceDeath(slot: number): void;
-  /** Plans several state exchanges, the first after one to two times `delayMs`. */
-  planExchanges(nowMs: number, delayMs: number): void;
 }
 
 /**
@@ -38,8 +29,6 @@ export class Deaths {
   readonly #context: Context;
   readonly #leaders: SliceLeaders;
   readonly #gossip: DeathGossip;
-  /** Until this time the state exchanges for the present mass failure are already planned. */
-  #plannedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: Context, leaders: SliceLeaders, gossip: DeathGossip) {
     this.#context = context;
@@ -55,14 +44,8 @@ export class Deaths {
   }
 
   /** Queues a run of deaths for gossip, with this many transmits counted as made. */
-  gossip(nowMs: number, first: number, end: number, transmits: number): void {
-    const { queue } = this.#gossip;
-    this.#leaders.update();
-    const room = this.#leaders.isMixed ? end - first : Math.max(0, GOSSIPED_DEATHS_MAX - queue.size);
-    if (room < end - first) this.#planExchanges(nowMs);
-    if (room === 0) return;
-    for (let i = first; i < Math.min(end, first + room); i++)
-      queue.mark(change.of(this.#context.kernels.table, i), transmits);
+  gossip(first: number, end: number, transmits: number): void {
+    for (let i = first; i < end; i++) this.#gossip.queue.mark(change.of(this.#context.kernels.table, i), transmits);
     this.#gossip.onQueued(transmits > 0);
   }
 
@@ -70,34 +53,12 @@ export class Deaths {
     const { joinBurst, kernels, members, suspicionLog } = this.#context;
     for (let i = first; i < end; i++) {
       const { slot } = change.of(kernels.table, i);
-      const { bytes, fromAt, fromLength, packet } = record.of(codec, change.record);
+      const { bytes, fromAt, fromLength } = record.of(codec, change.record);
       joinBurst.onGone(nowMs, slot);
       suspicionLog.failed(nowMs, members.name(slot), members.textAt(bytes, fromAt, fromLength));
       this.#gossip.events.onDead(nowMs, slot);
-      report(nowMs, slot, packet);
+      report(nowMs, slot);
     }
-  }
-
-  /** Gossips recent deaths again: they were left to leaders, and leaders may be among the dead. */
-  repeat(nowMs: number): void {
-    const { members } = this.#context;
-    // Half of the cluster gossips while it learns which members are gone. This reaches nearly all members,
-    // and state exchanges find the rest. Several are planned, because the first may be with a dead member.
-    this.#planExchanges(nowMs);
-    this.#leaders.update();
-    let left = this.#leaders.isMixed ? members.count : GOSSIPED_DEATHS_MAX;
-    for (let slot = 0; slot < members.slotsEnd && left > 0; slot++) {
-      if (!members.isUsed(slot) || members.status(slot) !== STATUS.dead) continue;
-      if (nowMs - members.statusSinceMs(slot) > COUNTED_MS) continue;
-      this.#gossip.announceDeath(slot);
-      left--;
-    }
-  }
-
-  #planExchanges(nowMs: number): void {
-    if (nowMs < this.#plannedUntilMs) return;
-    this.#plannedUntilMs = nowMs + COUNTED_MS / 2;
-    this.#gossip.planExchanges(nowMs, COUNTED_MS / 2);
   }
 
   #isPlainDeath(codec: PacketCodec, { flags, kind, prevStatus, record: index, slot, status }: ChangeView): boolean {

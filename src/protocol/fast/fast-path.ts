@@ -1,7 +1,6 @@
 import type { PacketCodec } from '../../kernels/contract.ts';
 import { transmitLimit } from '../base/math.ts';
-import { type DeathReport, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
-import type { DirectUpdates } from '../packets/direct-updates.ts';
+import { type DeathReport, NO_GOSSIP, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
@@ -12,18 +11,20 @@ import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
 
 /**
- * An update that leaders have sent to everybody is gossiped only this often, to fill gaps. Of the members
- * that missed it, one in 20,000 has to wait for the next state exchange. Gossip carries the full load in a
- * mixed cluster and in a mass failure.
+ * An update that leaders have sent to everybody is gossiped at most this often, to fill gaps. Of the members
+ * that missed it, one in 20,000 has to wait for the next state exchange.
  */
 const REPAIR_TRANSMITS = 10;
+/** It is not gossiped while this many updates are queued, so that a storm of updates does not feed itself. */
+const REPAIR_QUEUE_MAX = 120;
 const NO_BYTES = new Uint8Array(0);
 
 /** What the fast profile needs of SWIM. */
 export interface FastPathParts extends DeathGossip {
   readonly context: Context;
   readonly outbox: Outbox;
-  readonly direct: DirectUpdates;
+  /** Plans several state exchanges, the first after one to two times `delayMs`. */
+  planExchanges(nowMs: number, delayMs: number): void;
   readonly listSender: (slots: Uint32Array) => ListSender;
 }
 
@@ -35,7 +36,6 @@ export class FastPath implements UrgentPath {
   readonly #parts: FastPathParts;
   readonly #twoHop: TwoHop;
   readonly #deaths: Deaths;
-  readonly #failures = new RecentCount();
   readonly #joins = new RecentCount();
   /** Until this time the state exchanges for the present join burst are already planned. */
   #plannedUntilMs = Number.NEGATIVE_INFINITY;
@@ -58,7 +58,7 @@ export class FastPath implements UrgentPath {
   }
 
   trySkip(nowMs: number, urgency: number): number {
-    if (urgency !== URGENCY.none && urgency !== URGENCY.suspicion && this.#isOn) {
+    if (urgency !== URGENCY.none && this.#isOn) {
       if (isOwn(urgency)) return -1;
       this.leaders.update();
       if (this.leaders.isLeader) return -1;
@@ -91,28 +91,11 @@ export class FastPath implements UrgentPath {
     this.leaders.update();
     const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(codec, first, end);
     if (next === first) return first;
-    this.#failures.note(nowMs, next - first);
-    const transmits = this.#transmitsSaved(nowMs);
+    const transmits = this.#transmitsSaved(URGENCY.gonePassedOn);
     this.#repairJoins(nowMs);
-    this.#deaths.gossip(nowMs, first, next, transmits);
+    if (transmits !== NO_GOSSIP) this.#deaths.gossip(first, next, transmits);
     this.#deaths.apply(nowMs, codec, first, next, report);
     return next;
-  }
-
-  /** Leaders get a suspicion first, so they inform the suspect. */
-  forwardSuspicion(slot: number, incarnation: number, accuser: Uint8Array): void {
-    if (!this.#context.config.urgentNews) return;
-    this.leaders.update();
-    if (this.leaders.isLeader) this.#parts.direct.sendSuspect(slot, incarnation, accuser);
-  }
-
-  /** So many members have failed that leaders are probably among them. */
-  isMassFailure(nowMs: number): boolean {
-    return this.#failures.isMany(nowMs, this.#context.scope.memberCount);
-  }
-
-  onMassFailure(nowMs: number): void {
-    this.#deaths.repeat(nowMs);
   }
 
   /** The timer for urgent updates fired. */
@@ -141,17 +124,19 @@ export class FastPath implements UrgentPath {
     this.leaders.update();
     let isSent = true;
     if (isOwn(urgency) || this.leaders.isLeader) {
-      if (urgency !== URGENCY.suspicion) isSent = this.#twoHop.add(isOwn(urgency), bytes, start, end);
+      isSent = this.#twoHop.add(isOwn(urgency), bytes, start, end);
       this.#twoHop.flush(nowMs);
     }
     if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.#countJoins(nowMs, 1);
-    else this.#failures.note(nowMs);
-    return isSent ? this.#transmitsSaved(nowMs) : 0;
+    return isSent ? this.#transmitsSaved(urgency) : 0;
   }
 
-  #transmitsSaved(nowMs: number): number {
+  #transmitsSaved(urgency: number): number {
     const { config, scope } = this.#context;
-    if (this.leaders.isMixed || this.isMassFailure(nowMs)) return 0;
+    if (this.leaders.isMixed) return 0;
+    // Neighbours on the ring find a missed death by their digests (ListRepair).
+    if (urgency === URGENCY.gonePassedOn && this.leaders.doAllCompare) return NO_GOSSIP;
+    if (!isOwn(urgency) && this.#parts.queue.size >= REPAIR_QUEUE_MAX) return NO_GOSSIP;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
   }
 

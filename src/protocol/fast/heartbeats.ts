@@ -1,5 +1,6 @@
 import { bytesEqual } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
+import { DIGEST_BYTES } from '../../wire/constants.ts';
 import type { HeartbeatKeeper } from '../base/heartbeat-keeper.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
@@ -36,6 +37,8 @@ export class Heartbeats {
   readonly #outbox: Outbox;
   readonly #keeper: HeartbeatKeeper | undefined;
   #own: Heartbeat | undefined;
+  /** The digest in it. */
+  #ownDigest = 0;
   #heard: Heartbeat | undefined;
   /** True after the keeper has listened to the present successor. */
   #isTaken = false;
@@ -65,11 +68,18 @@ export class Heartbeats {
 
   /** Sends a heartbeat to our predecessor. */
   send(nowMs: number, to: Neighbour): void {
-    const { config, members, self, stats } = this.#context;
+    const { config, digest, members, self, stats } = this.#context;
     let heartbeat = this.#own;
-    const isNew = heartbeat?.slot !== to.slot || heartbeat.generation !== to.generation || heartbeat.ext !== self.ext;
+    const isDue = heartbeat?.slot !== to.slot || heartbeat.generation !== to.generation || heartbeat.ext !== self.ext;
+    const isNew = isDue || digest.value !== this.#ownDigest;
+    this.#ownDigest = digest.value;
     if (heartbeat === undefined || isNew) {
-      heartbeat = { bytes: this.#encode(to.slot), slot: to.slot, generation: to.generation, ext: self.ext };
+      heartbeat = {
+        bytes: encodeHeartbeat(this.#context, to.slot),
+        slot: to.slot,
+        generation: to.generation,
+        ext: self.ext,
+      };
       this.#own = heartbeat;
     }
     if (this.#keeper === undefined) {
@@ -77,7 +87,13 @@ export class Heartbeats {
       this.#outbox.commitKept(heartbeat.bytes, members.address(to.slot), SEND.extended);
     } else if (isNew) {
       this.count();
-      this.#keeper.send(this.#outbox.sealed(heartbeat.bytes), members.address(to.slot), nowMs, config.ringIntervalMs);
+      // All digests change at the same moment, so a new digest keeps the rhythm.
+      this.#keeper.send(
+        this.#outbox.sealed(heartbeat.bytes),
+        members.address(to.slot),
+        isDue ? nowMs : undefined,
+        config.ringIntervalMs,
+      );
     }
   }
 
@@ -189,15 +205,15 @@ export class Heartbeats {
   #catchUp(): void {
     if (this.#isTaken && this.#keeper) this.#heardMs = Math.max(this.#heardMs, this.#keeper.heardMs);
   }
+}
 
-  #encode(slot: number): Uint8Array {
-    const { members, self } = this.#context;
-    const outbox = this.#outbox;
-    // This may replace the buffer.
-    outbox.reserve(PING_BYTES_MAX);
-    return outbox.bytes.slice(
-      outbox.top,
-      self.encodePing(outbox.bytes, outbox.top, HEARTBEAT, members.nameBytes(slot)),
-    );
-  }
+/** All engines of a thread use these, each during one call. */
+const ping = new Uint8Array(PING_BYTES_MAX);
+const digestBytes = new Uint8Array(DIGEST_BYTES);
+const digestView = new DataView(digestBytes.buffer);
+
+/** Our present heartbeat for a member. */
+export function encodeHeartbeat({ digest, members, self }: Context, slot: number): Uint8Array {
+  digestView.setUint32(0, digest.value);
+  return ping.slice(0, self.encodePing(ping, 0, HEARTBEAT, members.nameBytes(slot), digestBytes));
 }

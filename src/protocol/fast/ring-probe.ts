@@ -1,4 +1,8 @@
 import type { Waiting } from '../base/sequences.ts';
+import type { MajorityPoll } from '../membership/majority-poll.ts';
+
+/** This many other members must confirm a silence or a refused connection. */
+export const WITNESSES = 2;
 
 /** What a probe on the ring reports to. */
 interface Owner {
@@ -21,9 +25,12 @@ export class RingProbe implements Waiting {
   nacks = 0;
   /** Others do not hear the member either, but we still wait before we accuse it. */
   isDoubted = false;
+  /** We watch the next successor meanwhile. */
+  isSkipped = false;
   /** None of the others has answered in time, so we have asked once more. */
   isRepeated = false;
   isAcked = false;
+  poll: MajorityPoll | undefined;
 
   constructor(prober: Owner, slot: number, generation: number, incarnation: number, nowMs: number) {
     this.prober = prober;

@@ -1,22 +1,22 @@
 import { PICK } from '../../kernels/contract.ts';
-import { RoundTrips } from '../../util/round-trips.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { ringDistance, ringPosition } from '../base/ring.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
 import { OWN, WITNESSED } from '../membership/cause.ts';
+import type { MajorityPolls } from '../membership/majority-poll.ts';
 import type { Membership } from '../membership/membership.ts';
 import { doubtMs } from '../membership/suspicions.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { ProbePace } from '../probe/probe-pace.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
-import { askToPing, PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
+import { askToPing, noteRoundTrip, PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { Heartbeats } from './heartbeats.ts';
-import { RingProbe } from './ring-probe.ts';
+import { RingProbe, WITNESSES } from './ring-probe.ts';
 
 /**
  * After the first timeout, this many more timeouts until the dead declaration. An indirect ping takes two
@@ -27,18 +27,8 @@ const INDIRECT_TIMEOUTS = 1.5;
 const WALK_MAX = 8;
 /** Time for such a successor to answer over a stream, when it has not answered a packet. */
 const STREAM_PING_MS = 500;
-/**
- * This many other members must confirm that they hear nothing either. Then only the suspect is told of the
- * suspicion.
- */
-const WITNESSES = 2;
-/** Pings to such a member before we accuse it. */
+/** Pings to a member in doubt before we accuse it. */
 const DOUBT_PINGS = 3;
-/**
- * While heartbeats come there are no probes. So one slow answer would delay a dead declaration even days
- * later.
- */
-const TRIPS_KEPT_MS = 5000;
 /** Time between two probes of a successor that does not know us yet. */
 const AWAITS_LIST_MS = 2000;
 
@@ -71,9 +61,9 @@ export class RingProber {
   readonly #sequences: Sequences;
   readonly #pace: ProbePace;
   readonly #streamPing: StreamPing;
-  /** Round trips of our probes, and when the last one was measured. */
-  #trips = new RoundTrips();
-  #measuredMs = 0;
+  readonly #polls: MajorityPolls;
+  /** The last probe that ended without an ack. A late one still shows the round trip. */
+  #unanswered: RingProbe | undefined;
   readonly #probes = new Map<number, RingProbe>();
   readonly #position: number;
   /** We watch the successor; the predecessor watches us. */
@@ -94,7 +84,7 @@ export class RingProber {
   #tickToken = 0;
   #watchToken = 0;
 
-  constructor({ context, membership, outbox, pace, sequences, direct }: ProbeParts, streamPing: StreamPing) {
+  constructor({ context, membership, outbox, pace, polls, sequences, direct }: ProbeParts, streamPing: StreamPing) {
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
@@ -102,6 +92,7 @@ export class RingProber {
     this.#outbox = outbox;
     this.#sequences = sequences;
     this.#pace = pace;
+    this.#polls = polls;
     this.#streamPing = streamPing;
     this.#position = ringPosition(context.self.name);
   }
@@ -129,9 +120,14 @@ export class RingProber {
   /** A protocol period begins. Our extension word may have changed, and heartbeats carry it. */
   beginPeriod(nowMs: number): void {
     this.wake(nowMs);
-    if (!this.#heartbeats.isKept) return;
-    this.#walked = 0;
-    if (this.#tickToken === 0) this.tick(nowMs);
+    this.#polls.noteSize(nowMs);
+    if (this.#heartbeats.isKept) this.#walked = 0;
+    this.refreshHeartbeat(nowMs);
+  }
+
+  /** Gives the keeper of heartbeats new bytes, if their content has changed. */
+  refreshHeartbeat(nowMs: number): void {
+    if (this.#heartbeats.isKept && this.#tickToken === 0) this.tick(nowMs);
   }
 
   /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
@@ -164,6 +160,16 @@ export class RingProber {
   /** The member that watches us, -1 = unknown. */
   get predecessor(): number {
     return this.#predecessor.slot;
+  }
+
+  /** The member that we watch, -1 = unknown. */
+  get successor(): number {
+    return this.#successor.slot;
+  }
+
+  /** When the last heartbeat of a successor came. */
+  get heartbeatMs(): number {
+    return this.#heartbeats.heardMs;
   }
 
   /** Adds to the statistics what the keeper of heartbeats has done. */
@@ -289,14 +295,11 @@ export class RingProber {
     this.#context.reachability.onPacketAck();
     if (probe.slot === this.#tcpOnly?.slot) this.#tcpOnly = undefined;
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
-    if (probe.relaysAsked === 0) {
-      this.#trips.add(nowMs - probe.startMs);
-      this.#measuredMs = nowMs;
-    }
     awareness.apply(-1);
     if (members.generation(probe.slot) === probe.generation) {
       this.#membership.onHeard(probe.slot);
       if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
+      noteRoundTrip(this.#context, nowMs, probe, ext);
     }
     this.#endProbe(probe);
     this.#watchAgain(nowMs, probe.slot);
@@ -312,7 +315,7 @@ export class RingProber {
 
   handleNack(nowMs: number, probe: RingProbe): void {
     this.#context.reachability.onPacketAck();
-    if (++probe.nacks === 1 && probe.isRepeated) this.#endAt(nowMs, probe);
+    if (++probe.nacks === 1 && probe.isRepeated && probe !== this.#unanswered) this.#endAt(nowMs, probe);
   }
 
   /** After a doubt, a member may be our successor again. */
@@ -329,10 +332,15 @@ export class RingProber {
     if (!this.#isSame(probe)) return;
     if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
     this.#ping(probe.slot, probe.seqNo);
+    probe.poll?.send();
     if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
+    // Behind a member in doubt there may be a whole run of failed ones.
+    else if ([...this.#probes.values()].some((other) => other.isSkipped || other.isRepeated)) this.#skip(nowMs, probe);
     if (probe.nacks >= WITNESSES) return;
     const { table } = kernels;
-    const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
+    // Where relays have not answered, many of them may have failed too.
+    const relays = probe.relaysAsked > 0 || probe.isSkipped ? 2 * config.indirectChecks : config.indirectChecks;
+    const picked = scope.sample(nowMs, relays, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
       if (!members.hasAddress(slot)) continue;
@@ -390,6 +398,7 @@ export class RingProber {
     if (probe.relaysAsked > 0 && probe.nacks === 0) {
       // Nobody answered at all. The fault is probably ours, or the others do not know this unverified member.
       stats.ringProbesDoubted++;
+      if (probe.isSkipped) this.forgetNeighbours();
       if (!isUnverified) awareness.apply(1);
       // Without UDP from the start, all members would look invented. And the walk's probes alone, which a bad
       // health score slows down, would need half a minute to show that UDP is blocked.
@@ -421,9 +430,16 @@ export class RingProber {
    */
   #doubt(nowMs: number, probe: RingProbe): void {
     probe.isDoubted = true;
+    // The acks of other zones need more time than the suspicion has.
+    if (this.#context.scope.isPart) probe.poll = this.#polls.open(nowMs, probe.slot);
     this.#endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
     this.#scheduleTimeout(nowMs, probe);
     if (!this.#context.config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
+    this.#skip(nowMs, probe);
+  }
+
+  #skip(nowMs: number, probe: RingProbe): void {
+    probe.isSkipped = true;
     if (probe.slot !== this.#successor.slot) return;
     this.forgetNeighbours();
     this.#scheduleNext(nowMs);
@@ -438,27 +454,41 @@ export class RingProber {
    * over a stream. Heartbeats prove nothing here: somebody may repeat those of a dead member.
    */
   #askByStream(nowMs: number, probe: RingProbe, onSilence: () => void): void {
-    const { reachability, members, stats, timers } = this.#context;
+    const { farthest, reachability, members, stats, timers } = this.#context;
     const end = this.#encodePing(probe.slot, probe.seqNo);
     const ping = this.#outbox.bytes.slice(this.#outbox.top, end);
     const to = members.address(probe.slot);
-    this.#streamPing(nowMs, to, ping, probe.seqNo, nowMs + STREAM_PING_MS, (isAnswered) => {
-      if (!this.#isSame(probe) || probe.isAcked) return;
-      if (!isAnswered) return onSilence();
-      stats.probesAckedByStream++;
-      reachability.onStreamAck();
-      this.#membership.onHeard(probe.slot);
-      this.#tcpOnly = probe;
-      if (this.#probes.get(probe.seqNo) === probe) this.#endProbe(probe);
-      this.#watchAgain(timers.nowMs, probe.slot);
-    });
+    this.#streamPing(
+      nowMs,
+      to,
+      ping,
+      probe.seqNo,
+      nowMs + STREAM_PING_MS + 2 * farthest.allowanceMs(probe.slot),
+      (isAnswered) => {
+        if (!this.#isSame(probe) || probe.isAcked) return;
+        if (!isAnswered) return onSilence();
+        stats.probesAckedByStream++;
+        reachability.onStreamAck();
+        this.#membership.onHeard(probe.slot);
+        this.#tcpOnly = probe;
+        if (this.#probes.get(probe.seqNo) === probe) this.#endProbe(probe);
+        this.#watchAgain(timers.nowMs, probe.slot);
+      },
+    );
   }
 
   #accuse(nowMs: number, probe: RingProbe): void {
     this.#context.stats.ringProbesFailed++;
     const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
+    const poll = isWitnessed ? (probe.poll?.isWon ? probe.poll : this.#polls.open(nowMs, probe.slot)) : undefined;
     if (!isWitnessed) this.#direct.sendSuspect(probe.slot, probe.incarnation, this.#context.self.name);
-    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, isWitnessed ? WITNESSED : OWN);
+    this.#membership.accuse(
+      nowMs,
+      probe.slot,
+      MESSAGE.suspect,
+      probe.incarnation,
+      isWitnessed ? { ...WITNESSED, poll } : OWN,
+    );
   }
 
   #probeSuccessor(nowMs: number): void {
@@ -470,8 +500,7 @@ export class RingProber {
     const probe = new RingProbe(this, slot, generation, members.incarnation(slot), nowMs);
     probe.seqNo = this.#sequences.allocate(probe);
     this.#probes.set(probe.seqNo, probe);
-    if (nowMs - this.#measuredMs > TRIPS_KEPT_MS) this.#trips = new RoundTrips();
-    const timeoutMs = this.#trips.timeoutMs(config.ringTimeoutMs);
+    const timeoutMs = config.ringTimeoutMs + this.#context.farthest.allowanceMs(slot);
     probe.timeoutToken = timers.schedule(nowMs + timeoutMs, TIMER.ringTimeout, probe.seqNo);
     this.#endAt(nowMs + Math.ceil(timeoutMs * (1 + INDIRECT_TIMEOUTS)), probe);
     stats.ringProbesSent++;
@@ -494,8 +523,11 @@ export class RingProber {
     const { timers } = this.#context;
     timers.cancel(probe.timeoutToken);
     timers.cancel(probe.endToken);
-    this.#sequences.release(probe.seqNo);
+    probe.poll?.close();
     this.#probes.delete(probe.seqNo);
+    const released = probe.isAcked ? probe : this.#unanswered;
+    if (released) this.#sequences.release(released.seqNo);
+    if (!probe.isAcked) this.#unanswered = probe;
   }
 
   /** True when this is still the member that was probed, and it is still alive for us. */
@@ -511,7 +543,7 @@ export class RingProber {
   #isEligible(slot: number): boolean {
     const { members, scope } = this.#context;
     if (members.status(slot) !== STATUS.alive || !members.isFastPeer(slot) || !scope.isNear(slot)) return false;
-    for (const probe of this.#probes.values()) if (probe.isDoubted && probe.slot === slot) return false;
+    for (const probe of this.#probes.values()) if (probe.isSkipped && probe.slot === slot) return false;
     return true;
   }
 

@@ -32,6 +32,8 @@ export class SliceLeaders {
   /** Number of members at the last search, and how many of them run another profile. */
   #searchedCount = 0;
   #plainCount = 0;
+  /** A living member that compares no digests, -1 = none. */
+  #legacySlot = -1;
   /** Leaders by slice, once we have had an update of our own. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
 
@@ -50,12 +52,18 @@ export class SliceLeaders {
     return this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
   }
 
+  /** True when all living members compared digests at the last update(). */
+  get doAllCompare(): boolean {
+    return this.#legacySlot < 0;
+  }
+
   /** Searches for our leader if it is gone or the cluster has grown. */
   update(): void {
     const { members, scope } = this.#context;
     const bits = sliceBits(scope.memberCount);
     if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
       this.#search(bits);
+    if (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#searchLegacy();
     this.isLeader = this.#leader.slot === members.selfSlot && scope.memberCount > DIRECT_MEMBERS;
   }
 
@@ -105,6 +113,7 @@ export class SliceLeaders {
     const { members } = this.#context;
     if (this.#all !== undefined && members.isUsed(slot))
       this.#updateLeaders(this.#all, 31 - Math.clz32(this.#all.length), slot);
+    if (this.#isLegacy(slot)) this.#legacySlot = slot;
     if (this.#leader.slot < 0) return false;
     // The slot will be reused for another member.
     if (this.#followers !== undefined && !members.isUsed(slot)) this.#followers = undefined;
@@ -129,6 +138,7 @@ export class SliceLeaders {
   #search(bits: number): void {
     const { members, scope } = this.#context;
     this.#bits = bits;
+    this.#searchLegacy();
     this.#followers = undefined;
     this.#searchedCount = scope.memberCount;
     this.#plainCount = scope.isPart ? scope.memberCount : members.count;
@@ -141,6 +151,16 @@ export class SliceLeaders {
       if (rank < this.#leader.rank && sliceOf(rank, bits) === own && isEligible(this.#context, slot))
         this.#setLeader(this.#leader, slot, rank);
     }
+  }
+
+  #searchLegacy(): void {
+    this.#legacySlot = this.#context.members.slotsEnd - 1;
+    while (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#legacySlot--;
+  }
+
+  #isLegacy(slot: number): boolean {
+    const { members, scope } = this.#context;
+    return members.status(slot) <= STATUS.suspect && members.isUsed(slot) && !members.canWatch(slot) && scope.has(slot);
   }
 
   #setLeader(leader: Leader, slot: number, rank: number): void {

@@ -8,7 +8,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
 /** Pause between two packets of a leader to its slice, ms. Failures in the meantime are sent together. */
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
-const PAUSE_MAX_MS = 40;
+const PAUSE_MAX_MS = 50;
 /** The limit while many members join, so that packets get full, ms. */
 const BURST_PAUSE_MAX_MS = 160;
 /** On a busy machine the pause is this many times as long as its timer was late, so packets get fuller. */
@@ -23,8 +23,8 @@ const BUSY_PAUSE_MAX_MS = 200;
  * An update that is sent to a dead leader is lost. So a leader repeats the recent deaths when the next slice
  * has a new leader, and a new leader repeats them to its slice. One living leader is enough for all slices.
  *
- * Gossip continues in parallel and fills the gaps after a lost packet, so a disagreement about a leader costs
- * only some ms. The packets are normal gossip packets; nothing on the wire says who leads.
+ * ListRepair and gossip fill the gaps after a lost packet or a disagreement about a leader.
+ * The packets are normal gossip packets; nothing on the wire says who leads.
  */
 export class TwoHop {
   readonly #context: Context;

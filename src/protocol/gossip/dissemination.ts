@@ -8,7 +8,7 @@ import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
-import { URGENCY, type UrgentPath } from './urgent-path.ts';
+import { NO_GOSSIP, URGENCY, type UrgentPath } from './urgent-path.ts';
 
 /** How often we send the update that a member is dead when it probably never existed. */
 const LIKELY_FAKE_TRANSMITS = 3;
@@ -52,7 +52,6 @@ export class Dissemination {
     // announceMember().
     if (unverified.isLikelyFake(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
-    this.#ticks.onAliveQueued();
     if (change !== undefined && this.#leaveToKernel(change, urgency)) return;
     const isSelf = members.isSelf(slot);
     const port = record.port === 0 ? config.address.port : record.port;
@@ -77,9 +76,7 @@ export class Dissemination {
       this.#queue.mark(runChange.of(kernels.table, first + i), 0);
       isQueued = true;
     }
-    if (!isQueued) return;
-    this.#ticks.onAliveQueued();
-    this.#ticks.onQueued(false);
+    if (isQueued) this.#ticks.onQueued(false);
   }
 
   /** Announces a member that we have heard from, with everything that we know about it. */
@@ -95,7 +92,6 @@ export class Dissemination {
    */
   announceSelf(urgency: number = URGENCY.none, token = 0, incarnation?: number, address?: Address): void {
     const { kernels, members, self } = this.#context;
-    this.#ticks.onAliveQueued();
     const slot = members.selfSlot;
     const start = this.#queue.open();
     const end = self.encodeAlive(kernels.queue.u8, start, incarnation ?? members.incarnation(slot), address);
@@ -125,7 +121,12 @@ export class Dissemination {
     const { kernels, members } = this.#context;
     const encode = kind === MESSAGE.suspect ? encodeSuspect : encodeDead;
     const start = this.#queue.open();
-    const end = encode(kernels.queue.u8, start, { incarnation, node: members.nameBytes(slot), from });
+    const end = encode(kernels.queue.u8, start, {
+      incarnation,
+      node: members.nameBytes(slot),
+      from,
+      evidence: members.evidence(slot),
+    });
     this.#stage(start, end, slot, token, urgency);
   }
 
@@ -136,6 +137,7 @@ export class Dissemination {
   #leaveToKernel(change: ChangeView, urgency: number): boolean {
     const sent = this.#forward === undefined ? this.#urgent.trySkip(this.#context.timers.nowMs, urgency) : -1;
     if (sent < 0) return false;
+    if (sent === NO_GOSSIP) return true;
     const transmits = this.#transmitsMade(change.slot, sent);
     this.#queue.mark(change, transmits);
     this.#ticks.onQueued(transmits > 0);
@@ -155,6 +157,7 @@ export class Dissemination {
     const { kernels, members, timers } = this.#context;
     this.#forward?.(slot, kernels.queue.u8, start, end);
     const transmits = this.#transmitsMade(slot, this.#urgent.send(timers.nowMs, urgency, kernels.queue.u8, start, end));
+    if (transmits === NO_GOSSIP) return;
     this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, transmits);
     this.#ticks.onQueued(transmits > 0);
   }

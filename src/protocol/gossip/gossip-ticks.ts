@@ -4,19 +4,11 @@ import type { Outbox } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
-import type { UrgentPath } from './urgent-path.ts';
 
 /** Updates older than this many gossip ticks no longer depend on gossip. */
 const UNSENT_TICKS = 16;
-/** Gossip is this many times faster during a mass failure, when the urgent path is unreliable. */
-const MASS_FAILURE_SPEEDUP = 4;
 /** While timers are late, at most this many ticks in a row are skipped. */
 const SHED_TICKS_MAX = 20;
-/**
- * How long a refutation is gossiped, in suspicions of the fast profile. It must arrive before the longest
- * suspicion ends.
- */
-const DEFENDED_SUSPICIONS = 4;
 
 /**
  * Sends queued updates to a few random members in each gossip interval (protocol §14.1). Without updates
@@ -26,24 +18,19 @@ export class GossipTicks {
   readonly #context: Context;
   readonly #queue: UpdateQueue;
   readonly #outbox: Outbox;
-  readonly #urgent: UrgentPath;
   readonly #shedding: Shedding;
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
   /** True when the ticks have stopped because we know nobody. Updates may still wait. */
   #isAlone = false;
-  #wasMassFailure = false;
   /** Until this time there may be an update that depends on gossip. */
   #unsentUntilMs = Number.NEGATIVE_INFINITY;
-  /** Until this time there may be refutations that others wait for. */
-  #defendedUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, queue: UpdateQueue, outbox: Outbox, urgent: UrgentPath) {
+  constructor(context: Context, queue: UpdateQueue, outbox: Outbox) {
     this.#context = context;
     this.#queue = queue;
     this.#outbox = outbox;
-    this.#urgent = urgent;
     this.#shedding = new Shedding(context, SHED_TICKS_MAX);
   }
 
@@ -56,21 +43,16 @@ export class GossipTicks {
   /** `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
     const { config, kernels, members, scope, unverified } = this.#context;
-    if (this.#canWait(nowMs) && this.#shedding.sheds(lateMs)) {
+    if (this.#isRepair(nowMs) && this.#shedding.sheds(lateMs)) {
       this.#schedule(nowMs + config.gossipIntervalMs);
       return;
     }
-    const isMassFailure = this.#urgent.isMassFailure(nowMs);
-    if (isMassFailure && !this.#wasMassFailure) this.#urgent.onMassFailure(nowMs);
-    this.#wasMassFailure = isMassFailure;
-    this.#tickMs =
-      nowMs + (isMassFailure ? Math.ceil(config.gossipIntervalMs / MASS_FAILURE_SPEEDUP) : config.gossipIntervalMs);
+    this.#tickMs = nowMs + config.gossipIntervalMs;
     this.#isAlone = members.count === 1;
     this.#isScheduled = !this.#isAlone && !this.#queue.isEmpty;
     if (!this.#isScheduled) return;
     this.#schedule(this.#tickMs);
-    // Half of the members may be dead, so do not waste packets on dead ones.
-    const mask = PICK.alive | PICK.suspect | (isMassFailure ? 0 : PICK.dead) | unverified.pick;
+    const mask = PICK.alive | PICK.suspect | PICK.dead | unverified.pick;
     // The urgent path has sent these updates to everybody, so a little gossip is enough.
     const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
     const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
@@ -78,15 +60,6 @@ export class GossipTicks {
       const slot = kernels.table.u32[(kernels.table.picksOffset >>> 2) + i] as number;
       if (members.hasAddress(slot)) this.#outbox.gossip(slot);
     }
-  }
-
-  /**
-   * True when only deaths wait that the urgent path has spread, or those of a mass failure. A member
-   * that missed one can learn of it later. A refutation cannot wait: a member that misses it declares
-   * somebody dead.
-   */
-  #canWait(nowMs: number): boolean {
-    return (this.#isRepair(nowMs) || this.#urgent.isMassFailure(nowMs)) && nowMs >= this.#defendedUntilMs;
   }
 
   /**
@@ -111,12 +84,6 @@ export class GossipTicks {
     // Continue in the old rhythm, as if the ticks had never stopped.
     const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);
     this.#schedule(this.#tickMs + Math.max(0, missed) * config.gossipIntervalMs);
-  }
-
-  /** Call this when an alive message was queued, because it may be a refutation. */
-  onAliveQueued(): void {
-    const { config, timers } = this.#context;
-    this.#defendedUntilMs = timers.nowMs + DEFENDED_SUSPICIONS * config.fastSuspicionMs;
   }
 
   /**

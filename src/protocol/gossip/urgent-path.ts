@@ -10,12 +10,15 @@ export const URGENCY = {
   /** The same two for members that are new to us. */
   joinPassedOn: 3,
   joinOwn: 4,
-  /** A suspicion from another member. It is sent to the suspect, not to everybody. */
-  suspicion: 5,
+  /** Like passedOn, for a member that has failed or left. */
+  gonePassedOn: 5,
 } as const;
 
-/** Gets the slot of a member that an update declared dead, and the number of its datagram in the codec. */
-export type DeathReport = (nowMs: number, slot: number, packet: number) => void;
+/** In place of a number of replaced transmits: the update needs no gossip at all. */
+export const NO_GOSSIP = 0xffff;
+
+/** Gets the slot of a member that an update declared dead. */
+export type DeathReport = (nowMs: number, slot: number) => void;
 
 /** A way to spread updates faster than gossip. SWIM has none; the fast profile plugs in here. */
 export interface UrgentPath {
@@ -33,12 +36,6 @@ export interface UrgentPath {
    * Applies a run of deaths among the table's changes [first, end). Returns the first change that is left.
    */
   applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number;
-  /** Another member suspects the member in this slot. */
-  forwardSuspicion(slot: number, incarnation: number, accuser: Uint8Array): void;
-  /** True while so many members fail that this path is unreliable, and gossip must be faster. */
-  isMassFailure(nowMs: number): boolean;
-  /** Gossip has noticed that a mass failure began. */
-  onMassFailure(nowMs: number): void;
 }
 
 export const GOSSIP_ONLY: UrgentPath = {
@@ -47,7 +44,4 @@ export const GOSSIP_ONLY: UrgentPath = {
   takeJoin: () => false,
   noteJoins: () => {},
   applyDeaths: (_nowMs, _codec, first) => first,
-  forwardSuspicion: () => {},
-  isMassFailure: () => false,
-  onMassFailure: () => {},
 };

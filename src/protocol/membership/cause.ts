@@ -1,4 +1,5 @@
 import { URGENCY } from '../gossip/urgent-path.ts';
+import type { MajorityPoll } from './majority-poll.ts';
 
 /** Where records come from. This decides who announces the members that we learn from them. */
 export const SOURCE = {
@@ -32,6 +33,10 @@ export interface Cause {
    * everybody else hears of it when the member is declared dead (protocol §24.3).
    */
   readonly isWitnessed: boolean;
+  /** Of a witnessed suspicion, which closes it. */
+  readonly poll?: MajorityPoll | undefined;
+  /** EVIDENCE bits of a dead declaration. */
+  readonly evidence?: number;
 }
 
 /** The causes of records from others, by SOURCE. */

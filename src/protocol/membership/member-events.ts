@@ -1,5 +1,5 @@
 import { CHANGE_FLAG } from '../../kernels/contract.ts';
-import { EXT, STATUS } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, STATUS } from '../../wire/constants.ts';
 import { MEMBER_EVENTS, type MemberEventName, type RowEventName } from '../base/types.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
@@ -27,8 +27,9 @@ export class MemberEvents {
     else if (isNewLife(flags)) {
       // The process has restarted before its failure was detected. The program learns of both.
       stats.memberEvents.dead++;
+      stats.membersCrashed++;
       if (this.#wanted.dead)
-        emit({ type: 'dead', member: { ...members.info(slot), status: STATUS.dead, startedMs: 0 } });
+        emit({ type: 'dead', member: { ...members.info(slot), status: STATUS.dead, crashed: true, startedMs: 0 } });
       this.#remember(nowMs, 'join', slot, 0, isOneOfMany);
     } else {
       if (prevStatus === STATUS.suspect) {
@@ -45,6 +46,7 @@ export class MemberEvents {
   onListed(nowMs: number, slots: Int32Array): void {
     this.#context.stats.memberEvents.join += slots.length;
     this.#context.updateMemory.noteOneOfMany(nowMs, slots.length);
+    this.#context.digest.invalidate();
     this.#emitAll('join', slots);
   }
 
@@ -64,20 +66,27 @@ export class MemberEvents {
   }
 
   onGone(nowMs: number, { prevStatus, slot, status }: ChangeView, isOneOfMany: boolean): void {
+    this.#countCrash(slot);
     this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1, isOneOfMany);
   }
 
   /** A living member was declared dead. */
   onDead(nowMs: number, slot: number): void {
     this.#context.stats.memberEvents.dead++;
+    this.#countCrash(slot);
     this.#emit('dead', slot, this.#wanted.dead);
     this.#context.updateMemory.noteChange(nowMs, 'dead', slot, -1);
+    this.#context.digest.note(slot, -1);
   }
 
   /** The extension word of a member has changed. */
   onExtension(slot: number, flags: number): void {
     this.#revise(slot);
     this.#noteStall(slot, flags);
+  }
+
+  #countCrash(slot: number): void {
+    if ((this.#context.members.evidence(slot) & EVIDENCE.crashed) !== 0) this.#context.stats.membersCrashed++;
   }
 
   #revise(slot: number): void {
@@ -123,7 +132,8 @@ export class MemberEvents {
     more: number,
     isOneOfMany: boolean,
   ): void {
-    const { updateMemory, stats } = this.#context;
+    const { digest, updateMemory, stats } = this.#context;
+    if (more !== 0) digest.note(slot, more);
     stats.memberEvents[type]++;
     this.#emit(type, slot);
     if (isOneOfMany) updateMemory.noteOneOfMany(nowMs, more);

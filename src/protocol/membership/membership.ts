@@ -2,7 +2,7 @@ import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '..
 import { CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
-import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
+import { EVIDENCE, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeDead } from '../../wire/messages.ts';
 import { countReject } from '../base/stats.ts';
 import type { Timer } from '../base/timers.ts';
@@ -16,6 +16,8 @@ import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
+import type { AccusationChecks } from './accusation-checks.ts';
+import { Accusations } from './accusations.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import { JOINS, slotsOfRun, UPDATES } from './change-runs.ts';
 import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
@@ -40,6 +42,7 @@ export interface TableWatcher {
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
+  readonly accusations: Accusations;
   /**
    * Runs of slots that the last merge() took from a list. Nobody needs to hear of these members from us.
    */
@@ -53,12 +56,7 @@ export class Membership {
   readonly #suspicions: Suspicions;
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
-  readonly #afterDeath = (nowMs: number, slot: number, packet: number): void => {
-    this.#onDeathReceived?.(slot, packet);
-    this.#watcher.onChange(nowMs, slot);
-  };
   #watcher!: TableWatcher;
-  #onDeathReceived: ((slot: number, packet: number) => void) | undefined;
   /** True between endEarlierLife() and reappear(). */
   #isReturning = false;
 
@@ -69,10 +67,12 @@ export class Membership {
     direct: DirectUpdates,
     urgent: UrgentPath,
     events: MemberEvents,
+    checks: AccusationChecks,
   ) {
     this.#direct = direct;
     this.nameConflicts = new NameConflicts(context, updates);
-    this.#suspicions = new Suspicions(context, direct);
+    this.#suspicions = new Suspicions(context, direct, checks);
+    this.accusations = new Accusations(context, checks, this);
     this.#urgent = urgent;
     this.#events = events;
     this.#context = context;
@@ -86,14 +86,6 @@ export class Membership {
 
   watch(watcher: TableWatcher): void {
     this.#watcher = watcher;
-  }
-
-  /**
-   * `report` is called when a datagram says that a living member is dead or has left. `packet` is its number
-   * in the codec.
-   */
-  onDeathReceived(report: (slot: number, packet: number) => void): void {
-    this.#onDeathReceived = report;
   }
 
   suspicion(slot: number): Suspicion | undefined {
@@ -183,6 +175,15 @@ export class Membership {
     this.#queue.drop(members.nameId(members.selfSlot));
   }
 
+  /** Stops gossiping deaths and suspicions. Members of older releases would believe them unchecked. */
+  dropAccusations(): void {
+    const { members } = this.#context;
+    for (const slot of members.slots()) {
+      const isAccused = members.status(slot) === STATUS.suspect || members.status(slot) === STATUS.dead;
+      if (isAccused && (members.evidence(slot) & EVIDENCE.confirmed) === 0) this.#queue.drop(members.nameId(slot));
+    }
+  }
+
   /**
    * Tells all members that a failed member has left, so that nobody waits for it any longer. Returns false
    * when we do not know it as dead. If the member is alive after all, it refutes this like every other
@@ -254,7 +255,8 @@ export class Membership {
    */
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, cause = OWN): void {
     this.#queue.relay();
-    if (this.#context.kernels.table.accuse(nowMs, slot, kind, incarnation) > 0) this.#applyChanges(nowMs, cause);
+    if (this.#context.kernels.table.accuse(nowMs, slot, kind, incarnation, cause.evidence) > 0)
+      this.#applyChanges(nowMs, cause);
   }
 
   /** The timer for a reminder to a suspect fired. */
@@ -311,8 +313,9 @@ export class Membership {
 
   /** The timer of a suspicion fired (protocol §9.6). */
   onSuspicionTimeout(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): void {
-    if (this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs))
-      this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot));
+    if (!this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs)) return;
+    const evidence = this.#suspicions.isConfirmed(slot) ? EVIDENCE.confirmed : 0;
+    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), { ...OWN, evidence });
   }
 
   /**
@@ -337,7 +340,7 @@ export class Membership {
       if (codec !== undefined) i += this.#applyUpdates(nowMs, i, count, isBulk ? 0 : UPDATES_KEPT);
       if (i === count) break;
       if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined) {
-        i = this.#urgent.applyDeaths(nowMs, codec, i, count, this.#afterDeath);
+        i = this.#urgent.applyDeaths(nowMs, codec, i, count, this.#watcher.onChange);
         if (i === count) break;
       }
       const change = this.#changes.of(table, i);
@@ -401,7 +404,8 @@ export class Membership {
     // A suspicion that we have only heard of ends for many members at once. They must not all tell everybody.
     const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
     if (isOwn || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
-    return kind === CHANGE_KIND.suspect ? URGENCY.suspicion : URGENCY.passedOn;
+    if (kind === CHANGE_KIND.suspect) return URGENCY.none;
+    return kind === CHANGE_KIND.dead && !isGone(prevStatus) ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }
 
   /** Acts on one change. `record` caused it; without a record it is our own decision. */
@@ -414,7 +418,7 @@ export class Membership {
   ): void {
     const urgency = this.#urgency(cause.source, record, change);
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
-    const { members, stats, unverified, suspicionLog } = this.#context;
+    const { stats, unverified, suspicionLog } = this.#context;
     const updates = this.#updates;
     const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.#suspicions.end(slot) : undefined;
     switch (kind) {
@@ -427,13 +431,11 @@ export class Membership {
         this.#events.onAlive(nowMs, change, isOneOfMany);
         break;
       case CHANGE_KIND.suspect: {
-        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
+        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause);
         // This member may not exist, or may be alive. So tell only the suspect and nobody else.
         if (unverified.isLikelyFake(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
         } else if (!cause.isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
-        if (urgency === URGENCY.suspicion && members.hasAddress(slot))
-          this.#urgent.forwardSuspicion(slot, incarnation, this.#accuser(record, slot));
         this.#events.onSuspect(slot);
         break;
       }
@@ -448,7 +450,6 @@ export class Membership {
         const outcome = status === STATUS.left ? 'left' : 'failed';
         suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot));
         this.#events.onGone(nowMs, change, isOneOfMany);
-        if (record?.kind === MESSAGE.dead && !isGone(prevStatus)) this.#onDeathReceived?.(slot, record.packet);
         break;
       }
       case CHANGE_KIND.refute:

@@ -1,3 +1,4 @@
+import { pauseLevelOf } from '../base/self.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 
@@ -47,7 +48,7 @@ export class Pauses {
   }
 }
 
-/** How much longer a suspicion of a member lasts when it has announced this level, ms. */
-export function pauseAllowanceMs(level: number): number {
-  return ALLOWANCES_MS[level] ?? 0;
+/** How much longer than usual a member may take to refute, ms: for its announced pauses, and for distance. */
+export function allowanceMs({ farthest, members }: Context, slot: number): number {
+  return (ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0) + farthest.allowanceMs(slot);
 }

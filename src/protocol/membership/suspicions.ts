@@ -1,10 +1,12 @@
 import { suspicionTimeoutMs } from '../base/math.ts';
-import { pauseLevelOf } from '../base/self.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { Suspicion } from '../table/suspicion.ts';
-import { pauseAllowanceMs } from './pauses.ts';
+import type { AccusationChecks } from './accusation-checks.ts';
+import type { Cause } from './cause.ts';
+import type { MajorityPoll } from './majority-poll.ts';
+import { allowanceMs } from './pauses.ts';
 
 /**
  * How often we remind a suspect while a suspicion lasts. So it usually learns of the suspicion even when four
@@ -27,14 +29,24 @@ export function doubtMs(fastSuspicionMs: number): number {
  */
 const TOLD_SUSPICION_FACTOR = 2;
 
+/**
+ * A suspicion of others is checked after this part of its shortest duration. Most wrong ones are refuted
+ * sooner.
+ */
+const CHECK_SHARE = 0.4;
+
 /** The running suspicions of an engine, with their timers. */
 export class Suspicions {
   readonly #context: Context;
   readonly #direct: DirectUpdates;
   /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
   readonly #running: (Suspicion | undefined)[] = [];
+  readonly #checks: AccusationChecks;
+  /** Of witnessed suspicions, by slot. */
+  readonly #polls = new Map<number, MajorityPoll>();
 
-  constructor(context: Context, direct: DirectUpdates) {
+  constructor(context: Context, direct: DirectUpdates, checks: AccusationChecks) {
+    this.#checks = checks;
     this.#context = context;
     this.#direct = direct;
   }
@@ -49,14 +61,13 @@ export class Suspicions {
   }
 
   /** With `isWitnessed` only the suspect is told, again and again. */
-  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
-    const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, { isWitnessed, poll }: Cause): void {
+    const { config, scope, stats, unverified, suspicionLog, timers } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
-    const allowanceMs = pauseAllowanceMs(pauseLevelOf(members.ext(slot)));
     const n = scope.memberCount;
     let fixedMs =
       areBothFast(this.#context, slot) && scope.isNear(slot)
-        ? (accuser === config.name ? ownMs : TOLD_SUSPICION_FACTOR * ownMs) + allowanceMs
+        ? (accuser === config.name ? ownMs : TOLD_SUSPICION_FACTOR * ownMs) + allowanceMs(this.#context, slot)
         : undefined;
     // Nobody else will confirm that an invented member does not answer: there are too many of them.
     if (unverified.isLikelyFake(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);
@@ -66,7 +77,17 @@ export class Suspicions {
     this.#schedule(slot, suspicion);
     suspicionLog.began(slot, suspicion);
     stats.suspicionsStarted++;
+    suspicion.isChecked = isOwn;
+    if (isWitnessed) this.#checks.noteSilence(nowMs);
+    if (poll) this.#polls.set(slot, poll);
     if (isWitnessed) this.#remind(nowMs, slot, suspicion);
+    else if (this.#needsCheck(slot, suspicion))
+      suspicion.remindToken = timers.schedule(nowMs + Math.ceil(CHECK_SHARE * suspicion.minMs), TIMER.remind, slot);
+  }
+
+  /** True when we have reached a majority during the suspicion of this member. */
+  isConfirmed(slot: number): boolean {
+    return this.#polls.get(slot)?.isWon === true;
   }
 
   /**
@@ -88,14 +109,18 @@ export class Suspicions {
     if (suspicion === undefined) return undefined;
     this.#context.timers.cancel(suspicion.token);
     this.#context.timers.cancel(suspicion.remindToken);
+    this.#polls.get(slot)?.close();
+    this.#polls.delete(slot);
     this.#running[slot] = undefined;
     return suspicion;
   }
 
-  /** Tells a suspect again that we suspect it, when nobody else knows of the suspicion. */
+  /** Repeats a witnessed suspicion to the suspect, or checks one that we have only heard of. */
   remind(nowMs: number, timer: Timer): void {
     const suspicion = this.#running[timer.subject];
-    if (suspicion?.remindToken === timer.token) this.#remind(nowMs, timer.subject, suspicion);
+    if (suspicion?.remindToken !== timer.token) return;
+    if (suspicion.isOwn) this.#remind(nowMs, timer.subject, suspicion);
+    else this.#check(nowMs, timer.subject, suspicion);
   }
 
   /** The timer of a suspicion fired (protocol §9.6). Returns true when the member is to be declared dead. */
@@ -111,8 +136,26 @@ export class Suspicions {
       stats.verdictsDeferred++;
       return false;
     }
+    if (this.#needsCheck(slot, suspicion)) {
+      this.#check(nowMs, slot, suspicion);
+      suspicion.postpone(nowMs + 2 * this.#checks.durationMs(slot));
+      this.#schedule(slot, suspicion);
+      return false;
+    }
     stats.suspicionsExpired++;
     return true;
+  }
+
+  /** A member of memberlist is treated as memberlist treats it. */
+  #needsCheck(slot: number, { isChecked }: Suspicion): boolean {
+    return !isChecked && this.#context.members.ext(slot) !== 0;
+  }
+
+  #check(nowMs: number, slot: number, suspicion: Suspicion): void {
+    this.#checks.add(slot, this.#context.members.incarnation(slot), () => {
+      suspicion.isChecked = true;
+    });
+    this.#checks.start(nowMs);
   }
 
   #schedule(slot: number, suspicion: Suspicion): void {
@@ -124,6 +167,7 @@ export class Suspicions {
   #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
     const { members, self, timers } = this.#context;
     this.#direct.sendSuspect(slot, members.incarnation(slot), self.name);
+    this.#polls.get(slot)?.send();
     suspicion.remindToken = timers.schedule(nowMs + Math.ceil(this.#witnessedMs / REMINDERS), TIMER.remind, slot);
   }
 }

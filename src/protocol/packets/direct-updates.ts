@@ -1,10 +1,13 @@
 import { PICK } from '../../kernels/contract.ts';
+import { encodeCompound } from '../../wire/compound.ts';
 import { encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import type { Context } from '../table/context.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
-/** Most bytes of one membership update: two names and the metadata, 512 bytes each, and the rest. */
-const UPDATE_BYTES_MAX = 2048;
+/** Most bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
+export const UPDATE_BYTES_MAX = 2304;
+/** All engines of a thread use it, each during one call. */
+const parts = new Uint8Array(UPDATE_BYTES_MAX);
 /** How many members we tell directly that we leave. */
 const GOODBYES = 16;
 
@@ -24,6 +27,18 @@ export class DirectUpdates {
   sendSuspect(slot: number, incarnation: number, from: Uint8Array): void {
     const node = this.#context.members.nameBytes(slot);
     this.#tell(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
+  }
+
+  /** Pings a member without updates. With `suspectedAt` it also learns that this incarnation is suspected. */
+  sendPing(slot: number, seqNo: number, suspectedAt?: number): void {
+    const { members, self } = this.#context;
+    const node = members.nameBytes(slot);
+    this.#tell(slot, (out, at) => {
+      if (suspectedAt === undefined) return self.encodePing(out, at, seqNo, node);
+      const middle = self.encodePing(parts, 0, seqNo, node);
+      const end = encodeSuspect(parts, middle, { incarnation: suspectedAt, node, from: self.name });
+      return encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]);
+    });
   }
 
   /** The next datagrams are handled. They may cause some warnings. */

@@ -1,9 +1,13 @@
 import { encodeCompound } from '../../wire/compound.ts';
 import { COMPOUND_PARTS_MAX } from '../../wire/constants.ts';
+import type { TableView } from '../table/table-view.ts';
+import { UPDATE_BYTES_MAX } from './direct-updates.ts';
 import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.ts';
 
 /** Most bytes of waiting updates. */
 const WAITING_BYTES_MAX = 65536;
+/** All engines of a thread use it, each during one call. */
+const update = new Uint8Array(UPDATE_BYTES_MAX);
 
 /** Messages that wait for the same receivers. */
 export class UpdateBatch {
@@ -14,12 +18,21 @@ export class UpdateBatch {
     return this.#parts.length === 0;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Adds the message bytes[start, end). Returns false when there is no more room. */
   add(bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#bytes + end - start > WAITING_BYTES_MAX) return false;
     this.#bytes += end - start;
     this.#parts.push(bytes.slice(start, end));
     return true;
+  }
+
+  /** Adds the update that gives a member the status that it has here. */
+  addMember(members: TableView, slot: number): boolean {
+    return this.add(update, 0, members.encodeUpdate(update, 0, slot));
   }
 
   /**

@@ -3,7 +3,7 @@ import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 
-/** A member rests after this many periods without updates about a member and without a late answer. */
+/** A member rests after this many periods without a late answer. */
 const CALM_PERIODS = 5;
 /** A member when idle works in one of this many periods. */
 export const REST_PERIODS = 4;
@@ -45,14 +45,14 @@ export class ProbePace {
       (nowMs - this.#disturbedMs >= CALM_PERIODS * periodMs ||
         this.#context.joinBurst.phase(nowMs) === BURST.listAwaited);
     let periods = 1;
-    // All members have heard the last update together. A first rest of random length spreads their work
+    // Many members may have started together. A first rest of random length spreads their work
     // again.
     if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);
     this.#schedule(nowMs + periods * periodMs);
     return this.#isResting;
   }
 
-  /** There is an update about a member, or an answer is late. */
+  /** An answer is late, or a member needs regular probes. */
   disturb(nowMs: number): void {
     this.#disturbedMs = nowMs;
     if (!this.#isResting) return;

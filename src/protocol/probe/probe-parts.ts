@@ -1,4 +1,5 @@
 import type { Sequences } from '../base/sequences.ts';
+import type { MajorityPolls } from '../membership/majority-poll.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
@@ -12,5 +13,6 @@ export interface ProbeParts {
   readonly outbox: Outbox;
   readonly sequences: Sequences;
   readonly direct: DirectUpdates;
+  readonly polls: MajorityPolls;
   readonly pace: ProbePace;
 }

@@ -34,14 +34,14 @@ const STAGE = {
   indirect: 1,
 } as const;
 
-/** Sends a ping over a stream. `report` tells whether the right ack came. */
+/** Sends a ping over a stream. `report` tells whether the right ack came, or the connection was refused. */
 export type StreamPing = (
   nowMs: number,
   to: Address,
   ping: Uint8Array,
   seqNo: number,
   deadlineMs: number,
-  report: (ok: boolean) => void,
+  report: (ok: boolean, isRefused: boolean) => void,
 ) => void;
 
 /** Those who use the acks of probes: the layers. */
@@ -175,11 +175,13 @@ export class Prober {
       if (!this.#isProbed(awaited) && !this.#shedding.sheds(lateMs)) this.probe(nowMs, awaited, 0);
       return;
     }
+    if (this.#shedding.sheds(lateMs)) return;
+    const farthest = this.#context.farthest.slot;
+    if (farthest >= 0 && !this.#isProbed(farthest)) this.probe(nowMs, farthest, 0);
     if (isResting) {
       this.#rest(nowMs);
       return;
     }
-    if (this.#shedding.sheds(lateMs)) return;
     if (!members.hasTargets) {
       // There is nobody to probe, but at the end of the probe list old dead members are removed.
       this.#membership.nextProbe(nowMs);
@@ -274,6 +276,7 @@ export class Prober {
     if (this.#isSameMember(probe)) {
       this.#membership.onHeard(probe.slot);
       if (ext !== 0) this.#membership.noteExt(nowMs, probe.slot, ext);
+      noteRoundTrip(this.#context, nowMs, probe, ext);
     }
     stats.probesAcked++;
     this.#context.reachability.onPacketAck();
@@ -495,6 +498,18 @@ export class Prober {
   }
 }
 
+/** Learns from the ack of a probe. An ack that a relay has forwarded has no extension word. */
+export function noteRoundTrip(
+  context: Context,
+  nowMs: number,
+  probe: Pick<Probe, 'slot' | 'startMs'>,
+  ext: number,
+): void {
+  const { slot, startMs } = probe;
+  if (ext !== 0 && areBothFast(context, slot) && context.scope.isNear(slot))
+    context.farthest.note(slot, nowMs - startMs);
+}
+
 /** Asks the member in the slot `relay` to ping the member of a probe (protocol §5.5). */
 export function askToPing(
   { members, self }: Context,
@@ -502,10 +517,11 @@ export function askToPing(
   relay: number,
   probe: Pick<Probe, 'slot' | 'seqNo'>,
   nack: boolean,
+  evidence = 0,
 ): void {
   const { ip: target, port } = members.address(probe.slot);
   const source = { sourceAddr: self.address.ip, sourcePort: self.address.port, sourceNode: self.name };
-  const ping = { seqNo: probe.seqNo, target, port, node: members.nameBytes(probe.slot), nack, ...source };
+  const ping = { seqNo: probe.seqNo, target, port, node: members.nameBytes(probe.slot), nack, evidence, ...source };
   outbox.reserve(PING_BYTES_MAX);
   const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
   outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));

@@ -1,5 +1,5 @@
 import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
-import { EXT } from '../../wire/constants.ts';
+import { EVIDENCE, EXT } from '../../wire/constants.ts';
 import { encodeAck, encodeNack } from '../../wire/messages.ts';
 import { nackDelayMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
@@ -13,10 +13,12 @@ import type { Asker, Gate } from '../packets/gate.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
-import { PING_BYTES_MAX } from './prober.ts';
+import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 
 /** Most pings on behalf of others at the same time. More are refused, so that nobody can fill our memory. */
 export const RELAYS_MAX = 1024;
+/** Most connections that we try at the same time as the witness of a crash. */
+export const WITNESS_STREAMS_MAX = 8;
 /** A relay sends up to two packets: a nack, and an ack that comes later. */
 const RELAY_ANSWERS = 2;
 const RELAY_ANSWERS_BYTES = 36;
@@ -59,6 +61,7 @@ class Relay implements Waiting {
   }
 }
 
+type HeartbeatReport = (nowMs: number, slot: number, digest: number | undefined) => void;
 type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => void;
 
 /** Answers pings, and pings members on behalf of others (protocol §5.5). */
@@ -70,7 +73,9 @@ export class Responder {
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #layers: Layers;
-  readonly #heartbeat: (nowMs: number, slot: number) => void;
+  readonly #heartbeat: HeartbeatReport;
+  readonly #streamPing: StreamPing;
+  #connecting = 0;
   readonly #relays = new Map<number, Relay>();
   #onUnknownPeer: UnknownPeerReport | undefined;
 
@@ -82,8 +87,10 @@ export class Responder {
     outbox: Outbox,
     sequences: Sequences,
     layers: Layers,
-    heartbeat: (nowMs: number, slot: number) => void,
+    streamPing: StreamPing,
+    heartbeat: HeartbeatReport,
   ) {
+    this.#streamPing = streamPing;
     this.#heartbeat = heartbeat;
     this.#layers = layers;
     this.#context = context;
@@ -125,7 +132,7 @@ export class Responder {
         this.#membership.noteExt(nowMs, slot, ext);
       }
       if (seqNo === HEARTBEAT) {
-        this.#heartbeat(nowMs, slot);
+        this.#heartbeat(nowMs, slot, record.digest);
         return slot;
       }
     }
@@ -200,7 +207,23 @@ export class Responder {
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const end = self.encodePing(outbox.bytes, outbox.top, relay.seqNo, record.name);
+    if (asker.isMember && (record.ext & EVIDENCE.crashed) !== 0)
+      this.#witness(nowMs, relay, outbox.bytes.slice(outbox.top, end));
     outbox.commit(end, target, this.#piggyback(record.name));
+  }
+
+  /** Pings the target over a stream too. The nack waits for that, and says if the connection was refused. */
+  #witness(nowMs: number, relay: Relay, ping: Uint8Array): void {
+    const { config, timers } = this.#context;
+    if (config.disableTcpPings || this.#connecting >= WITNESS_STREAMS_MAX) return;
+    this.#connecting++;
+    timers.cancel(relay.nackToken);
+    relay.nackToken = 0;
+    this.#streamPing(nowMs, relay.target, ping, relay.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
+      this.#connecting--;
+      if (!ok) this.sendNack(relay.seqNo, isRefused ? EVIDENCE.crashed : 0);
+      else if (this.#relays.has(relay.seqNo)) this.forwardAck(relay);
+    });
   }
 
   /** True when we know this member, but at another address, and no member is at this one. */
@@ -236,14 +259,14 @@ export class Responder {
    * Most of the probe timeout is over without an ack. Send the nack now, while the other member still counts
    * it.
    */
-  sendNack(seqNo: number): void {
+  sendNack(seqNo: number, evidence = 0): void {
     const relay = this.#relays.get(seqNo);
     if (relay === undefined) return;
     this.#context.timers.cancel(relay.nackToken);
     relay.nackToken = 0;
     this.#context.stats.nacksSent++;
     this.#outbox.reserve(PING_BYTES_MAX);
-    const end = encodeNack(this.#outbox.bytes, this.#outbox.top, relay.requesterSeqNo);
+    const end = encodeNack(this.#outbox.bytes, this.#outbox.top, relay.requesterSeqNo, evidence);
     this.#outbox.commit(end, relay.requester, relay.requesterFlags);
   }
 

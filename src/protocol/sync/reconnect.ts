@@ -1,12 +1,15 @@
 import type { Address } from '../../util/address.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
+import type { Membership } from '../membership/membership.ts';
 import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
 /** Least time between two attempts that probes of unknown members cause, ms. Anybody can send such probes. */
 export const RECALL_MS = 1000;
+/** A join that takes longer no longer holds back the next one, ms: the network may have failed again. */
+const JOIN_MS = 1000;
 
 /**
  * Reconnects with members that are not in our cluster any more. It pings the member by name, and joins only
@@ -14,14 +17,16 @@ export const RECALL_MS = 1000;
  */
 export class Reconnect {
   readonly #context: Context;
+  readonly #membership: Membership;
   readonly #pings: Pings;
   readonly #pushPull: PushPull;
-  /** After a partition hundreds answer, and one join connects us with all of them. */
-  #isJoining = false;
+  /** When the running join began. After a partition hundreds answer, and one join connects us with all of them. */
+  #joiningMs = LONG_AGO_MS;
   #recalledMs = LONG_AGO_MS;
 
-  constructor(context: Context, pings: Pings, pushPull: PushPull) {
+  constructor(context: Context, membership: Membership, pings: Pings, pushPull: PushPull) {
     this.#context = context;
+    this.#membership = membership;
     this.#pings = pings;
     this.#pushPull = pushPull;
   }
@@ -29,7 +34,7 @@ export class Reconnect {
   /** Looks for the member of this name at this address. */
   seek(nowMs: number, name: Uint8Array, to: Address): void {
     this.#pings.send(nowMs, name, to, 0, (atMs, payload) => {
-      if (payload !== undefined && !this.#isJoining) this.#join(atMs, name, to, true);
+      if (payload !== undefined && atMs - this.#joiningMs >= JOIN_MS) this.#join(atMs, name, to, true);
     });
   }
 
@@ -48,9 +53,10 @@ export class Reconnect {
     const slot = members.find(name);
     const isBack = slot >= 0 && members.status(slot) <= STATUS.suspect;
     if (isBack || members.status(members.selfSlot) === STATUS.left) return;
-    this.#isJoining = true;
+    this.#membership.dropAccusations();
+    this.#joiningMs = nowMs;
     this.#pushPull.exchange(nowMs, to, true, (atMs, error) => {
-      this.#isJoining = false;
+      this.#joiningMs = LONG_AGO_MS;
       if (error !== undefined) return;
       this.#pushPull.onJoined(atMs);
       // Each side has just learned that the other lists it as dead. A second exchange carries the

@@ -1,6 +1,6 @@
 import { shrinkStateCodec } from '../../kernels/arenas/packet-codec.ts';
 import type { Turns } from '../../util/turns.ts';
-import { MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
+import { REJECT, STATUS } from '../../wire/constants.ts';
 import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../../wire/sync-message.ts';
 import { countReject } from '../base/stats.ts';
 import { SOURCE } from '../membership/cause.ts';
@@ -149,6 +149,7 @@ export class SyncRows {
       }
       const count = Math.min(MERGE_ROWS, rows - first);
       this.#gate.filter(codec, first, count);
+      this.#membership.accusations.screenStates(timers.nowMs, from, codec, first, count);
       const following = total - heard.length - count;
       changes += this.#membership.merge(timers.nowMs, codec, first, count, 0, source, following) + count * ROW_CHANGES;
       if (this.#membership.listedCount === count) {
@@ -158,7 +159,6 @@ export class SyncRows {
       }
       for (let i = first; i < first + count; i++) {
         const record = this.#record.of(codec, i);
-        if (record.isRefused) this.#acceptDeath(record, from);
         const slot = record.isRefused ? -1 : this.#context.members.find(record.name);
         if (slot < 0) continue;
         heard.push(slot);
@@ -166,17 +166,6 @@ export class SyncRows {
       }
     }
     shrinkStateCodec(codec);
-  }
-
-  /**
-   * Members of other zones cannot defend themselves in time, so a list of members does not make us suspect
-   * them. But when we know the sender, it can tell us the dead declaration of their zone.
-   */
-  #acceptDeath({ name, number, status }: RecordView, from: number): void {
-    const { members, scope, timers } = this.#context;
-    const slot = from < 0 || status !== STATUS.dead ? -1 : members.find(name);
-    if (slot < 0 || scope.has(slot) || !scope.believes(MESSAGE.dead, slot, from)) return;
-    this.#membership.accuse(timers.nowMs, slot, MESSAGE.dead, number);
   }
 
   /**

@@ -9,7 +9,9 @@ import type { Self } from '../base/self.ts';
 import type { EngineStats } from '../base/stats.ts';
 import type { Timers } from '../base/timers.ts';
 import type { GossipEvent, MemberEventName } from '../base/types.ts';
+import type { FarthestMember } from './farthest-member.ts';
 import type { JoinBurst } from './join-burst.ts';
+import type { RunningDigest } from './member-digest.ts';
 import type { Scope } from './scope.ts';
 import type { SuspicionLog } from './suspicion-log.ts';
 import type { TableView } from './table-view.ts';
@@ -35,6 +37,8 @@ export interface Context {
   readonly reachability: Reachability;
   readonly stats: EngineStats;
   readonly updateMemory: UpdateMemory;
+  readonly digest: RunningDigest;
+  readonly farthest: FarthestMember;
   readonly suspicionLog: SuspicionLog;
   /** undefined for a member without a zone. */
   readonly zoneTraffic: ZoneTraffic | undefined;

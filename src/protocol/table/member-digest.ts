@@ -24,6 +24,38 @@ export function digestOf(members: TableView): MemberDigest {
   return { count, sums: [first, second] };
 }
 
+/** The first sum of digestOf(), which follows single changes without a pass over the table. */
+export class RunningDigest {
+  readonly #members: TableView;
+  #sum = 0;
+  /** The number of members in the sum. Where it is not that of the table, the sum is calculated again. */
+  #count = Number.NaN;
+
+  constructor(members: TableView) {
+    this.#members = members;
+  }
+
+  get value(): number {
+    if (this.#count !== this.#members.livingCount) {
+      const { count, sums } = digestOf(this.#members);
+      this.#count = count;
+      this.#sum = sums[0];
+    }
+    return this.#sum;
+  }
+
+  /** `more` is 1 for a member that has joined, and -1 for one that is gone. */
+  note(slot: number, more: number): void {
+    this.#count += more;
+    this.#sum = (this.#sum + more * this.#members.ringPosition(slot)) >>> 0;
+  }
+
+  /** Members have joined without note(). */
+  invalidate(): void {
+    this.#count = Number.NaN;
+  }
+}
+
 /**
  * The present digest, and the digest before each change since `ms`. Returns undefined when there were too
  * many changes.

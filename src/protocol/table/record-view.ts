@@ -2,7 +2,7 @@ import type { PacketCodec } from '../../kernels/contract.ts';
 import { RECORD, RECORD_FLAG } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { HASH_START, mixBits } from '../../util/hash.ts';
-import { MESSAGE, START_BIT, START_BYTES } from '../../wire/constants.ts';
+import { DIGEST_BYTES, MESSAGE, START_BIT, START_BYTES, STATUS } from '../../wire/constants.ts';
 import type { AliveParts } from '../../wire/messages.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -86,6 +86,10 @@ export class RecordView implements AliveParts {
   }
   get dataLength(): number {
     return this.#word(RECORD.dataLength);
+  }
+  /** The digest in a heartbeat; undefined when it has none. */
+  get digest(): number | undefined {
+    return this.dataLength === DIGEST_BYTES ? new DataView(this.#u8.buffer).getUint32(this.dataOffset) : undefined;
   }
   /** 0 stands for the default port. */
   get port(): number {
@@ -222,10 +226,20 @@ export function nextNamed(codec: PacketCodec, first: number, end: number, name: 
   return end;
 }
 
+/** The first of the node states [first, end) that is suspect or dead, or `end`. */
+export function nextAccused({ recordsOffset, u8 }: PacketCodec, first: number, end: number): number {
+  for (let i = first; i < end; i++) {
+    const status = u8[recordsOffset + i * RECORD.stride + RECORD.status];
+    if (status === STATUS.suspect || status === STATUS.dead) return i;
+  }
+  return end;
+}
+
 /** Without extensions we pass on only what memberlist would: no extension words and no layers. */
 export function forgetExtensions(codec: PacketCodec, first: number, count: number): void {
   for (let i = first; i < first + count; i++) {
     const record = RECORDS.of(codec, i);
-    if (record.kind === MESSAGE.alive || record.kind === MESSAGE.pushPull) record.forgetExtensions();
+    const { kind } = record;
+    if (kind >= MESSAGE.suspect && kind <= MESSAGE.pushPull) record.forgetExtensions();
   }
 }

@@ -28,10 +28,7 @@ export class Suspicion {
   #deadlineMs: number;
   /** Token of the timer for the end. Set by whoever schedules it. */
   token = 0;
-  /**
-   * Token of the timer for the next reminder to the suspect. 0 = none, because everybody hears of the
-   * suspicion.
-   */
+  /** Token of the timer for the next packet to the suspect. 0 = none. */
   remindToken = 0;
   /**
    * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
@@ -48,6 +45,8 @@ export class Suspicion {
   isPostponed = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;
+  /** True once the suspect has failed to answer us, in a probe or in the check of an accusation. */
+  isChecked = false;
 
   /**
    * `n` is the number of table entries of any status. `accuser` does not count as a confirmation. With

@@ -4,8 +4,8 @@ import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
-import { EXT, STATUS, type Status } from '../../wire/constants.ts';
-import { encodeAlive } from '../../wire/messages.ts';
+import { EXT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
+import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
 import {
   type NameTexts,
@@ -79,6 +79,10 @@ export class TableView {
   get aliveCount(): number {
     return this.#word(TABLE.aliveCount);
   }
+  /** Number of alive and suspected members. */
+  get livingCount(): number {
+    return this.aliveCount + this.#word(TABLE.suspectCount);
+  }
   /** Slot of the local member, -1 before start. */
   get selfSlot(): number {
     return this.#word(TABLE.selfSlot) - 1;
@@ -129,8 +133,16 @@ export class TableView {
     const at = stringOffset(profiles, this.#row(slot, ROW.profileId));
     return at === 0 ? 0 : (profiles.u32[(at + PROFILE.layers) >>> 2] as number);
   }
+  /** True when the member has announced WATCH_BIT. */
+  canWatch(slot: number): boolean {
+    return (this.layers(slot) & WATCH_BIT) !== 0;
+  }
   isSelf(slot: number): boolean {
     return ((this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.self) !== 0;
+  }
+  /** The EVIDENCE bits of a dead member. */
+  evidence(slot: number): number {
+    return (this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.evidence;
   }
   statusSinceMs(slot: number): number {
     const { table } = this.#kernels;
@@ -165,6 +177,15 @@ export class TableView {
       layers: this.layers(slot),
       startedMs: this.startedMs(slot),
     });
+  }
+
+  /** Encodes the update that gives a member the status that it has here, with us as the accuser. */
+  encodeUpdate(out: Uint8Array, at: number, slot: number): number {
+    const status = this.status(slot);
+    if (status <= STATUS.suspect) return this.encodeAlive(out, at, slot);
+    const from = this.nameBytes(status === STATUS.left ? slot : this.selfSlot);
+    const node = this.nameBytes(slot);
+    return encodeDead(out, at, { incarnation: this.incarnation(slot), node, from, evidence: this.evidence(slot) });
   }
 
   /** Bytes of the name; a view, valid until the table changes. */
@@ -258,6 +279,7 @@ export class TableView {
       meta: this.meta(slot),
       incarnation: u32[(at + ROW.incarnation) >>> 2] as number,
       status: u8[at + ROW.status] as Status,
+      crashed: (this.evidence(slot) & ROW_FLAG.crashed) !== 0,
       stalled: (ext & EXT.stalled) !== 0,
       extended: (ext & EXT.present) !== 0,
       replicates: (ext & EXT.state) !== 0,

@@ -115,6 +115,7 @@ class SimStream implements StreamConnection {
 
   onData(handler: (chunk: Uint8Array) => void): void {
     this.#onData = handler;
+    if (!this.#isEnded) this.#node.streams.add(this);
   }
 
   onEnd(handler: (error: Error | undefined) => void): void {
@@ -130,6 +131,7 @@ class SimStream implements StreamConnection {
   }
 
   end(): void {
+    this.#node.streams.delete(this);
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#send(undefined);

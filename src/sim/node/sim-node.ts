@@ -63,6 +63,8 @@ export class SimNode {
   link: (EventSink & { end(): void }) | undefined;
   /** Packets and streams of the present life. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
+  /** Its sides of the streams on which it may still send. */
+  readonly streams = new Set<{ end(): void }>();
   /** Random choices of its driver. */
   readonly luck: Prng;
   /** Events of the engine in the present life. */
@@ -116,6 +118,7 @@ export class SimNode {
   /** Ends the present life. */
   end(): void {
     this.isUp = false;
+    this.streams.clear();
     this.driver.stop();
     this.link?.end();
     this.link = undefined;

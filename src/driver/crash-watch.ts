@@ -1,0 +1,99 @@
+import { STREAM_REFUSED, type WatchTarget } from '../protocol/base/types.ts';
+import type { StreamConnection } from '../util/stream-connection.ts';
+import { atOnce } from '../util/turns.ts';
+import { MESSAGE } from '../wire/constants.ts';
+import type { NodeStreams } from './node-streams.ts';
+import { whyFailed } from './stream-problems.ts';
+
+/** The pause between two attempts doubles, ms, so that blocked TCP costs little. */
+const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
+/**
+ * Attempts without a pause after a connection has closed, per PAUSE.firstMs. The system closes the sockets of
+ * a process one by one, so its listener may still accept the first.
+ */
+const QUICK_ATTEMPTS = 4;
+
+/**
+ * Keeps an idle connection to one member (protocol §24.10). When a process ends, its system closes the
+ * connection and refuses the next. Only both together are reported to the engine: a proxy or a NAT closes
+ * connections too, and a firewall refuses them.
+ */
+export class CrashWatch {
+  readonly target: WatchTarget;
+  readonly #streams: NodeStreams;
+  #connection: StreamConnection | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #pauseMs: number = PAUSE.firstMs;
+  #quickLeft = 0;
+  #quickSinceMs = Number.NEGATIVE_INFINITY;
+  #isStopped = false;
+
+  constructor(target: WatchTarget, streams: NodeStreams) {
+    this.target = target;
+    this.#streams = streams;
+    this.#connect(false);
+  }
+
+  close(): void {
+    this.stop();
+    this.#connection?.destroy();
+  }
+
+  /** Leaves the connection to the transport, which is about to close. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+  }
+
+  #connect(hasJustClosed: boolean): void {
+    const { engine, turn, world } = this.#streams;
+    world.connect(this.target.address, engine.config.tcpTimeoutMs, (outcome) => {
+      if (!(outcome instanceof Error)) {
+        if (this.#isStopped) outcome.destroy();
+        else this.#greet(outcome, hasJustClosed);
+      } else if (hasJustClosed && !this.#isStopped && whyFailed(outcome) === STREAM_REFUSED) {
+        this.#retry(false);
+        turn((nowMs) => engine.handleWatchRefused(nowMs, this.target.name));
+      } else this.#retry(hasJustClosed);
+    });
+  }
+
+  #greet(connection: StreamConnection, hasJustClosed: boolean): void {
+    const { engine, world } = this.#streams;
+    const reader = engine.streamReader(false);
+    let isHeld = false;
+    this.#connection = connection;
+    this.#cancelTimer = world.after(engine.config.tcpTimeoutMs, () => connection.destroy());
+    connection.onData((chunk) => {
+      const step = isHeld ? undefined : reader.pushOrDefer(chunk);
+      if (step === 'more') return;
+      isHeld = step?.kind === 'message' && step.message[0] === MESSAGE.ack;
+      this.#cancelTimer?.();
+      if (isHeld) connection.persist?.();
+      else {
+        engine.stats.streamsRejected++;
+        connection.destroy();
+      }
+    });
+    connection.onEnd(() => {
+      this.#cancelTimer?.();
+      connection.destroy();
+      if (isHeld && world.now() - this.#quickSinceMs >= PAUSE.firstMs) {
+        this.#quickSinceMs = world.now();
+        this.#quickLeft = QUICK_ATTEMPTS;
+        this.#pauseMs = PAUSE.firstMs;
+      }
+      this.#retry(isHeld || hasJustClosed);
+    });
+    connection.write(atOnce(engine.sealStream(this.target.hello, true)));
+  }
+
+  #retry(hasJustClosed: boolean): void {
+    if (this.#isStopped) return;
+    if (hasJustClosed && this.#quickLeft-- > 0) this.#connect(true);
+    else {
+      this.#cancelTimer = this.#streams.world.after(this.#pauseMs, () => this.#connect(false));
+      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE.longestMs);
+    }
+  }
+}

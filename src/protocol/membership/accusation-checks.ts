@@ -1,0 +1,181 @@
+import { Fifo } from '../../util/fifo.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { Sequences } from '../base/sequences.ts';
+import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
+import { areBothFast, type Context } from '../table/context.ts';
+import { allowanceMs } from './pauses.ts';
+
+/** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
+export const CHECKS_MAX = 64;
+/** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
+export const ACCUSATIONS_MAX = 16_384;
+/**
+ * In a mass failure nobody reaches a majority, and each hop of an update would cost a whole check. So for this
+ * long after a member has failed to answer us, the check of a credible accusation lasts only `ringTimeoutMs`, ms.
+ */
+const PLAUSIBLE_MS = 1000;
+/** But not for this long after an accused member has answered, ms. */
+const DISPROVED_MS = 10_000;
+const ROUNDS = 3;
+const PINGS_PER_ROUND = 3;
+
+/** An accusation that counts only if the accused does not answer us. */
+export interface Accusation {
+  readonly slot: number;
+  readonly generation: number;
+  readonly incarnation: number;
+  /** It came in a packet of a living member. The states and packets of returning members are mostly wrong. */
+  isCredible: boolean;
+  /** undefined when the accused only has to hear of it. */
+  onSilence: ((nowMs: number) => void) | undefined;
+}
+
+interface Check {
+  readonly accusations: readonly Accusation[];
+  readonly seqNos: number[];
+  round: number;
+  token: number;
+}
+
+/**
+ * Pings accused members, together with the accusation so that they refute it (protocol §12.4). Accusations
+ * that came together are checked by sample, so a mass failure costs a few pings per packet. Once one of them
+ * has proved wrong, each of the others gets its own check.
+ */
+export class AccusationChecks {
+  readonly #context: Context;
+  readonly #direct: DirectUpdates;
+  readonly #sequences: Sequences;
+  /** Waiting and running accusations, by slot. */
+  readonly #open = new Map<number, Accusation>();
+  readonly #waiting = new Fifo<readonly Accusation[]>();
+  readonly #running = new Map<number, Check>();
+  #added: Accusation[] = [];
+  #lastId = 0;
+  /** When an accused member last failed to answer us, and when one last did answer. */
+  #silenceMs = LONG_AGO_MS;
+  #answerMs = LONG_AGO_MS;
+
+  constructor(context: Context, direct: DirectUpdates, sequences: Sequences) {
+    this.#context = context;
+    this.#direct = direct;
+    this.#sequences = sequences;
+  }
+
+  get isIdle(): boolean {
+    return this.#open.size === 0;
+  }
+
+  /** How long a member has to answer, ms. */
+  durationMs(slot: number, isCredible = false): number {
+    const { config, scope, timers } = this.#context;
+    const isPlausible = timers.nowMs - this.#silenceMs < PLAUSIBLE_MS && timers.nowMs - this.#answerMs > DISPROVED_MS;
+    const quickMs = isCredible && isPlausible ? config.ringTimeoutMs : config.fastSuspicionMs;
+    const isQuick = areBothFast(this.#context, slot) && scope.has(slot) && scope.isNear(slot);
+    return (isQuick ? quickMs : config.probeTimeoutMs) + allowanceMs(this.#context, slot);
+  }
+
+  /** A member has failed to answer us. */
+  noteSilence(nowMs: number): void {
+    this.#silenceMs = nowMs;
+  }
+
+  /** Adds an accusation. Call start() after the last one that came with it. */
+  add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], isCredible = false): void {
+    const { members, stats } = this.#context;
+    const known = this.#open.get(slot);
+    if (known !== undefined && this.#stands(known)) {
+      known.onSilence = onSilence ?? known.onSilence;
+      known.isCredible ||= isCredible;
+    } else if (this.#open.size >= ACCUSATIONS_MAX || this.#waiting.size >= ACCUSATIONS_MAX) stats.accusationsRefused++;
+    else {
+      const accusation = { slot, generation: members.generation(slot), incarnation, isCredible, onSilence };
+      this.#open.set(slot, accusation);
+      this.#added.push(accusation);
+      stats.accusationsChecked++;
+    }
+  }
+
+  start(nowMs: number): void {
+    if (this.#added.length === 0) return;
+    this.#waiting.push(this.#added);
+    this.#added = [];
+    this.#startWaiting(nowMs);
+  }
+
+  onTimer(nowMs: number, { subject: id, dueMs }: Timer): void {
+    const check = this.#running.get(id) as Check;
+    // After a late timer the acks may be unread, or their senders as busy as we are.
+    const isLate = check.round === ROUNDS && nowMs - dueMs > this.#context.config.ringTimeoutMs >> 2;
+    if (check.round < ROUNDS || isLate) {
+      this.#nextRound(nowMs, id, check, nowMs - dueMs);
+      return;
+    }
+    this.#end(id, check);
+    for (const accusation of check.accusations) {
+      this.#close(accusation);
+      if (!this.#stands(accusation)) continue;
+      this.noteSilence(nowMs);
+      accusation.onSilence?.(nowMs);
+    }
+    this.#startWaiting(nowMs);
+  }
+
+  #startWaiting(nowMs: number): void {
+    while (this.#running.size < CHECKS_MAX && this.#waiting.size > 0) {
+      const accusations: Accusation[] = [];
+      for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
+        if (this.#stands(accusation))
+          accusations.splice(this.#context.prng.below(accusations.length + 1), 0, accusation);
+        else this.#close(accusation);
+      }
+      if (accusations.length === 0) continue;
+      const check = { accusations, seqNos: [], round: 0, token: 0 };
+      this.#running.set(++this.#lastId, check);
+      this.#nextRound(nowMs, this.#lastId, check, 0);
+    }
+  }
+
+  #nextRound(nowMs: number, id: number, check: Check, lateMs: number): void {
+    const { accusations, seqNos } = check;
+    const first = check.round++ * PINGS_PER_ROUND;
+    for (let i = first; i < first + Math.min(PINGS_PER_ROUND, accusations.length); i++) {
+      const accusation = accusations[i % accusations.length] as Accusation;
+      if (!this.#stands(accusation)) continue;
+      const seqNo = this.#sequences.allocate({ onAck: (atMs) => this.#onAck(atMs, id, accusation), onNack() {} });
+      seqNos.push(seqNo);
+      this.#direct.sendPing(accusation.slot, seqNo, accusation.incarnation);
+    }
+    const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
+    const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, this.#context.config.probeTimeoutMs);
+    check.token = this.#context.timers.schedule(nowMs + waitMs, TIMER.accusationCheck, id);
+  }
+
+  #onAck(nowMs: number, id: number, answered: Accusation): void {
+    const check = this.#running.get(id) as Check;
+    this.#context.stats.accusationsAnswered++;
+    this.#answerMs = nowMs;
+    this.#end(id, check);
+    this.#close(answered);
+    for (const other of check.accusations) if (other !== answered) this.#waiting.push([other]);
+    this.#startWaiting(nowMs);
+  }
+
+  #end(id: number, { seqNos, token }: Check): void {
+    for (const seqNo of seqNos) this.#sequences.release(seqNo);
+    this.#context.timers.cancel(token);
+    this.#running.delete(id);
+  }
+
+  #close(accusation: Accusation): void {
+    if (this.#open.get(accusation.slot) === accusation) this.#open.delete(accusation.slot);
+  }
+
+  /** False when the member has refuted the accusation meanwhile, or is gone. */
+  #stands({ slot, generation, incarnation }: Accusation): boolean {
+    const { members } = this.#context;
+    const isLiving = members.generation(slot) === generation && members.status(slot) <= STATUS.suspect;
+    return isLiving && members.incarnation(slot) <= incarnation;
+  }
+}

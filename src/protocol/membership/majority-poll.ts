@@ -1,0 +1,91 @@
+import { PICK } from '../../kernels/contract.ts';
+import type { Sequences } from '../base/sequences.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
+import type { Context } from '../table/context.ts';
+
+/**
+ * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this
+ * many. A member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
+ */
+const LEAD = 16;
+/** The sample doubles with each attempt, from LEAD members up to this many. */
+export const POLLED_MAX = 64;
+/** Failed members count as part of the cluster for this long, ms: they may be the other side of a partition. */
+const SIZE_KEPT_MS = 3_600_000;
+
+/** Finds out whether we reach a majority of the cluster at a time when we do not reach the accused. */
+export interface MajorityPoll {
+  /** Pings those who have not answered. Call it only together with a packet to the accused. */
+  send(): void;
+  readonly isWon: boolean;
+  close(): void;
+}
+
+/** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
+export class MajorityPolls {
+  readonly #context: Context;
+  readonly #direct: DirectUpdates;
+  readonly #sequences: Sequences;
+  /** The most living members lately, without those that have left since. */
+  #size = 0;
+  #sizeMs = 0;
+  #leaves = 0;
+
+  constructor(context: Context, direct: DirectUpdates, sequences: Sequences) {
+    this.#context = context;
+    this.#direct = direct;
+    this.#sequences = sequences;
+  }
+
+  /** Call this in each protocol period. */
+  noteSize(nowMs: number): void {
+    const { members, stats, unverified } = this.#context;
+    this.#size -= stats.memberEvents.leave - this.#leaves;
+    this.#leaves = stats.memberEvents.leave;
+    const living = Math.min(members.livingCount, unverified.memberCount);
+    if (living < this.#size && nowMs - this.#sizeMs < SIZE_KEPT_MS) return;
+    this.#size = living;
+    this.#sizeMs = nowMs;
+  }
+
+  /** undefined when too few members are alive to win. */
+  open(nowMs: number, accused: number): MajorityPoll | undefined {
+    const { kernels, members, unverified } = this.#context;
+    const { table } = kernels;
+    this.noteSize(nowMs);
+    const half = this.#size >> 1;
+    const picked = table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
+    if (members.livingCount - 2 < half) return undefined;
+    const sample = table.u32.slice(table.picksOffset >>> 2, (table.picksOffset >>> 2) + picked);
+    // Failed members have their share of the sample, as members that do not answer.
+    const weight = Math.max(1, this.#size / members.livingCount);
+    const silent = new Map<number, number>();
+    let asked = 0;
+    let sampleSize = LEAD;
+    const isWon = (): boolean => {
+      const acks = asked - silent.size;
+      return acks >= half || 2 * acks - Math.round(asked * weight) >= LEAD;
+    };
+    return {
+      send: () => {
+        if (isWon() || sampleSize > POLLED_MAX) return;
+        for (; asked < Math.min(picked, sampleSize); asked++) {
+          const onAck = (): void => {
+            silent.delete(seqNo);
+            this.#sequences.release(seqNo);
+          };
+          const seqNo = this.#sequences.allocate({ onAck, onNack() {} });
+          silent.set(seqNo, sample[asked] as number);
+        }
+        sampleSize *= 2;
+        for (const [seqNo, slot] of silent) if (members.hasAddress(slot)) this.#direct.sendPing(slot, seqNo);
+      },
+      get isWon() {
+        return isWon();
+      },
+      close: () => {
+        for (const seqNo of silent.keys()) this.#sequences.release(seqNo);
+      },
+    };
+  }
+}

@@ -1,0 +1,68 @@
+import { STATUS } from '../../wire/constants.ts';
+import type { TableView } from './table-view.ts';
+
+/** Longer round trips count as this long, ms. So a member that delays its acks cannot stop detection. */
+export const ROUND_TRIP_MAX_MS = 1000;
+/** After this many long round trips in a row, distance is the cause, and not a busy moment. */
+const LASTING_SAMPLES = 8;
+
+/**
+ * The member with the longest round trip, if that is too long for the fixed timeouts of the fast profile
+ * (protocol §24.11). All timeouts allow for it, because any member may be asked to relay a probe. The prober
+ * measures it again in each period, and one quick answer ends the allowance.
+ */
+export class FarthestMember {
+  readonly #members: TableView;
+  readonly #nearMs: number;
+  #slot = -1;
+  #generation = 0;
+  #latestMs = 0;
+  /** The shorter of the last two samples, since one slow answer proves nothing. */
+  #confirmedMs = 0;
+  #samples = 0;
+
+  /** Round trips up to `nearMs` need no allowance. */
+  constructor(members: TableView, nearMs: number) {
+    this.#members = members;
+    this.#nearMs = nearMs;
+  }
+
+  /** -1 when all living members are near. */
+  get slot(): number {
+    const slot = this.#slot;
+    if (slot < 0) return slot;
+    const isLiving =
+      this.#members.generation(slot) === this.#generation && this.#members.status(slot) <= STATUS.suspect;
+    return isLiving ? slot : -1;
+  }
+
+  /** The member and its round trip, once that has stayed long. */
+  get lasting(): { readonly name: string; readonly roundTripMs: number } | undefined {
+    if (this.#samples < LASTING_SAMPLES || this.slot < 0) return undefined;
+    return { name: this.#members.name(this.#slot), roundTripMs: this.#confirmedMs };
+  }
+
+  /** The round trip to allow for when this member is asked, ms; 0 in a cluster of near members. */
+  allowanceMs(slot: number): number {
+    if (this.slot < 0) return 0;
+    return slot === this.#slot ? this.#latestMs : this.#confirmedMs;
+  }
+
+  /** A member has answered a ping itself, after this time. */
+  note(slot: number, tookMs: number): void {
+    const ms = Math.min(tookMs, ROUND_TRIP_MAX_MS);
+    if (ms <= this.#nearMs) {
+      if (slot === this.#slot) this.#slot = -1;
+      return;
+    }
+    if (this.slot < 0) {
+      this.#latestMs = 0;
+      this.#samples = 0;
+    } else if (slot !== this.#slot && ms <= this.#latestMs) return;
+    this.#slot = slot;
+    this.#generation = this.#members.generation(slot);
+    this.#confirmedMs = Math.min(ms, this.#latestMs);
+    this.#latestMs = ms;
+    this.#samples++;
+  }
+}
