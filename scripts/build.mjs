@@ -143,6 +143,7 @@ const bundles = [
     entryPoints: { 'cjs/worker': 'scripts/worker.mjs' },
     plugins: [piscinaInOneFile, lazyBuiltins],
     external: ['@napi-rs/nice'],
+    isCompact: true,
   },
   { ...cjs, entryPoints: { 'cjs/worker-cached': 'scripts/worker-cached.ts' } },
 ];

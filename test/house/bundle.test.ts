@@ -23,8 +23,8 @@ test('one seed gives the same history in the bundle and in the sources', () => {
 
 test("constants are constant in the engine's thread", () => {
   const text = readFileSync(new URL('../../dist/cjs/worker.cjs', import.meta.url), 'utf8');
-  expect(text.includes('\nconst TIMER = ')).toBe(true);
-  expect(text.includes('slot * ROW.stride')).toBe(false);
+  expect(/\bconst\s+TIMER\s*=/.test(text)).toBe(true);
+  expect(/slot\s*\*\s*ROW\.\s*stride/.test(text)).toBe(false);
 });
 
 /** The classes that a program's own thread has loaded from the package after these statements. */
