@@ -39,9 +39,14 @@ export interface ClusterOptions {
   readonly seeds?: readonly string[];
   /**
    * True: resolve only when a seed lists this node, and reject with ERR_JOIN_FAILED when none does. Needs
-   * `seeds`. Default false: keep trying in the background.
+   * `seeds`. A node that is its own only seed starts alone. Default false: keep trying in the background.
    */
   readonly requireJoin?: boolean;
+  /**
+   * With `requireJoin`: try the seeds again for this long before rejecting, ms. Nodes that wait for each
+   * other join each other. Default 0: one try.
+   */
+  readonly joinTimeoutMs?: number;
   /**
    * Values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's detection
    * times and none of the ring's.
@@ -182,6 +187,7 @@ export interface HostSettings {
   readonly rngSeed: number;
   readonly stallAfterMs: number;
   readonly rejoinIntervalMs: number;
+  readonly joinTimeoutMs: number;
   readonly unref: boolean;
   /** Report answered probes, because somebody listens to the diagnostics channel hearsay:probe. */
   readonly probeEvents: boolean;

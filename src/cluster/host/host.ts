@@ -39,6 +39,9 @@ import { PoolJobs } from './pool-jobs.ts';
 import { findSeeds } from './seeds.ts';
 import { joinFailed } from './targets.ts';
 
+/** Pause between two tries within `joinTimeoutMs`, ms. */
+const JOIN_RETRY_MS = 250;
+
 /** Longest delay of setTimeout. With a longer one it fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -393,10 +396,13 @@ export class ClusterHost {
     requireJoin: boolean,
   ): Promise<JoinOutcome> {
     const { name, naming, seeds } = settings;
-    const [outcome, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
+    const untilMs = this.#now() + settings.joinTimeoutMs;
+    const [first, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
       watch.start((...result) => resolve(result)),
     );
     this.#assertRunning();
+    const isWaiting = first.joined === 0 && !first.onlySelf;
+    const outcome = isWaiting && (await this.#joinUntil(untilMs, seeds, commands)) ? { ...first, joined: 1 } : first;
     const { joined, problems, onlySelf } = outcome;
     const { namesake } = this.#operatorWarnings;
     // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
@@ -419,6 +425,23 @@ export class ClusterHost {
     }
     if (requireJoin && joined === 0 && !onlySelf) throw joinFailed(seeds, problems);
     return outcome;
+  }
+
+  /** Tries the seeds until a member lists this node. Resolves with false at `untilMs`. */
+  async #joinUntil(untilMs: number, seeds: readonly string[], commands: CommandRunner): Promise<boolean> {
+    let isTrying = false;
+    const end = (): void => {
+      isTrying = false;
+    };
+    while (this.#now() < untilMs) {
+      // A try is not awaited, because it lasts as long as its slowest seed.
+      if (!isTrying) commands.call('join', seeds).then(end, end);
+      isTrying = true;
+      await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));
+      this.#assertRunning();
+      if (this.#engine.isSeen) return true;
+    }
+    return false;
   }
 
   #stats(): ClusterStats {

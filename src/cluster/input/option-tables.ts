@@ -19,6 +19,7 @@ export const OPTIONS: Forms<ClusterOptions> = {
   advertise: AS_IS,
   seeds: LIST,
   requireJoin: BOOLEAN,
+  joinTimeoutMs: MS,
   profile: choice(Object.keys(PROFILES)),
   tuning: nested(Object.fromEntries(TUNING_FORMS)),
   meta: AS_IS,

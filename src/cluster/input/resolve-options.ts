@@ -87,6 +87,8 @@ class OptionReader {
     if (requireJoin && seeds.length === 0 && !this.#hasProblem('seeds')) {
       this.#problems.push('requireJoin: expected seeds to join through, got none');
     }
+    const joinTimeoutMs = this.#integer('joinTimeoutMs', 0, 0, MS_MAX);
+    if (joinTimeoutMs > 0 && !requireJoin) this.#problems.push('joinTimeoutMs: expected it together with requireJoin');
     const thread = this.#choice('thread', THREADS, 'worker');
     const hooks = this.#hooks(thread);
     const transport = hooks.transport ? 'auto' : this.#namedTransport();
@@ -121,6 +123,7 @@ class OptionReader {
       rngSeed: this.#integer('rngSeed', randomSeed(), 0, 2 ** 32 - 1),
       stallAfterMs: this.#integer('stallAfterMs', 1000, 0, MS_MAX),
       rejoinIntervalMs: this.#integer('rejoinIntervalMs', 30_000, 0, MS_MAX),
+      joinTimeoutMs,
       unref: this.#boolean('unref', false),
       probeEvents: probeChannel.hasSubscribers,
     };
