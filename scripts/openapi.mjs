@@ -14,6 +14,7 @@ const cluster = await Cluster.start({ name: 'docs', bind: '127.0.0.1:0' });
 const agent = {
   cluster,
   catalog: new Catalog(cluster),
+  shards: { all: [] },
   services: { follow: () => undefined },
   kv: { follow: () => undefined },
   settings: {},

@@ -79,10 +79,13 @@ export type { Instance, InstanceChange, ServiceStatus } from './registry/types.t
 export type { Call, PickOptions, Upstream, UpstreamOptions } from './registry/upstream.ts';
 export type {
   Drained,
+  HostLosses,
   MovingShard,
   ShardCall,
+  ShardConflict,
   ShardGain,
   ShardHostStatus,
+  ShardLoss,
   ShardPhase,
   ShardStats,
   ShardsOptions,

@@ -36,3 +36,23 @@ groups:
         annotations:
           summary: '{{ $labels.service_name }} has no passing instance in {{ $labels.job }}.'
           description: '`hearsay services NAME` says why. If its members were taken away on purpose: `hearsay prune`.'
+
+      # The first metric of each rule comes from agents. The others come from hosts, which must share one job.
+      - alert: HearsayShardsUnavailable
+        expr: |
+          min by (job, name) (hearsay_shards_unavailable) > 0
+            or max by (job, name) (hearsay_shards_expected) - sum by (job, name) (hearsay_shards_open) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Shards of {{ $labels.name }} without an owner: {{ $value }}.'
+          description: '`hearsay shards NAME` shows the hosts. They may lack their quorum, or their `gain` fails.'
+
+      - alert: HearsayShardStateLost
+        expr: |
+          max by (job, name) (hearsay_shard_state_lost) > 0
+            or sum by (job, name) (increase(hearsay_shard_events_total{event="state_lost"}[10m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A host of {{ $labels.name }} has discarded state.
+          description: Its warning HEARSAY_SHARD_LOST says why.

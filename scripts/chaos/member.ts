@@ -1,9 +1,13 @@
 // The process of one member. It is bundled into a project that has installed the package. It reads Requests
 // from standard input and writes Replies to standard output, one line of JSON each.
+import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import * as hearsay from 'hearsay';
 import type { Life, Report } from '../../src/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/sim/chaos/program.ts';
+import type { ShardSetup } from '../../src/sim/chaos/shards/ledger.ts';
+import { ShardProgram } from '../../src/sim/chaos/shards/program.ts';
 import { Counters, perform } from '../shards/counters.ts';
 
 /** What a function can use that a scenario evaluates in this process. */
@@ -12,6 +16,9 @@ export interface Scope {
   readonly cluster: hearsay.Cluster;
   readonly program: Program;
   counters(call: Parameters<typeof perform>[1]): unknown;
+  /** Starts `lists`, which appends its entries to the file `ledger`. */
+  hostLists(setup: ShardSetup, ledger: string): void;
+  lists?: ShardProgram;
 }
 
 export type Request =
@@ -40,7 +47,16 @@ process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
 const cluster = await hearsay.Cluster.start(options);
 const program = new Program(cluster, life, (report) => reply({ report }));
 const counters = new Counters(cluster);
-const scope: Scope = { hearsay, cluster, program, counters: (call) => perform(counters, call) };
+const scope: Scope = {
+  hearsay,
+  cluster,
+  program,
+  counters: (call) => perform(counters, call),
+  hostLists(setup, ledger) {
+    const record = (entry: object): void => appendFileSync(ledger, `${JSON.stringify(entry)}\n`);
+    scope.lists = new ShardProgram(cluster, setup, { record, sleep });
+  },
+};
 process.once('SIGTERM', () => void cluster.leave().then(() => process.exit(0)));
 reply({ id: 0 });
 for await (const line of createInterface({ input: process.stdin })) {

@@ -17,6 +17,7 @@ import { keepKeys } from './settings/key-file.ts';
 import { LiveSettings } from './settings/live-settings.ts';
 import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
+import { ShardHealth } from './shard-health.ts';
 import { Operations } from './system/operations.ts';
 import { answers, makeRuntimeFolder, removeStale, restrict, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
@@ -40,6 +41,7 @@ export interface AgentSetup {
 export class Agent implements AgentContext {
   readonly cluster: Cluster;
   readonly catalog: Catalog;
+  readonly shards: ShardHealth;
   readonly services: LocalServices;
   readonly kv: KvStore;
   readonly files: SavedFiles;
@@ -68,6 +70,7 @@ export class Agent implements AgentContext {
     this.#first = first;
     this.cluster = cluster;
     this.catalog = new Catalog(cluster);
+    this.shards = new ShardHealth(cluster, systemClock(true));
     this.services = new LocalServices(cluster, log, systemClock(true));
     this.kv = new KvStore(cluster);
     this.files = new SavedFiles(log);
@@ -119,6 +122,7 @@ export class Agent implements AgentContext {
     const socket = await this.#prepareSocket();
     const clock = systemClock(true);
     const view = new View(this, clock);
+    this.shards.watch();
     this.#server = await listen({
       ...http,
       ...(socket === undefined ? {} : { socket }),

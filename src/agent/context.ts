@@ -4,6 +4,7 @@ import type { AgentLog } from './log.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
 import type { LocalServices } from './services/local-services.ts';
+import type { ShardHealth } from './shard-health.ts';
 import type { SavedFiles } from './system/saved-files.ts';
 
 /** What a part of the agent counts. It is asked whenever somebody reads the metrics. */
@@ -14,6 +15,8 @@ export interface AgentContext {
   readonly cluster: Cluster;
   /** Nodes and services of the whole cluster. */
   readonly catalog: Catalog;
+  /** Shards and singletons of the whole cluster. */
+  readonly shards: ShardHealth;
   /** Services that run beside this agent, and their checks. */
   readonly services: LocalServices;
   /** Keys and values for programs that were written for Consul. */

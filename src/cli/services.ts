@@ -87,17 +87,32 @@ export function drainCommand(): Command {
   return clientCommand(
     'drain',
     "Takes a member's service instances out of rotation, also those that a program has registered. They keep running, and stay drained until --undo or until their process restarts.",
-    'hearsay drain web-3\nhearsay drain web-3 mail\nhearsay drain web-3 --undo',
+    'hearsay drain web-3\nhearsay drain web-3 mail\nhearsay drain web-3 --undo\nhearsay drain web-3 --shards',
   )
     .argument('<member>', 'name of the member that runs them')
     .argument('[service]', 'only the instances of this service')
     .option('--undo', 'put them back')
-    .action(async (member: string, service: string | undefined, flags: ClientFlags & { readonly undo?: boolean }) => {
-      const agent = await connect(flags);
-      const query = { service, undo: flags.undo ? '' : undefined };
-      const path = `/v1/hearsay/drain/${encodeURIComponent(member)}`;
-      const answer = await agent.json<{ readonly instances: number }>('PUT', path, { query });
-      if (flags.format === 'json') printJson(answer);
-      else printLines([`${many(answer.instances, 'instance')} of ${member} ${flags.undo ? 'put back' : 'drained'}`]);
-    });
+    .option('--shards', 'also hand its shards and singletons over; only a restart undoes that')
+    .action(
+      async (
+        member: string,
+        service: string | undefined,
+        flags: ClientFlags & { readonly undo?: boolean; readonly shards?: boolean },
+      ) => {
+        const agent = await connect(flags);
+        const query = { service, undo: flags.undo ? '' : undefined, shards: flags.shards ? '' : undefined };
+        const path = `/v1/hearsay/drain/${encodeURIComponent(member)}`;
+        const answer = await agent.json<{ readonly instances: number; readonly shards?: number }>('PUT', path, {
+          query,
+        });
+        const shards =
+          answer.shards === undefined ? [] : [`${many(answer.shards, 'shard')} moving; see hearsay shards`];
+        if (flags.format === 'json') printJson(answer);
+        else
+          printLines([
+            `${many(answer.instances, 'instance')} of ${member} ${flags.undo ? 'put back' : 'drained'}`,
+            ...shards,
+          ]);
+      },
+    );
 }

@@ -14,6 +14,7 @@ interface SimOptions {
   readonly maps?: boolean;
   readonly zones?: boolean;
   readonly chaos?: boolean;
+  readonly shards?: boolean;
   readonly backend?: BackendChoice;
   readonly trace?: string;
   readonly quiet?: boolean;
@@ -24,6 +25,7 @@ interface SwarmCommandOptions {
   readonly maps?: boolean;
   readonly zones?: boolean;
   readonly chaos?: boolean;
+  readonly shards?: boolean;
   readonly from: number;
   readonly backend?: BackendChoice;
   readonly threads?: number;
@@ -46,7 +48,20 @@ const chaosOption = (): Option =>
     'zones',
   ]);
 
-function subjectOf({ maps, zones, chaos }: Pick<SimOptions, 'maps' | 'zones' | 'chaos'>): TrialSubject {
+const shardsOption = (): Option =>
+  new Option('--shards', 'hosts of shards, whose contents are followed through faults').conflicts([
+    'maps',
+    'zones',
+    'chaos',
+  ]);
+
+function subjectOf({
+  maps,
+  zones,
+  chaos,
+  shards,
+}: Pick<SimOptions, 'maps' | 'zones' | 'chaos' | 'shards'>): TrialSubject {
+  if (shards) return 'shards';
   if (chaos) return 'chaos';
   if (maps) return 'maps';
   return zones ? 'zones' : 'membership';
@@ -72,6 +87,7 @@ Exit code 0: all invariants held; 1: one was violated; 2: wrong arguments.`,
     .addOption(mapsOption())
     .addOption(zonesOption())
     .addOption(chaosOption())
+    .addOption(shardsOption())
     .addOption(backendOption())
     .option('--trace <file>', 'write every event of every node to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
@@ -121,6 +137,7 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     .addOption(mapsOption())
     .addOption(zonesOption())
     .addOption(chaosOption())
+    .addOption(shardsOption())
     .addOption(backendOption())
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 256))
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)

@@ -1,12 +1,19 @@
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
+import { runShardTrial } from '../sim/trial/shard-trial.ts';
 import { runTrial } from '../sim/trial/trial.ts';
 import { runZoneTrial } from '../sim/trial/zone-trial.ts';
 import type { SwarmInput } from './swarm.ts';
 
 /** The trial of each subject. */
-export const TRIALS = { membership: runTrial, maps: runMapTrial, zones: runZoneTrial, chaos: runChaosTrial } as const;
+export const TRIALS = {
+  membership: runTrial,
+  maps: runMapTrial,
+  zones: runZoneTrial,
+  chaos: runChaosTrial,
+  shards: runShardTrial,
+} as const;
 
 /** Runs one trial in a thread of the swarm. */
 export default function work({ seed, subject, backend }: SwarmInput): TrialReport | Promise<TrialReport> {

@@ -9,7 +9,7 @@ import type { ShardsOptions, SingletonOptions } from '../shards/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
-import { AS_IS, BOOLEAN, MS, NUMBER, readOptions } from '../util/options.ts';
+import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
@@ -29,8 +29,8 @@ import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from 
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
 import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
 import { openRegistry } from './features/registry-host.ts';
-import { DRAIN_TIMEOUT_MS, type Shards, type Singleton } from './features/shards.ts';
-import { type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
+import type { Shards, Singleton } from './features/shards.ts';
+import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
@@ -38,7 +38,6 @@ import { startHost, withFreeName } from './host/start-host.ts';
 import {
   booleanArgument,
   framedArgument,
-  msArgument,
   optionsArgument,
   seedsArgument,
   tagsArgument,
@@ -130,7 +129,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         this.#registry?.onMemberChange(member);
       },
       revised: (member) => this.#maps?.onMemberChange(member),
-      zone: (zone, isLost) => this.#registry?.onZoneChange(zone, isLost),
+      zone: (zone, isLost) => {
+        this.#shards.onZoneChange(zone, isLost);
+        this.#registry?.onZoneChange(zone, isLost);
+      },
       maps: (from, data) => this.#maps?.receive(from, data),
       leaves: (data) => void this.#leafRequests.answer(data),
       question: (...question) => void this.#questions.receive(...question),
@@ -144,8 +146,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** @internal Makes the Cluster of an engine that other code drives, for hearsay/sim. */
-  static [ATTACH]({ settings, clock, openLink, driveMaps }: Attachment): Cluster {
-    const cluster = new Cluster(settings, silentLogger, clock);
+  static [ATTACH]({ settings, clock, openLink, driveMaps, logger = silentLogger }: Attachment): Cluster {
+    const cluster = new Cluster(settings, logger, clock);
     cluster.#driveMaps = driveMaps;
     cluster.#link = openLink(cluster.#sink());
     cluster.#release();
@@ -476,12 +478,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * is sent (or the timeout), then stops. `await using` does the same. A second call waits for the first.
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
-    const { timeoutMs, lingerMs } = optionsArgument(options, { timeoutMs: MS, lingerMs: MS });
-    const waitMs = msArgument('timeoutMs', timeoutMs, BROADCAST_TIMEOUT_MS);
-    const stayMs = msArgument('lingerMs', lingerMs, 0);
-    if (this.#stopping) return this.#stopping;
-    this.#leaving ??= this.#leave(waitMs, stayMs);
-    return this.#leaving;
+    const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
+    if (!this.#stopping) this.#leaving ??= this.#leave(timeoutMs, lingerMs);
+    await (this.#stopping ?? this.#leaving);
+    if (rejectOnLoss) this.#shards.assertNoLoss();
   }
 
   /**
@@ -491,8 +491,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async shutdown(options: ShutdownOptions = {}): Promise<void> {
     this.#shutdown ??= shutDown(shutdownArguments(options), this.#clock, {
       instances: this.#registry?.own ?? [],
-      drainShards: async () => this.#shards.drain(DRAIN_TIMEOUT_MS),
-      leave: () => this.leave(),
+      drainShards: async () => this.#shards.drain(),
+      leave: (how) => this.leave(how),
     });
     return this.#shutdown;
   }
@@ -515,7 +515,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
     try {
-      const drained = this.#shards.drain(DRAIN_TIMEOUT_MS);
+      const drained = this.#shards.drain();
       if (drained) await drained;
       if (this.#stopping) return;
       const leave = (ms: number) => this.#calls.beforeLeaving(ms, (leftMs) => this.#call('leave', leftMs));

@@ -6,7 +6,7 @@ import { isStale, silentMs, trouble } from './state/live.ts';
 import type { Counts } from './state/members.ts';
 import { type Picture, picture } from './state/picture.ts';
 import { only } from './state/shell.ts';
-import { headline, type Phrase, withServices } from './state/verdict.ts';
+import { headline } from './state/verdict.ts';
 import { clock, num } from './text.ts';
 
 /** Few members have room for the last hour of each, so they need no sum. */
@@ -23,17 +23,16 @@ const STATES: readonly (readonly [StateLetter, 'alive' | 'suspected' | 'failed' 
 export function Headline() {
   const known = picture.value;
   const counts = known?.members.counts();
-  const ofMembers: readonly Phrase[] =
-    known === undefined || counts === undefined
-      ? []
-      : isStale.value
-        ? headline(counts, undefined, silentMs.value)
-        : known.members.states[known.agent.self] === 'l'
-          ? [{ text: `${known.agent.name} has left the cluster.`, tone: 'warn' }]
-          : known.members.count === 1
-            ? [{ text: 'This member is alone.' }]
-            : headline(counts, known.summary.agreement, 0, known.summary.lostZones);
-  const phrases = withServices(ofMembers, isStale.value ? undefined : known?.summary.downServices);
+  const phrases =
+    known && counts
+      ? headline({
+          ...known.summary,
+          counts,
+          silentMs: isStale.value ? silentMs.value : 0,
+          isAlone: known.members.count === 1,
+          leftAgent: known.members.states[known.agent.self] === 'l' ? known.agent.name : undefined,
+        })
+      : [];
   const text = phrases.map((phrase) => phrase.text).join('');
   useEffect(() => {
     document.title = text ? `${text} hearsay` : 'hearsay';

@@ -11,10 +11,17 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
     Object.fromEntries(some.map((stats) => [stats.name, value(stats)])),
   ];
   const hosted = shards.filter(({ hasQuorum }) => hasQuorum !== undefined);
-  const events = hosted.flatMap(({ name, claimed, received, handedOver, dropped, callbackFaults }) =>
-    Object.entries({ claimed, received, handed_over: handedOver, dropped, callback_fault: callbackFaults }).map(
-      ([event, value]) => ({ labels: { name, event }, value }),
-    ),
+  const events = hosted.flatMap(
+    ({ name, claimed, received, handedOver, dropped, statesLost, merged, callbackFaults }) =>
+      Object.entries({
+        claimed,
+        received,
+        handed_over: handedOver,
+        dropped,
+        state_lost: statesLost,
+        merged,
+        callback_fault: callbackFaults,
+      }).map(([event, value]) => ({ labels: { name, event }, value })),
   );
   return [
     gauge('hearsay_links', 'Persistent streams between this node and other members.', [
@@ -35,6 +42,11 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
       'hearsay_shard_quorum',
       'Whether this host has its quorum: 1 or 0.',
       byName(({ hasQuorum }) => Number(hasQuorum), hosted),
+    ),
+    gauge(
+      'hearsay_shards_expected',
+      'Shards that should answer on all hosts together.',
+      byName(({ count }) => count, hosted),
     ),
     gauge(
       'hearsay_shards_open',

@@ -3,7 +3,7 @@ import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
-import { encodeCall, RESULT } from './messages.ts';
+import { encodeCall, RESULT, withPriority } from './messages.ts';
 
 /** Memory of the unfinished calls of one name, and what each needs beside its data, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
@@ -18,6 +18,8 @@ const TARGET_TRY = 6;
 interface Call {
   readonly key: string;
   readonly body: Uint8Array;
+  /** Set for a call from an `answer` that a handoff waits for. */
+  readonly priority: number | undefined;
   readonly resolve: (answer: Uint8Array) => void;
   readonly reject: (error: Error) => void;
   id: number;
@@ -45,11 +47,12 @@ export class Caller {
 
   /** A `timeoutMs` of 0 is no timeout. */
   ask(key: string, data: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const { clock, counters, encodedName } = this.#context;
+    const { clock, counters, encodedName, port } = this.#context;
     return new Promise((resolve, reject) => {
       const call: Call = {
         key,
         body: encodeCall(encodedName, key, data),
+        priority: port.nesting.priority,
         resolve,
         reject,
         id: 0,
@@ -90,7 +93,9 @@ export class Caller {
       return;
     }
     call.host = host;
-    call.request = port.calls.request(host, SERVICE.shardCalls, call.body, (outcome) => this.#hear(call, outcome));
+    const { priority } = call;
+    const body = priority !== undefined && view.host(host)?.version ? withPriority(call.body, priority) : call.body;
+    call.request = port.calls.request(host, SERVICE.shardCalls, body, (outcome) => this.#hear(call, outcome));
   }
 
   #hear(call: Call, outcome: Outcome): void {

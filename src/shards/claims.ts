@@ -1,52 +1,56 @@
-import { hashOf } from '../util/rendezvous.ts';
 import type { Context } from './context.ts';
 import { type Copies, Copy, RETRY_MS } from './copies.ts';
-import { STAGE, type View } from './hosts.ts';
-import { QUORUM_LEASE_MS } from './lease.ts';
-import { compareEpochs, type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
+import type { Discovery } from './discovery.ts';
+import type { Host, View } from './hosts.ts';
+import { type Lease, QUORUM_LEASE_MS } from './lease.ts';
+import { compareEpochs } from './lineage.ts';
+import { type Finding, isSurveyReply, type Survey, type SurveyReply } from './messages.ts';
+import type { Presence } from './presence.ts';
+import { Takeover } from './takeover.ts';
 
-/**
- * The hosts must be unchanged for this long before a claim, ms. Hosts that start together then meet first.
- */
-export const STABLE_MS = 1000;
-/** With a quorum, the lease of a host that was declared dead must also have run out. */
-export const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
-/** A claim that has met an obstacle is repeated after a random time in this range, ms. */
-const BACKOFF_MIN_MS = 100;
-const BACKOFF_SPREAD_MS = 200;
+/** The hosts must be unchanged for this long before the first claim, so that all of them meet first, ms. */
+const STABLE_MS = 1000;
+/** With a quorum, before each claim: the lease of a host that was declared dead must have run out. */
+const LEASED_STABLE_MS = QUORUM_LEASE_MS + 100;
+/** A claim that has met an obstacle is repeated after a random time, whose mean doubles in this range, ms. */
+const BACKOFF_MIN_MS = 20;
+const BACKOFF_MAX_MS = 200;
+/** A first claim that has waited this long for a member names it, ms. */
+const UNINFORMED_WARNING_MS = 10_000;
 /** A timer may fire a little early. */
 const TIMER_SLACK_MS = 2;
-/** The low digits of a generation come from its claimant, so the sides of a partition use different ones. */
-const GENERATION_STEP = 65_536;
 
 /** What claims need from their host. */
 export interface ClaimPort {
-  /** How long the hosts must be unchanged, ms. */
-  readonly stableMs: number;
-  hasQuorum(): boolean;
-  /** True when this member has had the chance to hear of all hosts. */
-  isInformed(): boolean;
+  readonly takeoverMs: number;
+  readonly lease: Lease;
+  readonly presence: Presence;
+  readonly discovery: Discovery;
+  mayServe(): boolean;
 }
 
 /** The findings of one round, by host. */
-type Round = ReadonlyMap<string, readonly Finding[]>;
+type Round = ReadonlyMap<Host, readonly Finding[]>;
 
 /**
  * Only a claim creates a shard or revives a copy in doubt. It surveys all hosts twice, because one round
  * could miss a copy that moves between two hosts while they are asked.
  */
 export class Claims {
-  /** Where the last survey has found the shards that this host lacks. */
+  /** Where the shards that this host lacks were seen last. */
   readonly owners = new Map<number, string>();
+  /** The copies in doubt, and the shards that this host should have and lacks. */
+  readonly wanted = new Set<number>();
   /** Ids in the running claim. */
-  readonly claiming = new Set<number>();
+  readonly #claiming = new Set<number>();
   readonly #context: Context;
   readonly #copies: Copies;
   readonly #port: ClaimPort;
   #isRunning = false;
   #isReady = false;
+  #uninformedMs: number | undefined;
   /** The time for the next claim, while the hosts are these. */
-  #retry: { readonly view: View; readonly atMs: number } | undefined;
+  #retry: { readonly view: View; readonly atMs: number; readonly backoffMs: number } | undefined;
 
   constructor(context: Context, copies: Copies, port: ClaimPort) {
     this.#context = context;
@@ -57,32 +61,42 @@ export class Claims {
   /** The earliest time for a claim. Infinity while one is running. */
   get dueMs(): number {
     if (this.#isRunning) return Number.POSITIVE_INFINITY;
-    const { view, changedMs } = this.#context.hosts;
-    const retryMs = this.#retry?.view === view ? this.#retry.atMs : 0;
-    return Math.max(changedMs + this.#port.stableMs, this.#copies.claimAfterMs, retryMs);
+    const retryMs = this.#retry?.view === this.#context.hosts.view ? this.#retry.atMs : 0;
+    return Math.max(this.#stableAtMs, this.#copies.claimAfterMs, retryMs);
   }
 
-  /** The copies in doubt, and the shards that this host should have and lacks. */
-  wanted(): number[] {
-    const { hosts, port } = this.#context;
-    const { view } = hosts;
-    const ids: number[] = [];
-    for (let id = 0; id < view.size; id++) {
-      const copy = this.#copies.get(id);
-      if (copy ? copy.phase === 'doubt' && !copy.isBusy : view.target(id)?.name === port.node) ids.push(id);
+  get takeover(): Takeover {
+    const { hosts, clock } = this.#context;
+    return new Takeover(hosts, this.#port.takeoverMs, clock.now(), this.#port.presence.generation === 0);
+  }
+
+  /** True when no host that has shards can be unknown to this one. Otherwise it goes on looking for them. */
+  checkInformed(): boolean {
+    const context = this.#context;
+    const [member] = this.#isReady ? [] : this.#port.discovery.unheard(context.hosts.view);
+    const nowMs = context.clock.now();
+    this.#uninformedMs = member === undefined ? undefined : (this.#uninformedMs ?? nowMs);
+    if (nowMs - (this.#uninformedMs ?? nowMs) >= UNINFORMED_WARNING_MS) {
+      const message = `no shard starts until ${JSON.stringify(member)} has said whether it is a host`;
+      context.warn('HEARSAY_SHARD_FAULT', 'unheard', message, { member });
     }
-    return ids;
+    return member === undefined;
   }
 
-  async run(ids: readonly number[]): Promise<void> {
+  async run(): Promise<void> {
     const { clock, hosts, prng } = this.#context;
     const { view } = hosts;
+    const { takeover } = this;
+    const backoffMs = this.#retry?.view === view ? Math.min(BACKOFF_MAX_MS, 2 * this.#retry.backoffMs) : BACKOFF_MIN_MS;
     this.#isRunning = true;
-    for (const id of ids) this.claiming.add(id);
-    const isDecided = await this.#claim(view);
-    this.claiming.clear();
+    for (const id of this.wanted) if (!takeover.awaits(id)) this.#claiming.add(id);
+    const isDecided = this.#claiming.size === 0 || (await this.#claim(view));
+    this.#claiming.clear();
     this.#isRunning = false;
-    this.#retry = { view, atMs: clock.now() + (isDecided ? RETRY_MS : BACKOFF_MIN_MS + prng.below(BACKOFF_SPREAD_MS)) };
+    // A silent host may still turn out to have crashed.
+    const isWaiting = takeover.untilMs > 0;
+    const atMs = clock.now() + (isDecided && !isWaiting ? RETRY_MS : backoffMs / 2 + prng.below(backoffMs));
+    this.#retry = { view, atMs: isWaiting ? Math.min(atMs, takeover.untilMs) : atMs, backoffMs };
   }
 
   /**
@@ -90,50 +104,71 @@ export class Claims {
    * the lease of a host for longer than the claimant has.
    */
   async report({ digest, ids, generation }: Survey): Promise<SurveyReply> {
-    if (this.#unstableMs > 0) await this.#context.pause(this.#unstableMs + TIMER_SLACK_MS);
+    const { clock, hosts } = this.#context;
+    const { presence } = this.#port;
     const copies = this.#copies;
-    copies.generation = Math.max(copies.generation, generation);
+    presence.witness(generation);
+    // A takeover that is almost due here is awaited too, which is quicker than another survey.
+    const { untilMs } = this.takeover;
+    const waitMs = Math.max(this.#stableAtMs, untilMs - clock.now() < BACKOFF_MAX_MS ? untilMs : 0) - clock.now();
+    if (waitMs > 0) await this.#context.pause(Math.ceil(waitMs) + TIMER_SLACK_MS);
+    this.#isReady ||= generation > 0 && digest === hosts.view.digest;
+    const { takeover } = this;
     const findings = ids.flatMap((id): Finding[] => {
       const copy = copies.get(id);
-      const found = { id, version: copies.version(id), isClaiming: this.claiming.has(id) };
+      const isAwaited = takeover.awaits(id);
+      const found = {
+        id,
+        version: copies.version(id),
+        isClaiming: this.#claiming.has(id),
+        ...(isAwaited && { isAwaited }),
+      };
       if (copy) return [{ ...found, copy: { phase: copy.phase, epoch: copy.epoch } }];
-      return found.version > 0 || found.isClaiming ? [found] : [];
+      return found.version > 0 || found.isClaiming || isAwaited ? [found] : [];
     });
-    const hosts = this.#context.hosts.differingFrom(digest);
-    return { isReady: this.#isReady, isStable: this.#unstableMs <= 0, generation: copies.generation, hosts, findings };
+    return {
+      isReady: this.#isReady,
+      isStable: this.#stableAtMs <= clock.now() && !presence.isHolding,
+      generation: presence.generation,
+      hosts: hosts.differingFrom(digest),
+      findings,
+    };
   }
 
-  /** How long the hosts must still stay unchanged, ms. */
-  get #unstableMs(): number {
-    return Math.ceil(this.#context.hosts.changedMs + this.#port.stableMs - this.#context.clock.now());
+  /** From when on the list of hosts allows a claim. */
+  get #stableAtMs(): number {
+    const { lease, presence } = this.#port;
+    const { changedMs } = this.#context.hosts;
+    if (lease.needed > 0) return Math.max(changedMs, lease.lostZoneContactMs) + LEASED_STABLE_MS;
+    return presence.generation === 0 ? changedMs + STABLE_MS : 0;
   }
 
   /** Resolves with false when the claim should be repeated soon. */
   async #claim(view: View): Promise<boolean> {
     const context = this.#context;
     const copies = this.#copies;
-    const versions = new Map([...this.claiming].map((id) => [id, copies.version(id)]));
+    const versions = new Map([...this.#claiming].map((id) => [id, copies.version(id)]));
     const first = await this.#survey(view, 0);
     if (!first) return false;
     let isContended = this.#judge(first, versions);
-    if (this.claiming.size === 0) return !isContended;
-    if (!this.#isReady && !this.#port.isInformed()) return false;
-    const ownDigits = hashOf(context.port.node) % GENERATION_STEP;
-    const generation = (Math.floor(copies.generation / GENERATION_STEP) + 1) * GENERATION_STEP + ownDigits;
+    if (this.#claiming.size === 0) return !isContended;
+    if (!this.checkInformed()) return false;
+    const generation = this.#port.presence.nextGeneration();
     const second = await this.#survey(view, generation);
     if (!second) return false;
     isContended = this.#judge(second, versions) || isContended;
-    for (const [name, findings] of second) {
-      const before = new Map(first.get(name)?.map(({ id, version }) => [id, version]));
+    for (const [host, findings] of second) {
+      const before = new Map(first.get(host)?.map(({ id, version }) => [id, version]));
       for (const { id, version } of findings)
-        if (version !== (before.get(id) ?? 0) && this.claiming.delete(id)) isContended = true;
+        if (version !== (before.get(id) ?? 0) && this.#claiming.delete(id)) isContended = true;
     }
     this.#isReady = true;
-    for (const id of this.claiming) {
+    const creation = { view, at: context.clock.wallMs() };
+    for (const id of this.#claiming) {
       const own = copies.get(id);
-      if (!own && context.record.stage !== STAGE.host) continue;
-      const copy = new Copy(id, [generation, 0], 'packed', own?.state);
-      copy.isStateLost = own?.isStateLost ?? false;
+      const copy = own ?? new Copy(id, [generation, 0], { origin: generation, answered: [] }, undefined);
+      if (own) own.revive([generation, 0]);
+      else copy.creation = creation;
       copies.put(copy);
       context.counters.claimed++;
     }
@@ -144,57 +179,58 @@ export class Claims {
   async #survey(view: View, generation: number): Promise<Round | undefined> {
     const context = this.#context;
     const { hosts, port } = context;
-    const survey: Survey = { what: 'survey', digest: view.digest, ids: [...this.claiming], generation };
-    const round = new Map<string, readonly Finding[]>();
+    const survey: Survey = { what: 'survey', digest: view.digest, ids: [...this.#claiming], generation };
+    const round = new Map<Host, readonly Finding[]>();
     const others = view.hosts.filter(({ name }) => name !== port.node);
-    const ask = async (name: string): Promise<void> => {
-      const reply = await context.control(name, survey, isSurveyReply);
+    const { lapses } = this.#port.presence;
+    const ask = async (host: Host): Promise<void> => {
+      const reply = await context.control(host.name, survey, isSurveyReply);
       if (!('record' in reply) || !reply.fields) return;
       const { isReady, isStable, hosts: named, findings } = reply.fields;
-      this.#copies.generation = Math.max(this.#copies.generation, reply.fields.generation);
+      this.#port.presence.learn(reply.fields.generation);
       hosts.learnAll(named);
+      for (const { id, copy } of findings) if (copy) this.owners.set(id, host.name);
       // A host that it knows and we do not may have any shard.
-      if (!isStable || named.some((host) => !view.host(host.name))) return;
+      if (!isStable || named.some(({ name }) => !view.host(name))) return;
       this.#isReady ||= isReady;
-      round.set(name, findings);
+      round.set(host, findings);
     };
-    await Promise.all(others.map(({ name }) => ask(name)));
-    const isValid = round.size === others.length && hosts.view === view && this.#port.hasQuorum();
-    return isValid && !context.isStopped ? round : undefined;
+    await Promise.all(others.map(ask));
+    const isPresent = this.#port.mayServe() && lapses === this.#port.presence.lapses && !context.isStopped;
+    return round.size === others.length && hosts.view === view && isPresent ? round : undefined;
   }
 
-  /** Gives up the shards that belong elsewhere. Returns true when one of them is undecided. */
+  /** Gives up the shards of which another host has a copy. Returns true when one of them is undecided. */
   #judge(round: Round, versions: ReadonlyMap<number, number>): boolean {
     const copies = this.#copies;
     let isContended = false;
-    for (const id of this.claiming)
-      if (copies.version(id) !== versions.get(id) || copies.get(id)?.isBusy) this.claiming.delete(id);
-    const judged = new Set(this.claiming);
-    for (const [name, findings] of round) {
-      for (const { id, copy, isClaiming } of findings) {
-        if (!judged.has(id)) continue;
+    for (const id of this.#claiming)
+      if (copies.version(id) !== versions.get(id) || copies.get(id)?.isBusy) this.#claiming.delete(id);
+    const judged = new Set(this.#claiming);
+    for (const [host, findings] of round) {
+      for (const { id, copy, isClaiming, isAwaited } of findings) {
         const own = copies.get(id);
-        if (!own) {
-          if (copy) this.owners.set(id, name);
-          if (copy || isClaiming) this.claiming.delete(id);
-          isContended ||= isClaiming;
-        } else if (copy) {
-          const order = compareEpochs(copy.epoch, own.epoch);
-          const isServed = copy.phase !== 'doubt' && copy.phase !== 'offered';
-          // A `gain` that is still running may fail, and then our copy is the only one.
-          const isPending = copy.phase === 'opening' && copy.epoch[0] === own.epoch[0];
-          if (!isPending && (order > 0 || isServed)) {
-            this.claiming.delete(id);
-            // Within a generation the other copy descends from ours, so nothing is lost.
-            if (copy.epoch[0] === own.epoch[0]) copies.remove(own);
-            else copies.drop(own, 'another host has taken the shard over in the meantime');
-          } else if (isPending || copy.phase === 'offered' || (order === 0 && name < this.#context.port.node)) {
-            this.claiming.delete(id);
-            isContended = true;
-          }
-        }
+        if (!judged.has(id) || !(copy || isAwaited || (isClaiming && !own))) continue;
+        this.#claiming.delete(id);
+        isContended ||= isClaiming || !copy || own !== undefined;
+        if (own && copy) this.#meet(own, host, copy);
       }
     }
     return isContended;
+  }
+
+  /** Sends a copy in doubt to the host of another copy, which compares the two. */
+  #meet(own: Copy, host: Host, { phase, epoch }: NonNullable<Finding['copy']>): void {
+    const copies = this.#copies;
+    const { hosts, port } = this.#context;
+    if (phase !== 'open' && phase !== 'packed' && phase !== 'doubt') return;
+    // Of two copies in doubt, only one travels.
+    if (phase === 'doubt' && (compareEpochs(epoch, own.epoch) || (host.name < port.node ? 1 : -1)) < 0) return;
+    if (host.version) {
+      own.rival = host;
+      copies.onChange(own.id);
+      // Version 1 cannot compare them. Within a generation its copy descends from ours, so nothing is lost.
+    } else if (epoch[0] === own.epoch[0]) copies.remove(own);
+    else if (hosts.view.target(own.id)?.name !== port.node) copies.drop(own, 'conflict');
   }
 }

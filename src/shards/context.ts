@@ -3,13 +3,24 @@ import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { hashOf } from '../util/rendezvous.ts';
-import { HostList, type HostRecord, STAGE } from './hosts.ts';
-import { type Control, encodeControl, encodeName, type Fields, parseReply } from './messages.ts';
+import { HostList } from './host-list.ts';
+import { type HostRecord, STAGE } from './hosts.ts';
+import {
+  type Control,
+  encodeControl,
+  encodeName,
+  type Fields,
+  isStatusReply,
+  parseReply,
+  type StatusReply,
+} from './messages.ts';
 import type { ShardsPort } from './port.ts';
 import type { ShardCounters } from './types.ts';
 
 /** A control message that is not written within this time is given up, ms. */
 const UNSENT_MS = 3000;
+/** How often a waiting offer asks whether it is given up, ms. */
+const OFFER_CHECK_MS = 500;
 /** Longest wait for the reply to a survey or a status request, ms. */
 const POLL_MS = 2500;
 /** Least time between two warnings of one kind, ms. The counters have all cases. */
@@ -37,6 +48,8 @@ export class Context {
     received: 0,
     handedOver: 0,
     dropped: 0,
+    statesLost: 0,
+    merged: 0,
     callbackFaults: 0,
     malformed: 0,
   };
@@ -56,8 +69,13 @@ export class Context {
     this.record = callerRecord(port.life);
   }
 
+  get isDraining(): boolean {
+    return this.record.stage === STAGE.draining;
+  }
+
   /** Changes the record of this process. */
-  announce(record: HostRecord): void {
+  announce(changes: Partial<HostRecord>): void {
+    const record = { ...this.record, ...changes, revision: (this.record.revision ?? 0) + 1 };
     this.record = record;
     this.port.map.write(this.name, record);
     this.hosts.learn(this.port.node, record, true);
@@ -86,26 +104,37 @@ export class Context {
   }
 
   /**
-   * Sends a control message, and learns the record in its reply. An offer waits as long as its link lives,
+   * Sends a control message, and learns the record in its reply. An offer waits until it `isGivenUp`,
    * because a large state may travel for long.
    */
   control<T>(
     to: string,
     control: Control,
     isReply: (fields: Fields) => fields is Fields & T,
-    state?: Uint8Array,
+    offer?: { readonly state: Uint8Array | undefined; isGivenUp(): boolean },
   ): Promise<Reply<T> | Failure> {
-    const body = encodeControl(this.encodedName, this.record, control, state);
-    const isOffer = control.what === 'offer';
+    const body = encodeControl(this.encodedName, this.record, control, offer?.state);
+    const beganMs = this.clock.now();
     return new Promise((resolve) => {
       const request = this.port.calls.request(to, SERVICE.shardControl, body, (outcome) => {
         cancel();
         resolve(outcome instanceof Uint8Array ? this.#read(to, outcome, isReply) : outcome);
       });
-      const cancel = this.after(isOffer ? UNSENT_MS : POLL_MS, () => {
-        if (!isOffer || request.id === 0) request.cancel('timed out');
-      });
+      const check = (): void => {
+        const isUnsent = request.id === 0 && this.clock.now() - beganMs >= UNSENT_MS;
+        if (!offer || isUnsent || offer.isGivenUp()) request.cancel('timed out');
+        else cancel = this.after(OFFER_CHECK_MS, check);
+      };
+      let cancel = this.after(offer ? OFFER_CHECK_MS : POLL_MS, check);
     });
+  }
+
+  /** Asks a host for its status, and learns the hosts that it names. undefined without a reply. */
+  async statusOf(host: string, isBrief: boolean): Promise<StatusReply | undefined> {
+    const reply = await this.control(host, { what: 'status', digest: this.hosts.view.digest, isBrief }, isStatusReply);
+    const fields = 'record' in reply ? reply.fields : undefined;
+    this.hosts.learnAll(fields?.hosts ?? []);
+    return fields;
   }
 
   /** `kind` says which warnings are alike. */

@@ -1,54 +1,93 @@
 import { bytesOf } from '../util/bytes.ts';
 import type { Context } from './context.ts';
-import { type Epoch, encodeResult, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
-import type { ShardCall, ShardPhase, SingletonOptions } from './types.ts';
+import type { Host, View } from './hosts.ts';
+import { type Epoch, extend, type Lineage } from './lineage.ts';
+import { Losses } from './losses.ts';
+import { encodeResult, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
+import type { ShardCall, ShardConflict, ShardLoss, ShardPhase, SingletonOptions } from './types.ts';
 
-/** How long `gain` and `lose` may take, ms. */
+/** How long `gain`, `lose` and `merge` may take, ms. */
 export const CALLBACK_MS = 10_000;
 /** How long a closing shard waits for its running calls, ms. It is the default timeout of a call. */
 export const RUNNING_CALLS_MS = 5000;
+const WAIT_STEP_MS = 1000;
 /** After abandon(), and after `gain` has failed, the host waits this long before it tries again, ms. */
 export const RETRY_MS = 1000;
+/** After this many failures of `gain` in a row, other hosts get the work. */
+const FAILURES_MAX = 3;
+/** A job that fails after this time has worked, and begins a new row of failures, ms. */
+const JOB_WORKED_MS = 300_000;
 /** Most characters of an error that are sent to the caller. */
 const ERROR_CHARACTERS = 1000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
-export type Callbacks = Omit<SingletonOptions, 'quorum' | 'gain'> &
+export type Callbacks = Pick<SingletonOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
   Required<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean };
+
+/** Running calls that a closing shard waits for together. */
+class Batch {
+  running = 0;
+  onIdle: (() => void) | undefined;
+  /** `lose` does not wait for them, so their effects may be missing in the state. */
+  isCutOff = false;
+}
 
 /** The time between one `gain` and its `lose`. */
 interface Tenure {
   readonly abort: AbortController;
   value: unknown;
-  running: number;
-  onIdle: (() => void) | undefined;
-  /** `lose` has not waited for the running calls, so their effects may be missing in the state. */
-  isCutOff: boolean;
+  /** New calls join this one. */
+  batch: Batch;
+  hasAnswered: boolean;
+  /** Set while a handoff waits for running calls (see Nesting). */
+  priority: number | undefined;
 }
 
 /** This host's copy of a shard. */
 export class Copy {
   readonly id: number;
   epoch: Epoch;
-  phase: ShardPhase;
+  lineage: Lineage;
+  phase: ShardPhase = 'packed';
   /** Only while it is not open. */
   state: Uint8Array | undefined;
   tenure: Tenure | undefined;
-  /** The host has lacked its quorum since it got this copy, so only a claim may open it again. */
+  /** Another host may serve the shard, so the copy is in doubt, or will be when it is closed. */
   isSuspended = false;
+  /** For a copy in doubt: the host at which a survey has found another. */
+  rival: Host | undefined;
+  /** For a copy that this host has created empty: the hosts that it asked, and when, ms since 1970. */
+  creation: { readonly view: View; readonly at: number } | undefined;
   /** A task is working on it. */
   isBusy = false;
   /** `lose` has failed, so the copy goes on without its state. */
   isStateLost = false;
-  /** It is not handed over before this time, and not opened before that one. */
-  stayUntilMs = 0;
-  openAfterMs = 0;
+  /** `gain` has just failed, and is not repeated yet. */
+  isResting = false;
+  /** Hosts that have turned it down. Then it is not offered for a while, for the `stays`th time. */
+  refusedBy: readonly string[] = [];
+  isStaying = false;
+  stays = 0;
 
-  constructor(id: number, epoch: Epoch, phase: ShardPhase, state: Uint8Array | undefined) {
+  constructor(id: number, epoch: Epoch, lineage: Lineage, state: Uint8Array | undefined) {
     this.id = id;
     this.epoch = epoch;
-    this.phase = phase;
+    this.lineage = lineage;
     this.state = state;
+  }
+
+  /** Ends a doubt. */
+  revive(epoch: Epoch): void {
+    this.epoch = epoch;
+    this.phase = 'packed';
+    this.isSuspended = false;
+    this.rival = undefined;
+  }
+
+  /** True when a call of this priority may run. */
+  admits(priority: number | undefined): boolean {
+    if (this.isSuspended) return false;
+    return this.phase === 'open' || (priority !== undefined && priority <= (this.tenure?.priority ?? -1));
   }
 }
 
@@ -56,18 +95,29 @@ export class Copy {
 export class Copies {
   /** No claim begins before this time. */
   claimAfterMs = 0;
-  /** The highest generation that this host has seen. */
-  generation = 0;
+  /** Failures of `gain` or of the job in a row. */
+  failures = 0;
+  readonly losses: Losses;
+  /** Tells the host to look at a shard again. */
+  readonly onChange: (id: number) => void;
   readonly #context: Context;
   readonly #callbacks: Callbacks;
-  readonly #onChange: () => void;
   readonly #copies = new Map<number, Copy>();
   readonly #versions = new Map<number, number>();
 
-  constructor(context: Context, callbacks: Callbacks, onChange: () => void) {
+  constructor(context: Context, callbacks: Callbacks, onChange: (id: number) => void) {
     this.#context = context;
     this.#callbacks = callbacks;
-    this.#onChange = onChange;
+    this.onChange = onChange;
+    this.losses = new Losses(context);
+  }
+
+  get isFailing(): boolean {
+    return this.failures >= FAILURES_MAX;
+  }
+
+  get canMerge(): boolean {
+    return this.#callbacks.merge !== undefined;
   }
 
   get size(): number {
@@ -92,10 +142,9 @@ export class Copies {
     return this.#versions.get(id) ?? 0;
   }
 
-  /** Adds a copy, in place of one that is not open. */
+  /** Adds a copy, or notes that it has taken in another. */
   put(copy: Copy): void {
     this.#copies.set(copy.id, copy);
-    this.generation = Math.max(this.generation, copy.epoch[0]);
     this.#changed(copy.id);
   }
 
@@ -107,19 +156,62 @@ export class Copies {
   }
 
   /** Removes a copy whose state goes nowhere. */
-  drop(copy: Copy, why: string): void {
+  drop(copy: Copy, reason: ShardLoss['reason']): void {
     if (!this.has(copy)) return;
     this.remove(copy);
-    if (!copy.isStateLost) this.#context.counters.dropped++;
-    if (copy.state)
-      this.#context.warn('HEARSAY_SHARD_LOST', why, `discarded the state of shard ${copy.id}: ${why}`, { id: copy.id });
+    if (copy.state) this.reportLoss({ id: copy.id, reason, state: copy.state });
+    else if (!copy.isStateLost) this.#context.counters.dropped++;
+  }
+
+  /** The copy goes on without its state. */
+  loseState(copy: Copy): void {
+    if (this.#callbacks.isJob) this.#context.counters.dropped++;
+    else this.reportLoss({ id: copy.id, reason: 'fault', state: copy.state });
+    copy.state = undefined;
+    copy.isStateLost = true;
+  }
+
+  reportLoss(loss: ShardLoss): void {
+    const { onLoss } = this.#callbacks;
+    this.#context.counters.dropped++;
+    this.losses.add(loss);
+    new Promise((resolve) => resolve(onLoss?.(loss))).catch((error) => this.#fault(loss, 'onLoss', error));
+  }
+
+  /** Puts a copy in doubt. It answers nothing from now on. */
+  suspend(copy: Copy): void {
+    if (copy.isSuspended) return;
+    copy.isSuspended = true;
+    if (copy.phase === 'packed') copy.phase = 'doubt';
+    copy.tenure?.abort.abort();
+    this.onChange(copy.id);
+  }
+
+  /** Keeps a copy from being offered for a while. */
+  keep(copy: Copy, ms: number): void {
+    copy.isStaying = true;
+    copy.refusedBy = [];
+    this.#context.after(ms, () => {
+      copy.isStaying = false;
+      this.onChange(copy.id);
+    });
+  }
+
+  /** Runs a task, beside which nothing else changes the copy. */
+  async work<T>(copy: Copy, task: () => Promise<T>): Promise<T> {
+    copy.isBusy = true;
+    const result = await task();
+    copy.isBusy = false;
+    if (copy.isSuspended && copy.phase === 'packed') copy.phase = 'doubt';
+    this.onChange(copy.id);
+    return result;
   }
 
   /** Calls `gain`. Resolves with true when the copy is open. Otherwise it is packed, or it was removed. */
   async open(copy: Copy): Promise<boolean> {
     const { gain, lose, isJob } = this.#callbacks;
     const abort = new AbortController();
-    const tenure: Tenure = { abort, value: undefined, running: 0, onIdle: undefined, isCutOff: false };
+    const tenure: Tenure = { abort, value: undefined, batch: new Batch(), hasAnswered: false, priority: undefined };
     const abandon = (): void => {
       if (copy.tenure !== tenure || !this.has(copy)) return;
       this.claimAfterMs = this.#context.clock.now() + RETRY_MS;
@@ -137,6 +229,7 @@ export class Copies {
       copy.phase = 'packed';
       copy.tenure = undefined;
       abort.abort();
+      if (!copy.isSuspended) this.failures++;
       if (this.has(copy)) this.#fault(copy, 'gain', error);
       // A `gain` that was only slow still gets its `lose`, to free what it has opened.
       Promise.resolve(gained)
@@ -145,25 +238,35 @@ export class Copies {
       return false;
     }
     if (!this.has(copy)) return false;
+    if (!isJob) this.failures = 0;
     copy.phase = 'open';
     copy.state = undefined;
     copy.isStateLost = false;
     return true;
   }
 
+  /**
+   * Waits for the running calls of a shard that is handed over. The calls that these make cannot be
+   * recognized, so the shard stays open until they have ended. Then it admits only nested calls.
+   */
+  async finishCalls(copy: Copy): Promise<void> {
+    const tenure = copy.tenure as Tenure;
+    const untracked = tenure.batch;
+    if (untracked.running > 0) {
+      tenure.priority = this.#context.clock.wallMs();
+      tenure.batch = new Batch();
+      await this.#idle(copy, untracked);
+    }
+    copy.phase = 'closing';
+    await this.#idle(copy, tenure.batch);
+    tenure.priority = undefined;
+  }
+
   /** Admits no more calls, waits for the running ones and calls `lose`. Then the copy is packed. */
   async close(copy: Copy): Promise<void> {
     const tenure = copy.tenure as Tenure;
     copy.phase = 'closing';
-    if (tenure.running > 0) {
-      const idle = new Promise<void>((resolve) => {
-        tenure.onIdle = resolve;
-      });
-      await this.#within(RUNNING_CALLS_MS, idle).catch((error) => {
-        tenure.isCutOff = true;
-        this.#fault(copy, 'answer', error);
-      });
-    }
+    await this.#idle(copy, tenure.batch);
     tenure.abort.abort();
     if (!this.has(copy)) return;
     try {
@@ -171,32 +274,46 @@ export class Copies {
       copy.state = bytesIn(await this.#within(CALLBACK_MS, isJob ? tenure.value : lose?.(tenure.value)));
     } catch (error) {
       this.#fault(copy, this.#callbacks.isJob ? 'the job' : 'lose', error);
-      this.noteStateLost(copy);
+      if (this.has(copy)) this.loseState(copy);
     }
     copy.phase = 'packed';
     copy.tenure = undefined;
   }
 
-  noteStateLost(copy: Copy): void {
-    copy.state = undefined;
-    copy.isStateLost = true;
-    this.#context.counters.dropped++;
+  /** Calls `merge`. Resolves with undefined when there is none, or it has failed. */
+  async merge(winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict): Promise<Uint8Array | undefined> {
+    const { merge } = this.#callbacks;
+    if (!merge) return undefined;
+    try {
+      const state = bytesIn(await this.#within(CALLBACK_MS, merge(winner.slice(), loser.slice(), conflict)));
+      if (!state) throw new TypeError('expected it to return bytes or a text, got undefined');
+      this.#context.counters.merged++;
+      return state;
+    } catch (error) {
+      this.#fault(conflict, 'merge', error);
+      return undefined;
+    }
   }
 
-  /** Runs a call on an open copy. */
-  answer(copy: Copy, call: ShardCall, reply: (result: Uint8Array) => void): void {
+  /** Runs a call that the copy admits. */
+  answer(copy: Copy, call: ShardCall, inherited: number | undefined, reply: (result: Uint8Array) => void): void {
     const tenure = copy.tenure as Tenure;
+    const { batch } = tenure;
+    const priority = inherited === undefined ? tenure.priority : Math.min(inherited, tenure.priority ?? inherited);
     const end = (result: Uint8Array): void => {
-      reply(tenure.isCutOff ? encodeResult(RESULT.cutOff, '') : result);
-      if (--tenure.running === 0) tenure.onIdle?.();
+      reply(batch.isCutOff ? encodeResult(RESULT.cutOff, '') : result);
+      if (--batch.running === 0) batch.onIdle?.();
     };
-    tenure.running++;
+    batch.running++;
+    if (!tenure.hasAnswered) copy.lineage = extend(copy.lineage, [copy.epoch]);
+    tenure.hasAnswered = true;
     this.#context.counters.answered++;
     let answer: unknown;
     try {
       const { answer: run } = this.#callbacks;
       if (!run) throw new Error('the host has no `answer`');
-      answer = run(tenure.value, call);
+      if (priority === undefined) answer = run(tenure.value, call);
+      else answer = this.#context.port.nesting.track(priority, () => run(tenure.value, call));
     } catch (error) {
       end(failure(error));
       return;
@@ -208,14 +325,29 @@ export class Copies {
   /** The cluster has stopped. */
   stop(): void {
     for (const copy of this.all()) this.remove(copy);
+    this.losses.report();
+  }
+
+  async #idle(copy: Copy, batch: Batch): Promise<void> {
+    if (batch.running === 0 || batch.isCutOff) return;
+    const idle = new Promise<void>((resolve) => {
+      batch.onIdle = resolve;
+    });
+    await this.#within(RUNNING_CALLS_MS, idle).catch((error) => {
+      batch.isCutOff = true;
+      this.#fault(copy, 'answer', error);
+    });
   }
 
   /** Resolves when a job has ended. One that fails before it is told to end is started again. */
   async #watch(copy: Copy, job: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
+    const { clock } = this.#context;
+    const beganMs = clock.now();
     try {
       await job;
     } catch (error) {
       if (signal.aborted) return;
+      this.failures = clock.now() - beganMs < JOB_WORKED_MS ? this.failures + 1 : 1;
       this.#fault(copy, 'the job', error);
       abandon();
     }
@@ -225,12 +357,25 @@ export class Copies {
     if (!isThenable(value)) return Promise.resolve(value);
     return new Promise((resolve, reject) => {
       const giveUp = (): void => reject(new Error(`it has not ended within ${limitMs} ms`));
-      const cancel = this.#context.after(limitMs, giveUp, giveUp);
-      void Promise.resolve(value).then(resolve, reject).then(cancel);
+      const context = this.#context;
+      // The time is counted in steps, so that a pause of this process costs no callback its result.
+      const wait = (leftMs: number): (() => void) =>
+        context.after(
+          WAIT_STEP_MS,
+          () => {
+            if (leftMs > WAIT_STEP_MS) cancel = wait(leftMs - WAIT_STEP_MS);
+            else giveUp();
+          },
+          giveUp,
+        );
+      let cancel = wait(limitMs);
+      void Promise.resolve(value)
+        .then(resolve, reject)
+        .then(() => cancel());
     });
   }
 
-  #fault({ id }: Copy, callback: string, error: unknown): void {
+  #fault({ id }: { readonly id: number }, callback: string, error: unknown): void {
     const context = this.#context;
     if (context.isStopped) return;
     context.counters.callbackFaults++;
@@ -240,7 +385,7 @@ export class Copies {
 
   #changed(id: number): void {
     this.#versions.set(id, this.version(id) + 1);
-    this.#onChange();
+    this.onChange(id);
   }
 }
 

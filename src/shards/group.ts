@@ -7,7 +7,7 @@ import { type HostSettings, ShardHost, type SharedByHosts } from './shard-host.t
 import { surveyStatus } from './status.ts';
 import type { ShardStats } from './types.ts';
 
-/** settled() asks again after a pause that doubles within this range, ms. */
+/** A wait asks again after a pause that doubles within this range, ms. */
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 400;
 
@@ -29,7 +29,15 @@ export class Group {
     const copies = this.host?.copies.all() ?? [];
     const open = copies.filter(({ phase }) => phase === 'open').length;
     const quorum = this.host && { hasQuorum: this.host.hasQuorum };
-    return { name, hosts: hosts.view.hosts.length, open, moving: copies.length - open, ...quorum, ...counters };
+    return {
+      name,
+      count: hosts.view.size,
+      hosts: hosts.view.hosts.length,
+      open,
+      moving: copies.length - open,
+      ...quorum,
+      ...counters,
+    };
   }
 
   becomeHost(settings: HostSettings): void {
@@ -39,7 +47,7 @@ export class Group {
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {
     const call = parseCall(body);
     if (!call) this.context.noteMalformed(from);
-    if (call && this.host) this.host.call({ key: call.key, data: call.data, from }, reply);
+    if (call && this.host) this.host.call({ key: call.key, data: call.data, from }, call.priority, reply);
     else reply(undefined);
   }
 
@@ -56,14 +64,14 @@ export class Group {
   }
 
   /** Ends when `signal` aborts. Rejects with ERR_CLUSTER_STOPPED, and ERR_CONFIG_INVALID when mismatched. */
-  async settled(signal: AbortSignal | undefined): Promise<void> {
+  async until(goal: 'settled' | 'ready', signal: AbortSignal | undefined): Promise<void> {
     const { context } = this;
     for (let pauseMs = POLL_MIN_MS; ; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
       if (context.isStopped) throw new HearsayError('ERR_CLUSTER_STOPPED', `${context.name}: the cluster was stopped`);
       if (signal?.aborted) return;
       if (this.host?.isMismatched)
         throw new HearsayError('ERR_CONFIG_INVALID', `${context.name}: ${this.host.mismatch}`);
-      if (this.#isAtRest && (await surveyStatus(context)).isSettled) return;
+      if (await (goal === 'ready' ? this.#isReady() : this.#isSettled())) return;
       await context.pause(pauseMs);
     }
   }
@@ -74,14 +82,26 @@ export class Group {
     this.host?.stop();
   }
 
-  /** False when this host alone shows that the shards have not settled. That saves asking the others. */
-  get #isAtRest(): boolean {
+  async #isSettled(): Promise<boolean> {
+    return this.#hasItsShards && (await surveyStatus(this.context)).isSettled;
+  }
+
+  async #isReady(): Promise<boolean> {
+    const { context, host } = this;
+    if (!host) return true;
+    const { view } = context.hosts;
+    if (!host.claims.checkInformed() || (view.hosts.length >= host.quorum && !this.#hasItsShards)) return false;
+    // The request carries this host's record, so a host that has replied can drain to it.
+    const replies = await Promise.all(view.hosts.map(({ name }) => context.statusOf(name, true)));
+    return replies.every(Boolean) && context.hosts.view === view;
+  }
+
+  /** True when all shards that this member should have are open. */
+  get #hasItsShards(): boolean {
     const { hosts, port } = this.context;
     const { view } = hosts;
-    for (let id = 0; this.host && id < view.size; id++) {
-      const expected = view.target(id)?.name === port.node ? 'open' : undefined;
-      if (this.host.copies.get(id)?.phase !== expected) return false;
-    }
-    return true;
+    for (let id = 0; this.host && id < view.size; id++)
+      if (view.target(id)?.name === port.node && this.host.copies.get(id)?.phase !== 'open') return false;
+    return !this.host?.isWarming;
   }
 }

@@ -1,10 +1,12 @@
 import { type Handler, SERVICE } from '../calls/request.ts';
 import { callerRecord } from './context.ts';
+import { Discovery } from './discovery.ts';
 import { Group } from './group.ts';
 import { recordOf } from './hosts.ts';
 import { Contacts } from './lease.ts';
 import { encodeReply, jsonOf, nameOf } from './messages.ts';
 import type { ShardsPort } from './port.ts';
+import type { SharedByHosts } from './shard-host.ts';
 import { surveyStatus } from './status.ts';
 import type { ShardsStatus } from './types.ts';
 
@@ -12,8 +14,6 @@ import type { ShardsStatus } from './types.ts';
 export const NAME_PATTERN = /^[\w.:/-]{1,128}$/;
 /** Most names that one member opens. */
 export const SHARD_NAMES_MAX = 1024;
-/** A comparison of the map is given up after this time, ms. The next claim begins another. */
-const SYNC_MS = 10_000;
 /** How long an overview waits for the first comparison, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
@@ -28,20 +28,22 @@ export function absentHandler(service: number, life: number): Handler | undefine
 export class Groups {
   readonly all = new Map<string, Group>();
   readonly #port: ShardsPort;
-  readonly #contacts: Contacts;
-  #isSynced = false;
-  #sync: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
+  readonly #shared: SharedByHosts;
+  /** Names that only overviews have asked for. They remember hosts whose records the map has dropped. */
+  readonly #observed = new Map<string, Group>();
+  #sync: Promise<unknown> | undefined;
 
   constructor(port: ShardsPort) {
     this.#port = port;
-    this.#contacts = new Contacts(port);
-    port.map.onRecord((member, name, record) => learn(this.all.get(name), member, record));
-    this.#isInformed();
+    this.#shared = { contacts: new Contacts(port), discovery: new Discovery(port) };
+    port.map.onRecord((member, name, record) => learn(this.all.get(name) ?? this.#observed.get(name), member, record));
+    void this.#synced();
   }
 
   open(name: string): Group {
     const group = this.all.get(name) ?? this.#create(name);
     this.all.set(name, group);
+    this.#observed.delete(name);
     return group;
   }
 
@@ -51,53 +53,53 @@ export class Groups {
   }
 
   onMemberChange(member: string): void {
-    this.#contacts.onMemberChange(member);
-    for (const { context } of this.all.values()) context.hosts.onMemberChange(member);
+    this.#shared.contacts.onMemberChange(member);
+    this.#shared.discovery.onMemberChange(member);
+    for (const { context } of this.#groups) context.hosts.onMemberChange(member);
   }
 
-  /** The status of every name that has a living host. */
+  onZoneChange(): void {
+    for (const { context } of this.#groups) context.hosts.onZoneChange();
+  }
+
+  /** The status of every name that has a living host, or whose last host has failed or lost state. */
   async overview(): Promise<ShardsStatus[]> {
     const { clock, map } = this.#port;
-    if (!this.#isInformed()) {
-      await new Promise<void>((resolve) => {
-        const cancel = clock.after(OVERVIEW_SYNC_MS, resolve);
-        void this.#sync?.done.then(cancel).then(resolve);
-      });
+    await new Promise<void>((resolve) => {
+      const cancel = clock.after(OVERVIEW_SYNC_MS, resolve);
+      void this.#synced().then(cancel).then(resolve);
+    });
+    for (const [, name] of map.entries()) {
+      const isNew = !this.all.has(name) && !this.#observed.has(name) && NAME_PATTERN.test(name);
+      if (isNew && this.#observed.size < SHARD_NAMES_MAX) this.#observed.set(name, this.#create(name));
     }
-    const names = [...new Set([...map.entries()].map(([, name]) => name))].filter((name) => NAME_PATTERN.test(name));
-    const groups = names
-      .sort()
-      .slice(0, SHARD_NAMES_MAX)
-      .map((name) => this.all.get(name) ?? this.#create(name));
-    const all = await Promise.all(groups.map(({ context }) => surveyStatus(context)));
-    return all.filter(({ hosts }) => hosts.length > 0);
+    const shown: ShardsStatus[] = [];
+    for (const status of await Promise.all(this.#groups.map(({ context }) => surveyStatus(context)))) {
+      if (status.hosts.length > 0 || status.unavailable > 0 || status.losses) shown.push(status);
+      else if (this.#observed.size >= SHARD_NAMES_MAX) this.#observed.delete(status.name);
+    }
+    return shown.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   stop(): void {
-    this.#sync?.abort.abort();
-    for (const group of this.all.values()) group.stop();
+    for (const group of this.#groups) group.stop();
+  }
+
+  get #groups(): Group[] {
+    return [...this.all.values(), ...this.#observed.values()];
+  }
+
+  #synced(): Promise<unknown> {
+    this.#sync ??= this.#port.map.synced().finally(() => {
+      this.#sync = undefined;
+    });
+    return this.#sync;
   }
 
   #create(name: string): Group {
-    const group = new Group(name, this.#port, { contacts: this.#contacts, isInformed: () => this.#isInformed() });
+    const group = new Group(name, this.#port, this.#shared);
     for (const [member, key, record] of this.#port.map.entries()) if (key === name) learn(group, member, record);
     return group;
-  }
-
-  /** True when the map has been compared with other members, or there are none. Otherwise it starts that. */
-  #isInformed(): boolean {
-    const { clock, map } = this.#port;
-    if (this.#isSynced || !map.hasPeers()) return true;
-    if (this.#sync) return false;
-    const abort = new AbortController();
-    const cancel = clock.after(SYNC_MS, () => abort.abort());
-    const end = (compared: number): void => {
-      cancel();
-      this.#sync = undefined;
-      this.#isSynced = compared > 0;
-    };
-    this.#sync = { abort, done: map.synced(abort.signal).then(end, () => end(0)) };
-    return false;
   }
 
   readonly #onCall: Handler = (from, body, reply) => {

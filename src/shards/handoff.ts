@@ -1,96 +1,180 @@
 import type { Context } from './context.ts';
-import { type Copies, Copy } from './copies.ts';
-import { type Host, type HostRecord, STAGE } from './hosts.ts';
-import { compareEpochs, isOfferReply, type Offer, type OfferReply, SHARD_STATE_BYTES_MAX } from './messages.ts';
+import { type Copies, type Copy, RETRY_MS } from './copies.ts';
+import { HandoffWindow } from './handoff-window.ts';
+import type { Host } from './hosts.ts';
+import { isOfferReply, type Offer, SHARD_STATE_BYTES_MAX, type Verdict } from './messages.ts';
+import type { Presence } from './presence.ts';
+import { CONDITION, Receiver } from './receiver.ts';
 
-/** Pause before an offer is repeated, ms. */
+/** Pause before an offer is repeated, and how long a receiver may refuse it, ms. */
 const OFFER_PAUSE_MS = 100;
-/** A receiver is given up after this many failures of its `gain`, or after refusing for this long, ms. */
-const FAILURES_MAX = 3;
 const REFUSALS_MS = 3000;
-/** Then the shard stays with its owner for this time, ms. */
-const STAY_MS = 10_000;
-/** The same for a state that is too large to travel. Each try calls `lose` and `gain`. */
-const OVERSIZED_STAY_MS = 60_000;
+/** A shard that was not taken stays for a time that doubles up to this, ms. Each try calls `lose`. */
+const STAY_MAX_MS = 60_000;
+/** A handoff that has waited this long for running calls makes room for another, ms. */
+const SLOW_CALLS_MS = 250;
+/** A drain gives up an offer after this much silence, ms, plus the time for its bytes on a slow link. */
+const SILENCE_MS = 5000;
+const SLOW_BYTES_PER_MS = 1000;
 
-type Verdict = OfferReply['verdict'];
+/** What handoffs need from their host. */
+export interface HandoffPort {
+  /** `isForAll`: any copy may have to go elsewhere now. */
+  wake(isForAll: boolean): void;
+  onHandedOver(id: number, receiver: string): void;
+}
 
-/** Moves shards to other hosts, and takes those that other hosts offer. */
+/** Moves copies to other hosts. Each receiver has its own queue, so one that is stuck delays no other. */
 export class Handoffs {
   readonly #context: Context;
   readonly #copies: Copies;
-  readonly #hasQuorum: () => boolean;
-  /** The latest offer of each sender for each shard. A repeated offer gets the same verdict. */
-  readonly #verdicts = new Map<
-    string,
-    { readonly life: number; readonly byId: Map<number, { serial: number; verdict: Promise<Verdict> }> }
-  >();
+  readonly #presence: Presence;
+  readonly #port: HandoffPort;
+  readonly #receivers = new Map<string, Receiver>();
+  #window = new HandoffWindow();
   #serial = 0;
 
-  constructor(context: Context, copies: Copies, hasQuorum: () => boolean) {
+  constructor(context: Context, copies: Copies, presence: Presence, port: HandoffPort) {
     this.#context = context;
     this.#copies = copies;
-    this.#hasQuorum = hasQuorum;
+    this.#presence = presence;
+    this.#port = port;
+  }
+
+  /** False for a host that is known not to take shards now. */
+  isGood(name: string): boolean {
+    return (this.#receivers.get(name)?.condition ?? CONDITION.good) === CONDITION.good;
+  }
+
+  /** Queues a copy that should be elsewhere. Returns false when it stays. */
+  enqueue(copy: Copy): boolean {
+    const receiver = this.#route(copy);
+    // Nobody can open it now, so the receiver keeps it until a claim does.
+    if (receiver?.condition === CONDITION.noQuorum && this.#context.isDraining) this.#copies.suspend(copy);
+    (copy.phase === 'doubt' ? receiver?.doubtQueue : receiver?.queue)?.push(copy);
+    return receiver !== undefined;
+  }
+
+  clearQueues(): void {
+    for (const [name, receiver] of this.#receivers) {
+      receiver.queue = [];
+      receiver.doubtQueue = [];
+      if (!receiver.isIn(this.#context.hosts.view)) this.#receivers.delete(name);
+    }
+  }
+
+  /** Starts the handoffs for which there is room. */
+  start(): void {
+    const active = [...this.#receivers.values()].filter(
+      ({ running, queue, doubtQueue }) => running + queue.length + doubtQueue.length > 0,
+    );
+    if (active.length === 0) this.#window = new HandoffWindow();
+    const share = Math.ceil(this.#window.size / active.length);
+    for (const receiver of active) {
+      while (receiver.running < share) {
+        const copy = receiver.doubtQueue.pop() ?? this.#next(receiver);
+        if (!copy) break;
+        if (!this.#copies.has(copy) || copy.isBusy) continue;
+        if (this.#route(copy) === receiver) void this.#copies.work(copy, () => this.#give(copy, receiver));
+        else this.#copies.onChange(copy.id);
+      }
+    }
+  }
+
+  #next(receiver: Receiver): Copy | undefined {
+    if (receiver.queue.length === 0 || !this.#presence.isConfirmed) return undefined;
+    const isWanted = this.#context.isDraining || receiver.isWorthTrying;
+    return isWanted && receiver.checkReady() ? receiver.queue.pop() : undefined;
+  }
+
+  /** Where a copy goes next. One that was closed for its handoff does not count as packed. */
+  #route(copy: Copy, isPacked = copy.phase === 'packed'): Receiver | undefined {
+    const { hosts, isDraining } = this.#context;
+    if (copy.isStaying || (copy.isSuspended && copy.phase !== 'doubt')) return undefined;
+    if (isDraining) return this.#successor(copy);
+    if (copy.phase === 'doubt') return this.#receiverOf(copy.rival && hosts.view.host(copy.rival.name));
+    const receiver =
+      isPacked && this.#copies.isFailing ? this.#successor(copy) : this.#receiverOf(hosts.view.target(copy.id));
+    // An open shard serves while it waits for its receiver, and a closed one would not.
+    if (!receiver || !isPacked || receiver.condition === CONDITION.good) return receiver;
+    receiver.checkReady();
+    return undefined;
+  }
+
+  /** The first of the hosts in the best condition that have not turned this copy down. */
+  #successor({ id, refusedBy }: Copy): Receiver | undefined {
+    const { view } = this.#context.hosts;
+    let best: Receiver | undefined;
+    for (const host of view.ranking(id)) {
+      const receiver = refusedBy.includes(host.name) ? undefined : this.#receiverOf(host);
+      if (receiver?.condition === CONDITION.good) return receiver;
+      if (receiver && (!best || receiver.condition < best.condition)) best = receiver;
+    }
+    return best;
+  }
+
+  #receiverOf(host: Host | undefined): Receiver | undefined {
+    if (!host || host.name === this.#context.port.node) return undefined;
+    if (this.#receivers.get(host.name)?.host.life !== host.life)
+      this.#receivers.set(host.name, new Receiver(this.#context, host, this.#port.wake));
+    return this.#receivers.get(host.name);
   }
 
   /** Hands a copy over. If it is still here afterwards, it is packed or in doubt. */
-  async give(copy: Copy): Promise<void> {
+  async #give(copy: Copy, receiver: Receiver): Promise<void> {
     const context = this.#context;
-    const { clock, hosts, port } = context;
-    if (copy.phase === 'open') await this.#copies.close(copy);
-    const isDoubt = copy.phase === 'doubt';
-    if (!this.#copies.has(copy) || !this.#checkSize(copy)) return;
-    let beganMs = clock.now();
-    let failures = 0;
-    for (let rank = 0; this.#copies.has(copy) && (isDoubt ? !this.#hasQuorum() : !copy.isSuspended); ) {
-      const receiver = hosts.view.choice(copy.id, rank);
-      if (!receiver || receiver.name === port.node) return;
+    const copies = this.#copies;
+    const wasPacked = copy.phase === 'packed';
+    receiver.onStart();
+    if (copy.phase === 'open') {
+      const cancel = context.after(SLOW_CALLS_MS, () => {
+        this.#window.grow();
+        this.#port.wake(false);
+      });
+      await copies.finishCalls(copy).then(cancel);
+    }
+    const beganMs = context.clock.now();
+    if (copy.tenure) await copies.close(copy);
+    const isAccepted = copies.has(copy) && this.#checkSize(copy) && (await this.#deliver(copy, receiver, wasPacked));
+    copy.rival = undefined;
+    receiver.onEnd(isAccepted);
+    if (!isAccepted || !copies.has(copy)) return;
+    if (!copy.isStateLost) context.counters.handedOver++;
+    this.#window.onAccepted(context.clock.now() - beganMs, copy.state?.length ?? 0);
+    copies.remove(copy);
+    this.#port.onHandedOver(copy.id, receiver.host.name);
+  }
+
+  /** Offers a closed copy until the receiver has accepted it, or is given up. */
+  async #deliver(copy: Copy, receiver: Receiver, wasPacked: boolean): Promise<boolean> {
+    const context = this.#context;
+    const copies = this.#copies;
+    const { phase } = copy;
+    for (const beganMs = context.clock.now(); ; await context.pause(OFFER_PAUSE_MS)) {
+      if (this.#presence.isHolding && !context.isStopped) continue;
+      if (!copies.has(copy) || copy.phase !== phase || this.#route(copy, wasPacked) !== receiver) return false;
       copy.phase = 'offered';
-      const verdict = await this.#offer(copy, receiver, isDoubt);
-      if (verdict === 'accepted') {
-        if (!copy.isStateLost) context.counters.handedOver++;
-        this.#copies.remove(copy);
-      }
-      copy.phase = isDoubt || verdict === undefined ? 'doubt' : 'packed';
-      if (verdict === 'accepted' || verdict === undefined) return;
-      if (verdict === 'failed') failures++;
-      if (failures >= FAILURES_MAX || clock.now() - beganMs >= REFUSALS_MS) {
-        const message = `${JSON.stringify(receiver.name)} does not take shard ${copy.id}`;
-        context.warn('HEARSAY_SHARD_FAULT', 'refused', message, { id: copy.id, member: receiver.name });
-        if (!this.#isDraining) {
-          copy.stayUntilMs = clock.now() + STAY_MS;
-          return;
-        }
-        rank++;
-        failures = 0;
-        beganMs = clock.now();
-      }
-      await context.pause(OFFER_PAUSE_MS);
+      const verdict = await this.#offer(copy, receiver);
+      if (verdict === 'accepted') return true;
+      copy.phase = phase;
+      if (verdict === undefined) copies.suspend(copy);
+      else if (verdict === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
+      else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
+      return false;
     }
   }
 
-  /** Judges an offer of another host. */
-  take(from: string, sender: HostRecord, offer: Offer, state: Uint8Array): Promise<Verdict> {
-    const { hosts, record } = this.#context;
-    if (offer.life !== record.life || sender.count !== record.count || offer.id >= Math.max(1, record.count))
-      return Promise.resolve('refused');
-    let known = this.#verdicts.get(from);
-    if (known?.life !== sender.life) {
-      for (const [name, { life }] of this.#verdicts) if (!hosts.remembers(name, life)) this.#verdicts.delete(name);
-      known = { life: sender.life, byId: new Map() };
-      this.#verdicts.set(from, known);
-    }
-    const last = known.byId.get(offer.id);
-    // An older offer has come late, on a link that its sender has given up.
-    if (last && offer.serial <= last.serial)
-      return offer.serial === last.serial ? last.verdict : Promise.resolve('refused');
-    const verdict = this.#judge(offer, offer.hasState ? state : undefined);
-    known.byId.set(offer.id, { serial: offer.serial, verdict });
-    return verdict;
-  }
-
-  get #isDraining(): boolean {
-    return this.#context.record.stage === STAGE.draining;
+  #onTurnedDown(copy: Copy, member: string): void {
+    const context = this.#context;
+    const { id } = copy;
+    context.warn('HEARSAY_SHARD_FAULT', 'refused', `${JSON.stringify(member)} does not take shard ${id}`, {
+      id,
+      member,
+    });
+    copy.refusedBy = [...copy.refusedBy, member];
+    const mustLeave = context.isDraining || this.#copies.isFailing;
+    if (mustLeave && this.#successor(copy)?.condition === CONDITION.good) return;
+    this.#copies.keep(copy, mustLeave ? RETRY_MS : Math.min(STAY_MAX_MS, RETRY_MS * 2 ** copy.stays++));
   }
 
   /** Returns false when the shard stays here. */
@@ -98,82 +182,55 @@ export class Handoffs {
     const context = this.#context;
     const length = copy.state?.length ?? 0;
     if (length <= SHARD_STATE_BYTES_MAX) return true;
-    const result = this.#isDraining ? 'it moves without its state' : 'it stays on this host';
+    const mustLeave = context.isDraining || copy.phase === 'doubt';
+    const result = mustLeave ? 'it moves without its state' : 'it stays on this host';
     const message = `lose returned ${length} bytes for shard ${copy.id}, and at most ${SHARD_STATE_BYTES_MAX} can move; ${result}`;
     context.counters.callbackFaults++;
     context.warn('HEARSAY_SHARD_FAULT', result, message, { id: copy.id });
-    if (this.#isDraining) this.#copies.noteStateLost(copy);
-    else copy.stayUntilMs = context.clock.now() + OVERSIZED_STAY_MS;
-    return this.#isDraining;
+    if (mustLeave) this.#copies.loseState(copy);
+    else this.#copies.keep(copy, STAY_MAX_MS);
+    return mustLeave;
   }
 
   /**
-   * An offer that may have arrived is repeated until that process replies. Resolves with undefined when the
-   * process is gone or this host has lost its quorum, because then only a claim can tell who has the shard.
+   * An offer that may have arrived is repeated until that process replies. Resolves with undefined when it is
+   * given up without a reply, because then only a claim can tell who has the shard.
    */
-  async #offer(copy: Copy, { name, life }: Host, isDoubt: boolean): Promise<Verdict | undefined> {
+  async #offer(copy: Copy, receiver: Receiver): Promise<Verdict | undefined> {
     const context = this.#context;
-    const { id, state } = copy;
+    const { name, life } = receiver.host;
+    const { id, state, lineage, isSuspended: isDoubt } = copy;
     const epoch = isDoubt ? copy.epoch : ([copy.epoch[0], copy.epoch[1] + 1] as const);
-    const offer: Offer = { what: 'offer', serial: ++this.#serial, life, id, epoch, hasState: !!state, isDoubt };
+    const { generation } = this.#presence;
+    const serial = ++this.#serial;
+    const offer: Offer = { what: 'offer', serial, life, id, epoch, lineage, generation, hasState: !!state, isDoubt };
+    const sentMs = context.clock.now();
+    const isGivenUp = (): boolean =>
+      !receiver.isIn(context.hosts.view) ||
+      !this.#copies.has(copy) ||
+      copy.isSuspended !== isDoubt ||
+      (context.isDraining && this.#isSkipped(copy, receiver, sentMs));
     for (let mayHaveArrived = false; ; mayHaveArrived = true) {
-      const reply = await context.control(name, offer, isOfferReply, state);
+      receiver.offeredBytes += state?.length ?? 0;
+      const reply = await context.control(name, offer, isOfferReply, { state, isGivenUp });
+      receiver.offeredBytes -= state?.length ?? 0;
       if ('record' in reply) {
+        receiver.repliedMs = context.clock.now();
+        this.#presence.learn(reply.fields?.generation ?? 0);
         if (reply.record.life === life && reply.fields) return reply.fields.verdict;
         return mayHaveArrived || reply.record.life === life ? undefined : 'refused';
       }
       if (!reply.isSent && !mayHaveArrived) return 'refused';
       await context.pause(OFFER_PAUSE_MS);
-      const isGone = context.hosts.view.host(name)?.life !== life;
-      if (isGone || !this.#copies.has(copy) || (copy.isSuspended && !isDoubt)) return undefined;
+      if (isGivenUp()) return undefined;
     }
   }
 
-  async #judge({ id, epoch, isDoubt }: Offer, state: Uint8Array | undefined): Promise<Verdict> {
-    const context = this.#context;
-    const copies = this.#copies;
-    if (this.#isDraining || context.isStopped || !(isDoubt || this.#hasQuorum())) return 'refused';
-    const own = copies.get(id);
-    if (own) {
-      const isNewer = compareEpochs(epoch, own.epoch) > 0;
-      const isReturning = own.phase === 'offered' && epoch[0] === own.epoch[0] && isNewer;
-      if (own.isBusy && !isReturning) return 'refused';
-      if (!isNewer) {
-        if (!isDoubt) this.#noteConflict(id);
-        return 'accepted';
-      }
-      if (own.phase === 'open') {
-        if (!isDoubt) void this.#yield(own);
-        return 'refused';
-      }
-    }
-    // A state is a view of its message, which may share memory with many others.
-    const copy = new Copy(id, epoch, isDoubt ? 'doubt' : 'opening', isDoubt ? state?.slice() : state);
-    copies.put(copy);
-    if (!isDoubt) {
-      copy.isBusy = true;
-      const isOpen = await copies.open(copy);
-      copy.isBusy = false;
-      if (!isOpen) {
-        copies.remove(copy);
-        return 'failed';
-      }
-    }
-    context.counters.received++;
-    return 'accepted';
-  }
-
-  /** Closes an open copy, because a newer one is offered. The sender repeats its offer. */
-  async #yield(own: Copy): Promise<void> {
-    own.isBusy = true;
-    await this.#copies.close(own);
-    this.#copies.remove(own);
-    this.#noteConflict(own.id);
-  }
-
-  #noteConflict(id: number): void {
-    this.#context.counters.dropped++;
-    const message = `two hosts had shard ${id}, after a partition or a pause; the state of the older copy is discarded`;
-    this.#context.warn('HEARSAY_SHARD_LOST', 'conflict', message, { id });
+  /** True when the receiver has fallen silent since an offer, and another host can take the copy. */
+  #isSkipped(copy: Copy, receiver: Receiver, sentMs: number): boolean {
+    receiver.checkReady();
+    const silentMs = this.#context.clock.now() - Math.max(sentMs, receiver.repliedMs);
+    if (silentMs < SILENCE_MS + receiver.offeredBytes / SLOW_BYTES_PER_MS) return false;
+    return receiver.condition > (this.#successor(copy)?.condition ?? CONDITION.silent);
   }
 }

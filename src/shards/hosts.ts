@@ -1,7 +1,6 @@
 import { HASH_START, hash32, mixBits } from '../util/hash.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { hashOf, Rendezvous } from '../util/rendezvous.ts';
-import type { ShardsPort } from './port.ts';
 
 export const SHARD_COUNT_MAX = 16_384;
 /** The `count` of a singleton. */
@@ -10,6 +9,9 @@ export const SINGLETON = 0;
 /** A process only moves forward through these, so the higher stage is the newer record. */
 export const STAGE = { caller: 0, host: 1, draining: 2 } as const;
 
+/** The version of the protocol of shards. Records of version 1 have none. */
+export const VERSION = 2;
+
 /** What a process says about itself, in the map and in each control message. */
 export interface HostRecord {
   readonly life: number;
@@ -17,7 +19,21 @@ export interface HostRecord {
   /** When it became a host, ms since 1970. */
   readonly since: number;
   readonly count: number;
+  readonly version?: number;
+  /** Counts the records of this process. */
+  readonly revision?: number;
+  /** Its `minUptimeMs` until that is over, then 0. */
+  readonly warmUpMs?: number;
+  /**
+   * When it gave up a singleton that kept failing. It then queues as if it had become a host at that time.
+   */
+  readonly failedAt?: number;
+  /** Number of states that it has discarded, and when it last did. */
+  readonly lost?: number;
+  readonly lostAt?: number;
 }
+
+const OPTIONAL_FIELDS = ['version', 'revision', 'warmUpMs', 'failedAt', 'lost', 'lostAt'] as const;
 
 export interface Host extends HostRecord {
   readonly name: string;
@@ -25,15 +41,23 @@ export interface Host extends HostRecord {
 
 /** The record in a value from the network; undefined when it is none. */
 export function recordOf(value: unknown): HostRecord | undefined {
-  const { life, stage, since, count } = (value ?? {}) as Record<string, unknown>;
+  const fields = (value ?? {}) as Record<string, unknown>;
+  const { life, stage, since, count } = fields;
   if (!isCounter(life) || !isCounter(since)) return undefined;
   if (!isIntegerWithin(stage, STAGE.caller, STAGE.draining) || !isIntegerWithin(count, 0, SHARD_COUNT_MAX))
     return undefined;
-  return { life, stage, since, count };
+  const optional = OPTIONAL_FIELDS.filter((key) => fields[key] !== undefined).map((key) => [key, fields[key]]);
+  if (!optional.every(([, field]) => isCounter(field))) return undefined;
+  return { life, stage, since, count, ...Object.fromEntries(optional) };
 }
 
 export function isCounter(value: unknown): value is number {
   return isIntegerWithin(value, 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** The place of a host in the queue for a singleton. */
+export function queuedAt({ since, failedAt = 0 }: HostRecord): number {
+  return Math.max(since, failedAt);
 }
 
 /** This mapping is part of the protocol. */
@@ -51,6 +75,8 @@ export class View {
   readonly count: number | undefined;
   /** Equal at members that see the same hosts in the same stages. */
   readonly digest: number;
+  /** Hosts that are no targets yet, because of `minUptimeMs`. */
+  readonly warming: readonly Host[];
   readonly #byName: ReadonlyMap<string, Host>;
   readonly #takers: readonly Host[];
   readonly #targets = new Map<number, Host | undefined>();
@@ -60,11 +86,17 @@ export class View {
     this.all = living.sort((a, b) => a.since - b.since || (a.name < b.name ? -1 : 1));
     this.count = this.all[0]?.count;
     this.hosts = this.all.filter(({ count }) => count === this.count);
-    this.#takers = this.hosts.filter(({ stage }) => stage === STAGE.host);
+    // All hosts must choose the same targets, and version 1 knows neither `warmUpMs` nor `failedAt`.
+    const isCurrent = this.all.every(({ version }) => version);
+    const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
+    if (isCurrent) staying.sort((a, b) => queuedAt(a) - queuedAt(b));
+    const warm = isCurrent ? staying.filter(({ warmUpMs }) => !warmUpMs) : [];
+    this.#takers = warm.length > 0 ? warm : staying;
+    this.warming = warm.length > 0 ? staying.filter(({ warmUpMs }) => warmUpMs) : [];
     this.#byName = new Map(this.all.map((host) => [host.name, host]));
-    this.digest = mixBits(
-      this.all.reduce((hash, { name, life, stage }) => hash32(hash, `${name}\n${life}\n${stage}\n`), HASH_START),
-    );
+    const textOf = ({ name, life, stage, warmUpMs = 0, failedAt = 0 }: Host): string =>
+      `${name}\n${life}\n${stage}\n${isCurrent && warmUpMs + failedAt > 0 ? `${warmUpMs} ${failedAt}` : ''}`;
+    this.digest = mixBits(this.all.reduce((hash, host) => hash32(hash, textOf(host)), HASH_START));
   }
 
   /** Number of shards. */
@@ -83,109 +115,27 @@ export class View {
 
   /** The host that should own a shard. */
   target(id: number): Host | undefined {
-    if (!this.#targets.has(id)) this.#targets.set(id, this.choice(id, 0));
+    if (!this.#targets.has(id)) this.#targets.set(id, this.#best(id, 1)[0]);
     return this.#targets.get(id);
   }
 
-  /** The target of a shard for rank 0, the next best host for rank 1, and so on in a circle. */
-  choice(id: number, rank: number): Host | undefined {
-    if (!this.hasTakers) return undefined;
-    const at = rank % this.#takers.length;
-    if (this.count === SINGLETON) return this.#takers[at];
+  /** All hosts that are not draining: the target of a shard first, then the next best. */
+  *ranking(id: number): Generator<Host> {
+    const target = this.target(id);
+    if (target) yield target;
+    yield* this.#best(id, this.#takers.length).slice(1);
+    yield* this.warming;
+  }
+
+  #best(id: number, count: number): readonly Host[] {
+    if (this.count === SINGLETON) return this.#takers;
     this.#rendezvous ??= new Rendezvous(this.#takers, ({ name }) => name);
-    return this.#rendezvous.choose(String(id), at + 1)[at];
+    return this.#rendezvous.choose(String(id), count);
   }
 
   /** The host that most likely still owns a shard that is about to move to `name`. */
   predecessor(id: number, name: string): Host | undefined {
-    const others = this.hosts.filter((host) => host.name !== name);
+    const others = this.hosts.filter((host) => host.name !== name && !this.warming.includes(host));
     return this.count === SINGLETON ? others[0] : new Rendezvous(others, (host) => host.name).choose(String(id))[0];
-  }
-}
-
-/** The records that a member has heard for one name. */
-export class HostList {
-  onChange: (() => void) | undefined;
-  readonly #name: string;
-  readonly #port: ShardsPort;
-  readonly #records = new Map<string, HostRecord>();
-  #view = new View([]);
-  #changedMs: number;
-  #isStale = false;
-
-  constructor(name: string, port: ShardsPort) {
-    this.#name = name;
-    this.#port = port;
-    this.#changedMs = port.clock.now();
-  }
-
-  /** When the view last changed. */
-  get changedMs(): number {
-    if (this.#isStale) this.#refresh();
-    return this.#changedMs;
-  }
-
-  /** The same object until the hosts change. */
-  get view(): View {
-    if (this.#isStale) this.#refresh();
-    return this.#view;
-  }
-
-  /** `isFirstHand`: the running process has just sent it, so it wins even if its clock went back. */
-  learn(member: string, record: HostRecord, isFirstHand: boolean): void {
-    const known = this.#records.get(member);
-    if (member === this.#port.node && !isFirstHand) return;
-    if (!known && record.stage === STAGE.caller) return;
-    if (known?.life === record.life) {
-      if (record.stage <= known.stage) return;
-    } else if (known && !isFirstHand) {
-      const life = this.#port.member(member)?.life;
-      if (record.life !== life && (known.life === life || record.life < known.life)) return;
-    }
-    this.#records.set(member, record);
-    this.#changed();
-  }
-
-  /** Learns the hosts that another host has named. */
-  learnAll(named: readonly Host[]): void {
-    for (const { name, life, stage, since, count } of named)
-      if (this.#port.member(name)) this.learn(name, { life, stage, since, count }, false);
-  }
-
-  /** The hosts for a member whose view has this digest: none when it is ours. */
-  differingFrom(digest: number): readonly Host[] {
-    return digest === this.view.digest ? [] : this.view.all;
-  }
-
-  onMemberChange(member: string): void {
-    if (this.#records.has(member)) this.#changed();
-  }
-
-  /** True while a record of this process is kept. */
-  remembers(member: string, life: number): boolean {
-    return this.#records.get(member)?.life === life;
-  }
-
-  #changed(): void {
-    this.#isStale = true;
-    this.onChange?.();
-  }
-
-  #refresh(): void {
-    const port = this.#port;
-    const living: Host[] = [];
-    for (const [name, record] of this.#records) {
-      const member = name === port.node ? { life: port.life } : port.member(name);
-      // A record outlives its member as long as the map keeps it, because the member may come back.
-      if (!member && !port.map.read(name, this.#name)) this.#records.delete(name);
-      if (!member || record.stage === STAGE.caller || record.life < (member.life ?? 0)) continue;
-      living.push({ name, ...record });
-    }
-    const view = new View(living);
-    if (view.digest !== this.#view.digest) {
-      this.#view = view;
-      this.#changedMs = port.clock.now();
-    }
-    this.#isStale = false;
   }
 }

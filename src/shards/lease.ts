@@ -9,7 +9,10 @@ export const QUORUM_LEASE_MS = 1200;
 const RENEW_MS = 300;
 const URGENT_MS = 700;
 const TICK_MS = 200;
-/** A host whose own event loop was blocked for this long gets as long again to renew its lease, ms. */
+/**
+ * A host whose timers were late by this much may have been declared dead, ms. It gets as long again to renew
+ * its lease.
+ */
 const BLOCKED_MS = 600;
 
 /**
@@ -53,33 +56,42 @@ export class Contacts {
   }
 }
 
+interface Confirmations {
+  /** The other hosts, those with the latest confirmations first. */
+  readonly others: readonly string[];
+  /** The time that a quorum has confirmed. */
+  readonly confirmedMs: number;
+}
+
 /**
  * Proof that a host is on the side of a quorum. The member list cannot give it: a member that is cut off
- * takes seconds to suspect all others, while they declare it dead within one.
+ * takes seconds to suspect all others, while they declare it dead within one. Without a quorum the lease
+ * needs no confirmation, and lapses only for the time in which the host does not run.
  */
 export class Lease {
+  /** Number of other hosts that must confirm. */
+  readonly needed: number;
+  /** Called once for each time that it has run out, before it is valid again, with its last renewal. */
+  onLapse: ((renewedMs: number) => void) | undefined;
   readonly #context: Context;
   readonly #contacts: Contacts;
-  /** Number of other hosts that must confirm. */
-  readonly #needed: number;
   readonly #onTick: () => void;
   #untilMs = Number.NEGATIVE_INFINITY;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
   #tickedMs: number;
   #wasValid = false;
+  #isHeld = false;
 
   constructor(context: Context, contacts: Contacts, quorum: number, onTick: () => void) {
     this.#context = context;
     this.#contacts = contacts;
-    this.#needed = quorum - 1;
+    this.needed = quorum - 1;
     this.#onTick = onTick;
     this.#tickedMs = context.clock.now();
-    if (this.#needed > 0) context.after(TICK_MS, () => this.#tick());
+    context.after(TICK_MS, () => this.#tick());
   }
 
-  /** The host may answer calls and take shards. */
   get isValid(): boolean {
-    if (this.#needed === 0) return true;
     const nowMs = this.#context.clock.now();
     if (nowMs >= this.#untilMs) this.#extend();
     return nowMs < this.#untilMs;
@@ -94,31 +106,50 @@ export class Lease {
     return nowMs >= this.#graceUntilMs;
   }
 
-  /** Sends the probes that are due. */
-  renew(): void {
-    if (this.#needed === 0) return;
-    const { others, confirmedMs } = this.#extend();
-    const ageMs = this.#context.clock.now() - confirmedMs;
-    if (ageMs < RENEW_MS || others.length < this.#needed) return;
-    // One more than needed, so that a single crash costs no time.
-    for (const name of ageMs < URGENT_MS ? others.slice(0, this.#needed + 1) : others) this.#contacts.probe(name);
+  /** When a host in a lost zone last confirmed a probe. If TCP still works, it has renewed its lease too. */
+  get lostZoneContactMs(): number {
+    return Math.max(...this.#inLostZones.map((name) => this.#contacts.confirmedMs(name)));
   }
 
-  /** Returns the other hosts, those with the latest confirmations first, and the time that a quorum has. */
-  #extend(): { readonly others: readonly string[]; readonly confirmedMs: number } {
+  get #inLostZones(): string[] {
+    const { hosts, port } = this.#context;
+    const away = this.needed === 0 ? [] : hosts.departures.filter(({ hasEnded }) => !hasEnded);
+    return away.map(({ host }) => host.name).filter((name) => port.absence(name) === 'zoneLost');
+  }
+
+  /** Sends the probes that are due. */
+  renew(): void {
+    const { others, confirmedMs } = this.#extend();
+    const ageMs = this.#context.clock.now() - confirmedMs;
+    if (ageMs < RENEW_MS || others.length < this.needed) return;
+    // One more than needed, so that a single crash costs no time.
+    for (const name of ageMs < URGENT_MS ? others.slice(0, this.needed + 1) : others) this.#contacts.probe(name);
+  }
+
+  #extend(): Confirmations {
+    const nowMs = this.#context.clock.now();
+    const lengthMs = this.needed === 0 ? BLOCKED_MS : QUORUM_LEASE_MS;
+    if (this.#isHeld && nowMs >= this.#untilMs) this.onLapse?.(this.#untilMs - lengthMs);
+    const found = this.needed === 0 ? { others: [], confirmedMs: nowMs } : this.#confirmations();
+    this.#untilMs = Math.max(this.#untilMs, found.confirmedMs + lengthMs);
+    this.#isHeld = nowMs < this.#untilMs;
+    return found;
+  }
+
+  #confirmations(): Confirmations {
     const { hosts, port } = this.#context;
     const contacts = this.#contacts;
     const others = hosts.view.hosts.map(({ name }) => name).filter((name) => name !== port.node);
     others.sort((a, b) => contacts.confirmedMs(b) - contacts.confirmedMs(a) || 0);
-    const last = others[this.#needed - 1];
+    const last = others[this.needed - 1];
     const confirmedMs = last === undefined ? Number.NEGATIVE_INFINITY : contacts.confirmedMs(last);
-    this.#untilMs = Math.max(this.#untilMs, confirmedMs + QUORUM_LEASE_MS);
     return { others, confirmedMs };
   }
 
   #tick(): void {
     const context = this.#context;
     this.renew();
+    for (const name of this.#inLostZones) this.#contacts.probe(name);
     this.#wasValid = !this.isLost && this.isValid;
     this.#tickedMs = context.clock.now();
     this.#onTick();

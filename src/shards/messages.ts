@@ -1,6 +1,7 @@
 import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Host, type HostRecord, isCounter, recordOf, SHARD_COUNT_MAX } from './hosts.ts';
+import { type Epoch, LINEAGE_MAX, type Lineage } from './lineage.ts';
 import type { ShardPhase } from './types.ts';
 
 /**
@@ -8,6 +9,8 @@ import type { ShardPhase } from './types.ts';
  *
  *   call      length u16 | key in UTF-16 | data        reply: result u8 | data
  *   control   length u32 | JSON | state                reply: JSON
+ *
+ * A nested call has `0xffff | priority f64` before its key. Version 1 lacks that, and the optional fields.
  */
 
 /** Most bytes of a call's data and of its answer. */
@@ -23,12 +26,8 @@ export const RESULT = { answer: 0, moved: 1, noQuorum: 2, failed: 3, cutOff: 4 }
 
 export const PHASES: readonly ShardPhase[] = ['opening', 'open', 'closing', 'packed', 'offered', 'doubt'];
 
-/** Orders the copies of a shard. A claim begins a generation, and each handoff counts one move. */
-export type Epoch = readonly [generation: number, moves: number];
-
-export function compareEpochs(a: Epoch, b: Epoch): number {
-  return a[0] - b[0] || a[1] - b[1];
-}
+const NESTED = 0xffff;
+const NESTED_BYTES = 10;
 
 export interface Survey {
   readonly what: 'survey';
@@ -46,12 +45,22 @@ export interface Offer {
   readonly life: number;
   readonly id: number;
   readonly epoch: Epoch;
+  readonly lineage?: Lineage;
+  /** The highest generation that the sender has seen. */
+  readonly generation?: number;
   readonly hasState: boolean;
   /** The copy is in doubt and stays so. */
   readonly isDoubt: boolean;
 }
 
-export type Control = Survey | Offer | { readonly what: 'status'; readonly digest: number };
+export interface StatusRequest {
+  readonly what: 'status';
+  readonly digest: number;
+  /** The reply lists no copies. */
+  readonly isBrief?: boolean;
+}
+
+export type Control = Survey | Offer | StatusRequest;
 
 /** What a host knows about one shard. */
 export interface Finding {
@@ -59,10 +68,13 @@ export interface Finding {
   /** Counts how often the host has got or lost a copy of it. */
   readonly version: number;
   readonly isClaiming: boolean;
+  /** A silent host may have it, and `takeoverMs` is not over. */
+  readonly isAwaited?: boolean;
   readonly copy?: { readonly phase: ShardPhase; readonly epoch: Epoch };
 }
 
 export interface SurveyReply {
+  /** It has made sure that it knows all hosts, or has the word of a host that has. */
   readonly isReady: boolean;
   /** Its list of hosts has not changed for as long as a claim requires. */
   readonly isStable: boolean;
@@ -74,13 +86,22 @@ export interface SurveyReply {
 }
 
 /** `failed` is a refusal because `gain` has failed. */
+export type Verdict = 'accepted' | 'refused' | 'failed';
+
 export interface OfferReply {
-  readonly verdict: 'accepted' | 'refused' | 'failed';
+  readonly verdict: Verdict;
+  readonly generation?: number;
 }
 
 export interface StatusReply {
   readonly digest: number;
   readonly hasQuorum: boolean;
+  /** False also while it checks whether it was declared dead. */
+  readonly isServing?: boolean;
+  readonly isFailing?: boolean;
+  /** How long its list of hosts has not changed, ms. */
+  readonly stableMs?: number;
+  readonly generation?: number;
   /** As in the reply to a survey. */
   readonly hosts: readonly Host[];
   readonly copies: readonly (readonly [id: number, phase: ShardPhase])[];
@@ -127,16 +148,31 @@ export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uin
   return out;
 }
 
-export function parseCall(request: Uint8Array): { readonly key: string; readonly data: Uint8Array } | undefined {
+/** The same call as a nested one. */
+export function withPriority(call: Uint8Array, priority: number): Uint8Array {
+  const nameEnd = 1 + (call[0] ?? 0);
+  const mark = new DataView(new ArrayBuffer(NESTED_BYTES));
+  mark.setUint16(0, NESTED);
+  mark.setFloat64(2, priority);
+  return concatBytes([call.subarray(0, nameEnd), new Uint8Array(mark.buffer), call.subarray(nameEnd)]);
+}
+
+export function parseCall(
+  request: Uint8Array,
+): { readonly key: string; readonly data: Uint8Array; readonly priority: number | undefined } | undefined {
   const unitAt = (at: number): number => ((request[at] ?? 0) << 8) | (request[at + 1] ?? 0);
-  const keyAt = 3 + (request[0] ?? 0);
+  const nameEnd = 1 + (request[0] ?? 0);
+  const isNested = unitAt(nameEnd) === NESTED;
+  const keyAt = nameEnd + (isNested ? NESTED_BYTES : 0) + 2;
   const length = unitAt(keyAt - 2);
   const dataAt = keyAt + 2 * length;
   if (length > KEY_LENGTH_MAX || dataAt > request.length || request.length - dataAt > SHARD_CALL_BYTES_MAX)
     return undefined;
+  const priority = isNested ? new DataView(request.buffer, request.byteOffset).getFloat64(nameEnd + 2) : undefined;
+  if (isNested && !isCounter(priority)) return undefined;
   let key = '';
   for (let at = keyAt; at < dataAt; at += 2) key += String.fromCharCode(unitAt(at));
-  return { key, data: request.slice(dataAt) };
+  return { key, data: request.slice(dataAt), priority };
 }
 
 export function encodeResult(result: number, data: Uint8Array | string): Uint8Array {
@@ -186,9 +222,24 @@ export function jsonOf(json: Uint8Array): Fields | undefined {
 }
 
 function isControl(fields: Fields): fields is Fields & Control {
-  const { what, digest, ids, generation, serial, life, id, epoch, hasState, isDoubt } = fields;
+  const {
+    what,
+    digest,
+    ids,
+    generation,
+    serial,
+    life,
+    id,
+    epoch,
+    lineage,
+    hasState,
+    isDoubt,
+    isBrief = false,
+  } = fields;
   if (what === 'survey') return isCounter(digest) && isCounter(generation) && isListOf(ids, isId);
-  if (what !== 'offer') return what === 'status' && isCounter(digest);
+  if (what !== 'offer') return what === 'status' && isCounter(digest) && isFlag(isBrief);
+  if ((lineage !== undefined && !isLineage(lineage)) || (generation !== undefined && !isCounter(generation)))
+    return false;
   return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
 }
 
@@ -204,13 +255,28 @@ export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {
 }
 
 export function isOfferReply(fields: Fields): fields is Fields & OfferReply {
-  return ['accepted', 'refused', 'failed'].includes(fields['verdict'] as string);
+  const { verdict, generation = 0 } = fields;
+  return ['accepted', 'refused', 'failed'].includes(verdict as string) && isCounter(generation);
 }
 
 export function isStatusReply(fields: Fields): fields is Fields & StatusReply {
-  const { digest, hasQuorum, hosts, copies } = fields;
+  const {
+    digest,
+    hasQuorum,
+    hosts,
+    copies,
+    generation = 0,
+    stableMs = 0,
+    isServing = false,
+    isFailing = false,
+  } = fields;
   const isCopy = (copy: unknown): boolean => Array.isArray(copy) && isId(copy[0]) && PHASES.includes(copy[1]);
-  return isCounter(digest) && isFlag(hasQuorum) && isListOf(hosts, isHost) && isListOf(copies, isCopy);
+  return (
+    [digest, generation, stableMs].every(isCounter) &&
+    [hasQuorum, isServing, isFailing].every(isFlag) &&
+    isListOf(hosts, isHost) &&
+    isListOf(copies, isCopy)
+  );
 }
 
 function isHost(value: unknown): boolean {
@@ -218,8 +284,8 @@ function isHost(value: unknown): boolean {
 }
 
 function isFinding(value: unknown): boolean {
-  const { id, version, isClaiming, copy } = (value ?? {}) as Fields;
-  if (!isId(id) || !isCounter(version) || !isFlag(isClaiming)) return false;
+  const { id, version, isClaiming, isAwaited = false, copy } = (value ?? {}) as Fields;
+  if (!isId(id) || !isCounter(version) || !isFlag(isClaiming) || !isFlag(isAwaited)) return false;
   const { phase, epoch } = (copy ?? {}) as Fields;
   return copy === undefined || (PHASES.includes(phase as ShardPhase) && isEpoch(epoch));
 }
@@ -234,6 +300,11 @@ function isId(value: unknown): boolean {
 
 function isEpoch(value: unknown): boolean {
   return Array.isArray(value) && value.length === 2 && value.every(isCounter);
+}
+
+function isLineage(value: unknown): boolean {
+  const { origin, answered } = (value ?? {}) as Fields;
+  return isCounter(origin) && Array.isArray(answered) && answered.length <= LINEAGE_MAX && answered.every(isEpoch);
 }
 
 function isFlag(value: unknown): boolean {

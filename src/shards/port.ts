@@ -1,8 +1,9 @@
 import type { Calls } from '../calls/calls.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
+import type { Nesting } from './nesting.ts';
 
-/** A member that is alive or suspected. */
+/** A member that is alive or suspected, and not in a lost zone. */
 export interface LivingMember {
   readonly isSuspect: boolean;
   /** When its process started; undefined when we have not heard it. */
@@ -11,10 +12,12 @@ export interface LivingMember {
 
 /** The replicated map in which each host keeps one record per name. */
 export interface HostMap {
-  /** False when no other member has a replicated map, so that none can be a host. */
-  hasPeers(): boolean;
-  /** Compares with other members, and resolves with their number. */
-  synced(signal: AbortSignal): Promise<number>;
+  /** The living members that may have the map. */
+  peers(): readonly string[];
+  /** Resolves with true when this node has all records of that member. */
+  compare(member: string): Promise<boolean>;
+  /** Resolves after a comparison with a few members, or when the map is closed. */
+  synced(): Promise<unknown>;
   write(name: string, record: object): void;
   read(member: string, name: string): Uint8Array | undefined;
   entries(): Iterable<readonly [member: string, name: string, record: Uint8Array]>;
@@ -29,6 +32,9 @@ export interface ShardsPort {
   readonly clock: Clock;
   readonly calls: Pick<Calls, 'request' | 'replaceLink'>;
   readonly map: HostMap;
+  readonly nesting: Nesting;
   member(name: string): LivingMember | undefined;
+  /** Why a member is not living. 'ended': it has left, or was seen to crash. */
+  absence(name: string): 'ended' | 'silent' | 'zoneLost';
   warn(code: WarningCode, fields: object, message: string): void;
 }

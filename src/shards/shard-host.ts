@@ -1,14 +1,16 @@
-import { Claims, LEASED_STABLE_MS, STABLE_MS } from './claims.ts';
+import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
+import type { Discovery } from './discovery.ts';
+import { Drain } from './drain.ts';
 import { Handoffs } from './handoff.ts';
-import { type HostRecord, SINGLETON, STAGE, shardOfKey } from './hosts.ts';
+import { type HostRecord, queuedAt, SINGLETON, STAGE, shardOfKey, VERSION, type View } from './hosts.ts';
 import { type Contacts, Lease } from './lease.ts';
-import { type Control, encodeResult, RESULT, type StatusReply } from './messages.ts';
-import type { Drained, ShardCall } from './types.ts';
+import { type Control, encodeResult, RESULT, type StatusReply, type StatusRequest } from './messages.ts';
+import { Offers } from './offers.ts';
+import { Presence } from './presence.ts';
+import type { Drained, ShardCall, ShardLoss } from './types.ts';
 
-/** Shards that one host hands over at a time. Only these are paused. */
-export const HANDOFFS_MAX = 4;
 /** Calls of `gain` at a time, for shards that no other host offers. */
 const OPENINGS_MAX = 32;
 
@@ -16,50 +18,71 @@ export interface HostSettings {
   /** SINGLETON for a singleton. */
   readonly count: number;
   readonly quorum: number;
+  readonly takeoverMs: number;
+  readonly minUptimeMs: number;
   readonly callbacks: Callbacks;
 }
 
 /** What the hosts of all names on one member share. */
 export interface SharedByHosts {
   readonly contacts: Contacts;
-  isInformed(): boolean;
+  readonly discovery: Discovery;
 }
 
-/** One member as a host of one name. After each change it compares what it has with what it should have. */
+/**
+ * One member as a host of one name. It compares what it has with what it should have: for one shard when that
+ * has changed, and for all when the hosts have.
+ */
 export class ShardHost {
   readonly copies: Copies;
+  readonly claims: Claims;
+  readonly quorum: number;
   readonly #context: Context;
-  readonly #quorum: number;
   readonly #handoffs: Handoffs;
-  readonly #claims: Claims;
+  readonly #offers: Offers;
   readonly #lease: Lease;
-  readonly #running = { handoffs: 0, openings: 0 };
+  readonly #presence: Presence;
+  #changed = new Set<number>();
+  /** What all shards were last compared with; undefined when that is due again. */
+  #basis: { readonly view: View; readonly isFailing: boolean; readonly discard: string | undefined } | undefined;
+  #toOpen: Copy[] = [];
+  #openings = 0;
   #isPlanned = false;
   #cancelTimer: (() => void) | undefined;
   #hadQuorum = false;
   #isMismatchReported = false;
-  #drained: Promise<Drained> | undefined;
-  #onEmpty: (() => void) | undefined;
-  /** The time for draining is over. */
-  #isOverdue = false;
+  #drain: Drain | undefined;
 
-  constructor(context: Context, { count, quorum, callbacks }: HostSettings, { contacts, isInformed }: SharedByHosts) {
-    const { clock, hosts, port } = context;
-    const hasQuorum = (): boolean => this.#mayServe;
-    this.#context = context;
-    this.#quorum = quorum;
-    this.copies = new Copies(context, callbacks, () => this.#wake());
-    this.#handoffs = new Handoffs(context, this.copies, hasQuorum);
-    this.#claims = new Claims(context, this.copies, {
-      hasQuorum,
-      isInformed,
-      stableMs: quorum > 1 ? LEASED_STABLE_MS : STABLE_MS,
+  constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
+    const { count, quorum, takeoverMs, minUptimeMs, callbacks } = settings;
+    const mayServe = (): boolean => this.#mayServe;
+    const copies = new Copies(context, callbacks, (id) => {
+      this.#changed.add(id);
+      this.#wake();
     });
-    this.#lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
-    hosts.onChange = () => this.#wake();
-    // A host whose clock is behind must not pass for older than the hosts that it knows.
-    const since = Math.max(clock.wallMs(), (hosts.view.all.at(-1)?.since ?? 0) + 1);
-    context.announce({ life: port.life, stage: STAGE.host, since, count });
+    const lease = new Lease(context, contacts, quorum, () => this.hasQuorum !== this.#hadQuorum && this.#wake());
+    const presence = new Presence(context, lease, (isInDoubt) => {
+      if (isInDoubt) this.#suspendAll();
+      this.#wake();
+    });
+    this.#context = context;
+    this.quorum = quorum;
+    this.copies = copies;
+    this.#lease = lease;
+    this.#presence = presence;
+    this.claims = new Claims(context, copies, { takeoverMs, lease, presence, discovery, mayServe });
+    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, mayServe });
+    this.#handoffs = new Handoffs(context, copies, presence, {
+      wake: (isForAll) => this.#wake(isForAll),
+      onHandedOver: (id, receiver) => {
+        this.claims.owners.set(id, receiver);
+        this.#drain?.onProgress();
+      },
+    });
+    context.hosts.onChange = () => this.#wake();
+    const warmUpMs = Math.ceil(minUptimeMs);
+    context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs });
+    if (warmUpMs > 0) context.after(warmUpMs, () => context.announce({ warmUpMs: 0 }));
   }
 
   get isMismatched(): boolean {
@@ -67,75 +90,108 @@ export class ShardHost {
   }
 
   get hasQuorum(): boolean {
-    return this.#context.hosts.view.hosts.length >= this.#quorum && !this.isMismatched && !this.#lease.isLost;
+    return this.#context.hosts.view.hosts.length >= this.quorum && !this.isMismatched && !this.#lease.isLost;
   }
 
-  /** False also while a host that was blocked renews its lease. */
+  /** No other host could take its shards. */
+  get isLast(): boolean {
+    const { hosts, port } = this.#context;
+    return !hosts.view.hosts.some(({ name, stage }) => name !== port.node && stage === STAGE.host);
+  }
+
+  /** It waits for its `minUptimeMs`, while other hosts have the shards. */
+  get isWarming(): boolean {
+    const { hosts, port } = this.#context;
+    return hosts.view.warming.some(({ name }) => name === port.node);
+  }
+
   get #mayServe(): boolean {
-    return this.hasQuorum && this.#lease.isValid;
+    return this.hasQuorum && this.#presence.isConfirmed;
+  }
+
+  /** A host whose clock is behind must not pass for older than the hosts that it knows. */
+  get #endOfQueue(): number {
+    const { clock, hosts } = this.#context;
+    return Math.max(clock.wallMs(), ...hosts.view.all.map((host) => queuedAt(host) + 1));
   }
 
   /** Runs a call, or says where to try. */
-  call(call: ShardCall, reply: (result: Uint8Array) => void): void {
+  call(call: ShardCall, priority: number | undefined, reply: (result: Uint8Array) => void): void {
     const id = shardOfKey(call.key, this.#context.record.count);
     const copy = this.copies.get(id);
-    if (copy?.phase === 'open' && !copy.isSuspended && this.#mayServe) this.copies.answer(copy, call, reply);
-    else if (this.hasQuorum) reply(encodeResult(RESULT.moved, this.#hint(id)));
-    else reply(encodeResult(this.isMismatched ? RESULT.moved : RESULT.noQuorum, ''));
+    const isAdmitted = copy?.admits(priority) && !this.#isStandIn(copy);
+    if (copy && isAdmitted && this.#mayServe) this.copies.answer(copy, call, priority, reply);
+    else if (!this.hasQuorum) reply(encodeResult(this.isMismatched ? RESULT.moved : RESULT.noQuorum, ''));
+    else if (isAdmitted && this.#presence.isHolding) this.#presence.whenDecided(() => this.call(call, priority, reply));
+    else reply(encodeResult(RESULT.moved, this.#hint(id)));
   }
 
   /** Answers a control message. */
   async control(from: string, sender: HostRecord, control: Control, state: Uint8Array): Promise<object> {
-    if (control.what === 'survey') return this.#claims.report(control);
-    if (control.what === 'status') return this.#status(control.digest);
-    const verdict = await this.#handoffs.take(from, sender, control, state);
-    this.#wake();
-    return { verdict };
+    if (control.what === 'survey') return this.claims.report(control);
+    if (control.what === 'status') return this.#status(control);
+    return { verdict: await this.#offers.take(from, sender, control, state), generation: this.#presence.generation };
   }
 
-  #status(digest: number): StatusReply {
-    const { hosts } = this.#context;
-    const copies = this.copies.all().map(({ id, phase }) => [id, phase] as const);
-    return { digest: hosts.view.digest, hasQuorum: this.hasQuorum, hosts: hosts.differingFrom(digest), copies };
-  }
-
-  /** Hands all shards over, and takes no more. Of several calls, the earliest timeout counts. */
-  drain(timeoutMs: number): Promise<Drained> {
-    const context = this.#context;
-    this.#drained ??= new Promise((resolve) => {
-      const { counters } = context;
-      const { handedOver, dropped } = counters;
-      this.#onEmpty = () => {
-        this.#onEmpty = undefined;
-        resolve({ handedOver: counters.handedOver - handedOver, dropped: counters.dropped - dropped });
-      };
-      context.announce({ ...context.record, stage: STAGE.draining });
-    });
-    const giveUp = (): void => {
-      this.#isOverdue = true;
-      this.#wake();
-    };
-    if (timeoutMs > 0) void this.#drained.then(context.after(timeoutMs, giveUp));
-    return this.#drained;
+  /** Hands all shards over, and takes no more. */
+  drain(timeoutMs: number | undefined): Promise<Drained> {
+    if (!this.#drain) {
+      this.#drain = new Drain(this.#context, () => this.#wake());
+      for (const copy of this.copies.all()) copy.isStaying = false;
+      this.#context.announce({ stage: STAGE.draining });
+    }
+    this.#drain.limit(timeoutMs);
+    return this.#drain.result;
   }
 
   stop(): void {
     this.#context.counters.dropped += this.copies.size;
     this.copies.stop();
-    this.#onEmpty?.();
+    this.#drain?.end();
+  }
+
+  #status({ digest, isBrief }: StatusRequest): StatusReply {
+    const { hosts, clock } = this.#context;
+    return {
+      digest: hosts.view.digest,
+      hasQuorum: this.hasQuorum,
+      isServing: this.#mayServe,
+      isFailing: this.copies.isFailing,
+      stableMs: Math.max(0, Math.floor(clock.now() - hosts.changedMs)),
+      generation: this.#presence.generation,
+      hosts: hosts.differingFrom(digest),
+      copies: isBrief ? [] : this.copies.all().map(({ id, phase }) => [id, phase] as const),
+    };
+  }
+
+  /**
+   * True for a copy that was created in the absence of its target, which is back and likely has the original.
+   * It answers no more calls, because these would conflict.
+   */
+  #isStandIn({ id, creation, isStaying }: Copy): boolean {
+    const { view } = this.#context.hosts;
+    const target = creation && creation.view !== view && !isStaying ? view.target(id) : undefined;
+    if (!creation || !target || creation.view.host(target.name)) return false;
+    return target.since < creation.at && this.#handoffs.isGood(target.name);
   }
 
   /** The host that a caller should try next. */
   #hint(id: number): string {
     const { hosts, port } = this.#context;
     const { view } = hosts;
-    if (this.copies.get(id) || this.#claims.claiming.has(id)) return port.node;
+    const copy = this.copies.get(id);
+    if (copy && !copy.isSuspended && !this.#isStandIn(copy)) return port.node;
     const target = view.target(id)?.name;
-    if (target !== undefined && target !== port.node) return target;
-    return (view.host(this.#claims.owners.get(id) ?? '') ?? view.predecessor(id, port.node))?.name ?? '';
+    if (target !== undefined && target !== port.node && this.#handoffs.isGood(target)) return target;
+    return (view.host(this.claims.owners.get(id) ?? '') ?? view.predecessor(id, port.node))?.name ?? '';
   }
 
-  #wake(): void {
+  #suspendAll(): void {
+    for (const copy of this.copies.all()) this.copies.suspend(copy);
+  }
+
+  #wake(isForAll = false): void {
+    if (isForAll) this.#basis = undefined;
     if (this.#isPlanned || this.#context.isStopped) return;
     this.#isPlanned = true;
     this.#context.clock.soon(() => this.#pass());
@@ -145,93 +201,112 @@ export class ShardHost {
     const context = this.#context;
     this.#isPlanned = false;
     if (context.isStopped) return;
-    this.#lease.renew();
-    const nowMs = context.clock.now();
-    const { hasQuorum } = this;
-    this.#report(hasQuorum);
-    let dueMs = Number.POSITIVE_INFINITY;
-    for (const copy of this.copies.all()) dueMs = Math.min(dueMs, this.#advance(copy, nowMs, hasQuorum) ?? dueMs);
-    if (hasQuorum) dueMs = Math.min(dueMs, this.#claim(nowMs) ?? dueMs);
-    if (this.copies.size === 0) this.#onEmpty?.();
     this.#cancelTimer?.();
-    if (dueMs < Number.POSITIVE_INFINITY)
-      this.#cancelTimer = context.after(Math.ceil(dueMs - nowMs), () => this.#wake());
+    this.#lease.renew();
+    this.#updateRecord();
+    const { hasQuorum } = this;
+    if (!hasQuorum && this.#hadQuorum) this.#suspendAll();
+    if (!hasQuorum) this.#presence.endHold(true);
+    this.#report(hasQuorum);
+    const discard = this.#whyDiscard();
+    for (const id of this.#takeChanged(discard)) this.#advance(id, hasQuorum, discard);
+    this.#handoffs.start();
+    if (this.#mayServe) {
+      this.#startOpenings();
+      this.#startClaim();
+    }
+    if (this.#drain && this.copies.size === 0) {
+      this.copies.losses.report();
+      this.#drain.end();
+    }
   }
 
-  /** Starts what a copy needs next. Returns the time at which to look again, if only time is missing. */
-  #advance(copy: Copy, nowMs: number, hasQuorum: boolean): number | undefined {
+  #updateRecord(): void {
+    const context = this.#context;
     const { copies } = this;
-    const { hosts, port, record } = this.#context;
-    if (!copies.has(copy)) return undefined;
-    if (!hasQuorum && !copy.isSuspended) {
-      copy.isSuspended = true;
-      copy.tenure?.abort.abort();
+    // A host that has got shards because no other could take them keeps them.
+    if (copies.size > 0 && this.isWarming) context.announce({ warmUpMs: 0 });
+    if (copies.isFailing && context.record.count === SINGLETON) {
+      copies.failures = 0;
+      context.announce({ failedAt: this.#endOfQueue });
     }
-    const isDraining = record.stage === STAGE.draining;
-    if (this.#isOverdue || (isDraining && (!hosts.view.hasTakers || this.isMismatched))) {
-      this.#discard(copy);
-      return undefined;
-    }
-    if (copy.isBusy) return undefined;
-    if (copy.isSuspended && copy.phase === 'packed') copy.phase = 'doubt';
-    if (copy.phase === 'doubt') {
-      // Without a quorum no claim can decide it before this host goes, so another host keeps it.
-      if (isDraining && !hasQuorum) this.#give(copy);
-      return undefined;
-    }
-    if (copy.isSuspended) {
-      void this.#work(copy, copies.close(copy));
-      return undefined;
-    }
-    const target = hosts.view.target(copy.id)?.name ?? port.node;
-    const isElsewhere = target !== port.node;
-    if (isElsewhere && (isDraining || nowMs >= copy.stayUntilMs)) {
-      // An open shard keeps serving while its target is suspected.
-      if (copy.phase === 'packed' || port.member(target)?.isSuspect === false) this.#give(copy);
-      return undefined;
-    }
-    if (copy.phase === 'packed') {
-      if (nowMs < copy.openAfterMs) return copy.openAfterMs;
-      this.#open(copy);
-    }
-    return isElsewhere ? copy.stayUntilMs : undefined;
   }
 
-  #give(copy: Copy): void {
-    if (this.#running.handoffs < HANDOFFS_MAX) void this.#work(copy, this.#handoffs.give(copy), 'handoffs');
+  /** Why no other host will take the copies of this one. */
+  #whyDiscard(): ShardLoss['reason'] | undefined {
+    if (this.#drain?.isOverdue) return 'timeout';
+    if (!this.#drain || (!this.isLast && !this.isMismatched)) return undefined;
+    return this.#waitsUntil(this.claims.takeover.untilMs) ? undefined : 'lastHost';
   }
 
-  #open(copy: Copy): void {
-    if (this.#running.openings >= OPENINGS_MAX) return;
-    const opening = this.copies.open(copy).then((isOpen) => {
-      if (!isOpen) copy.openAfterMs = this.#context.clock.now() + RETRY_MS;
+  /** Plans a pass for a time that is still to come. Returns false when it has come. */
+  #waitsUntil(dueMs: number): boolean {
+    const leftMs = Math.ceil(dueMs - this.#context.clock.now());
+    if (leftMs > 0 && Number.isFinite(leftMs)) this.#cancelTimer = this.#context.after(leftMs, () => this.#wake());
+    return leftMs > 0;
+  }
+
+  #takeChanged(discard: string | undefined): Iterable<number> {
+    const { hosts, record } = this.#context;
+    const { view } = hosts;
+    const { isFailing } = this.copies;
+    const [basis, changed] = [this.#basis, this.#changed];
+    this.#changed = new Set();
+    if (basis?.view === view && basis.isFailing === isFailing && basis.discard === discard) return changed;
+    this.#basis = { view, isFailing, discard };
+    this.#toOpen = [];
+    this.#handoffs.clearQueues();
+    for (const copy of this.copies.all()) copy.refusedBy = [];
+    // The queues are stacks, so the lowest id is added last.
+    return Array.from({ length: Math.max(1, record.count) }, (_, id) => id).reverse();
+  }
+
+  /** Starts or queues what a shard needs next. */
+  #advance(id: number, hasQuorum: boolean, discard: ShardLoss['reason'] | undefined): void {
+    const { copies } = this;
+    const { wanted } = this.claims;
+    const { hosts, port } = this.#context;
+    const copy = copies.get(id);
+    wanted.delete(id);
+    if (!copy) {
+      if (hosts.view.target(id)?.name === port.node) wanted.add(id);
+      return;
+    }
+    if (!hasQuorum) copies.suspend(copy);
+    if (copy.isBusy) {
+      // A shard that has been open still gets its `lose`.
+      if (discard === 'timeout' && copy.phase !== 'open' && copy.phase !== 'closing') copies.drop(copy, discard);
+    } else if (copy.phase === 'open' && (discard || copy.isSuspended)) void copies.work(copy, () => copies.close(copy));
+    else if (discard) copies.drop(copy, discard);
+    else if (this.#handoffs.enqueue(copy) || this.#drain) return;
+    else if (copy.phase === 'doubt') wanted.add(id);
+    else if (copy.phase === 'packed') this.#toOpen.push(copy);
+  }
+
+  #startOpenings(): void {
+    const { copies } = this;
+    while (this.#openings < OPENINGS_MAX) {
+      const copy = this.#toOpen.pop();
+      if (!copy) return;
+      if (copies.has(copy) && copy.phase === 'packed' && !copy.isBusy && !copy.isResting)
+        void copies.work(copy, () => this.#open(copy));
+    }
+  }
+
+  async #open(copy: Copy): Promise<void> {
+    this.#openings++;
+    copy.isResting = !(await this.copies.open(copy));
+    this.#openings--;
+    if (!copy.isResting) return;
+    this.#context.after(RETRY_MS, () => {
+      copy.isResting = false;
+      this.copies.onChange(copy.id);
     });
-    void this.#work(copy, opening, 'openings');
   }
 
-  /** Ends a copy that no other host will take. An open one still gets its `lose`. */
-  #discard(copy: Copy): void {
-    if (copy.phase === 'open' && !copy.isBusy) void this.#work(copy, this.copies.close(copy));
-    else if (this.#isOverdue && copy.phase !== 'closing') this.copies.drop(copy, 'the drain timed out');
-    else if (!copy.isBusy) this.copies.drop(copy, 'no other host is left');
-  }
-
-  async #work(copy: Copy, task: Promise<void>, kind?: 'handoffs' | 'openings'): Promise<void> {
-    copy.isBusy = true;
-    if (kind) this.#running[kind]++;
-    await task;
-    copy.isBusy = false;
-    if (kind) this.#running[kind]--;
-    this.#wake();
-  }
-
-  /** Starts a claim, or returns when one may start. */
-  #claim(nowMs: number): number | undefined {
-    const { dueMs } = this.#claims;
-    if (dueMs > nowMs) return dueMs;
-    const ids = this.#claims.wanted();
-    if (ids.length > 0) void this.#claims.run(ids).then(() => this.#wake());
-    return undefined;
+  #startClaim(): void {
+    const { claims } = this;
+    if (claims.wanted.size > 0 && !this.#waitsUntil(claims.dueMs)) void claims.run().then(() => this.#wake());
   }
 
   #report(hasQuorum: boolean): void {
@@ -239,7 +314,7 @@ export class ShardHost {
     const { isMismatched } = this;
     if (isMismatched && !this.#isMismatchReported) context.warn('HEARSAY_SHARD_COUNT', 'count', this.mismatch);
     else if (this.#hadQuorum && !hasQuorum && context.record.stage === STAGE.host) {
-      const message = `this host no longer reaches a quorum of ${this.#quorum} hosts; it has stopped serving`;
+      const message = `this host no longer reaches a quorum of ${this.quorum} hosts; it has stopped serving`;
       context.warn('HEARSAY_NO_QUORUM', 'quorum', message);
     }
     this.#isMismatchReported = isMismatched;

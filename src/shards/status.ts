@@ -1,34 +1,45 @@
 import type { Context } from './context.ts';
 import { type Host, SINGLETON, STAGE, type View } from './hosts.ts';
-import { isStatusReply, type StatusReply } from './messages.ts';
+import type { StatusReply } from './messages.ts';
 import type { ShardHostStatus, ShardsStatus } from './types.ts';
+
+/** A loss is shown for this long, ms. */
+const LOSS_SHOWN_MS = 600_000;
 
 /** Asks all hosts what they have. */
 export async function surveyStatus(context: Context): Promise<ShardsStatus> {
   const { view } = context.hosts;
-  const replies = await Promise.all(
-    view.all.map(async ({ name }) => {
-      const reply = await context.control(name, { what: 'status', digest: view.digest }, isStatusReply);
-      const fields = 'record' in reply ? reply.fields : undefined;
-      context.hosts.learnAll(fields?.hosts ?? []);
-      return fields;
-    }),
-  );
-  const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i]));
-  const unavailable = view.size - new Set(hosts.flatMap(({ open }) => open)).size;
+  const replies = await Promise.all(view.all.map(({ name }) => context.statusOf(name, false)));
+  const failing = new Set(view.all.filter((_, i) => replies[i]?.isFailing).map(({ name }) => name));
+  const hosts = view.all.map((host, i) => hostStatus(view, host, replies[i], failing));
+  // Without hosts, the last one tells whether the name has failed or was shut down.
+  const last = context.hosts.departures.findLast(({ host }) => host.stage !== STAGE.caller)?.host;
+  const count = view.count ?? last?.count;
+  const size = count === SINGLETON ? 1 : (count ?? 0);
+  const open = hosts.flatMap((host) => host.open);
+  const unavailable = hosts.length > 0 || last?.stage === STAGE.host ? size - new Set(open).size : 0;
+  const losses = context.hosts.losses.filter(({ at }) => context.clock.wallMs() - at < LOSS_SHOWN_MS);
   const isAgreed = view.all.every((host, i) => host.count !== view.count || replies[i]?.digest === view.digest);
-  const isAtRest = hosts.every(({ state, moving }) => state !== 'noQuorum' && moving.length === 0);
+  const isAtRest =
+    open.length === size && hosts.every(({ state, moving }) => state !== 'noQuorum' && moving.length === 0);
   return {
     name: context.name,
-    isSingleton: view.count === SINGLETON,
-    count: view.size,
+    isSingleton: count === SINGLETON,
+    count: size,
     isSettled: view.hasTakers && unavailable === 0 && isAgreed && isAtRest && context.hosts.view === view,
     unavailable,
     hosts: hosts.sort((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(losses.length > 0 && { losses }),
   };
 }
 
-function hostStatus(view: View, { name, count, stage }: Host, reply: StatusReply | undefined): ShardHostStatus {
+function hostStatus(
+  view: View,
+  host: Host,
+  reply: StatusReply | undefined,
+  failing: ReadonlySet<string>,
+): ShardHostStatus {
+  const { name, count, stage } = host;
   if (count !== view.count) return { name, state: 'mismatched', open: [], moving: [] };
   if (!reply) return { name, state: 'silent', open: [], moving: [] };
   const copies = reply.copies
@@ -38,7 +49,9 @@ function hostStatus(view: View, { name, count, stage }: Host, reply: StatusReply
   return {
     name,
     state: stage === STAGE.draining ? 'draining' : reply.hasQuorum ? 'serving' : 'noQuorum',
+    ...(view.warming.includes(host) && { standby: 'warming' }),
+    ...(failing.has(name) && { standby: 'failing' }),
     open: copies.filter(({ phase }) => phase === 'open').map(({ id }) => id),
-    moving: copies.filter(({ phase, target }) => phase !== 'open' || target !== name),
+    moving: copies.filter(({ phase, target }) => phase !== 'open' || (target !== name && !failing.has(target))),
   };
 }

@@ -21,9 +21,39 @@ export interface ShardCall {
   readonly from: string;
 }
 
+/** What `merge` is told about two copies of a shard. */
+export interface ShardConflict {
+  /** The shard. */
+  readonly id: number;
+  /** False: one copy was created empty, so no call is in both. True: they split later, as in a handoff. */
+  readonly hasCommonHistory: boolean;
+}
+
+/** A state that this host has discarded. */
+export interface ShardLoss {
+  /** The shard. */
+  readonly id: number;
+  /**
+   * 'conflict': another copy has won. 'lastHost' and 'timeout': a drain found no receiver. 'fault': `lose`
+   * failed or returned too much.
+   */
+  readonly reason: 'conflict' | 'lastHost' | 'timeout' | 'fault';
+  /** What `lose` returned; undefined when it failed. */
+  readonly state: Uint8Array | undefined;
+}
+
 export interface SingletonOptions<S = unknown> {
   /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
   readonly quorum?: number;
+  /**
+   * How long the shards of a silent host wait for it after it was declared dead, ms. Their calls wait or fail
+   * meanwhile. After an observed crash nothing waits. At most 3,600,000. Default 1000.
+   */
+  readonly takeoverMs?: number;
+  /**
+   * This host takes shards only after it has been a host for this long, unless no other can, ms. Default 0.
+   */
+  readonly minUptimeMs?: number;
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
   readonly gain?: (gain: ShardGain) => Awaitable<S>;
   /** Answers a call with at most 1 MiB. Calls run concurrently. */
@@ -32,6 +62,13 @@ export interface SingletonOptions<S = unknown> {
   /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
   readonly lose?: (shard: S) => Awaitable<Uint8Array | string | undefined | void>;
+  /**
+   * Combines the states of two copies that have both answered calls, after a partition or a pause. Without
+   * it, `loser` is discarded.
+   */
+  readonly merge?: (winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict) => Awaitable<Uint8Array | string>;
+  /** Gets each state that this host discards. It is not awaited. */
+  readonly onLoss?: (loss: ShardLoss) => unknown;
 }
 
 export interface ShardsOptions<S = unknown> extends SingletonOptions<S> {
@@ -47,7 +84,7 @@ export interface Drained {
   readonly dropped: number;
 }
 
-/** Only an open shard answers. One in `doubt` waits until no other host is found to have a newer copy. */
+/** Only an open shard answers. One in `doubt` waits until it was compared with other hosts' copies. */
 export type ShardPhase = 'opening' | 'open' | 'closing' | 'packed' | 'offered' | 'doubt';
 
 /** A shard that is not open at its target. */
@@ -62,9 +99,21 @@ export interface ShardHostStatus {
   readonly name: string;
   /** 'mismatched': its `count` differs from that of the oldest host. 'silent': it did not answer. */
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
+  /** Why it lacks its shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` keeps failing. */
+  readonly standby?: 'warming' | 'failing';
   /** Ids of its open shards. */
   readonly open: readonly number[];
   readonly moving: readonly MovingShard[];
+}
+
+/** The states that one process has discarded since its start. */
+export interface HostLosses {
+  /** Name of the host, which may have left since. */
+  readonly host: string;
+  /** Number of states. */
+  readonly count: number;
+  /** The latest loss, ms since 1970 by the clock of that host. */
+  readonly at: number;
 }
 
 /** Who has what, as the hosts report it. */
@@ -72,27 +121,36 @@ export interface ShardsStatus {
   readonly name: string;
   readonly isSingleton: boolean;
   readonly count: number;
-  /** All hosts see the same hosts, and each shard is open only at its target. */
+  /** All hosts see the same hosts, and each shard is open only at its target, unless that is failing. */
   readonly isSettled: boolean;
   /** Number of shards that are open nowhere. */
   readonly unavailable: number;
   readonly hosts: readonly ShardHostStatus[];
+  /** The hosts that have discarded state in the last ten minutes. Absent when there are none. */
+  readonly losses?: readonly HostLosses[];
 }
 
 /** Counters of one member for one name, since its start. */
 export interface ShardCounters {
-  /** Calls of ask() at this member, and how many of them were rejected. */
+  /** Calls of ask() at this member. */
   calls: number;
+  /** Those that were rejected. */
   callsFailed: number;
   /** Calls that this host has run. */
   answered: number;
-  /** Shards that this host has claimed, taken from another host, and given to another host. */
+  /** Shards that this host has created, or reopened after a doubt. */
   claimed: number;
+  /** Shards that it has taken from another host. */
   received: number;
+  /** Shards that it has given to another host. */
   handedOver: number;
-  /** Shards whose state this host has discarded. */
+  /** Copies that it has ended without a handoff, also those without a state and those abandoned. */
   dropped: number;
-  /** Calls of `gain` and `lose` that threw or hung, and oversized states. */
+  /** States that it has discarded. Each is in a warning HEARSAY_SHARD_LOST. */
+  statesLost: number;
+  /** Conflicts that `merge` has resolved here. */
+  merged: number;
+  /** Callbacks that threw or hung, and oversized states. */
   callbackFaults: number;
   /** Malformed messages of other members. */
   malformed: number;
@@ -100,10 +158,13 @@ export interface ShardCounters {
 
 export interface ShardStats extends Readonly<ShardCounters> {
   readonly name: string;
+  /** Number of shards on all hosts together; 0 without hosts. */
+  readonly count: number;
   /** Living hosts that this member knows. */
   readonly hosts: number;
-  /** Shards of this host that are open, and that are in any other phase. */
+  /** Shards of this host that are open. */
   readonly open: number;
+  /** Its shards in any other phase. */
   readonly moving: number;
   /** Absent for a member that only calls. */
   readonly hasQuorum?: boolean;

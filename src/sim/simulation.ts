@@ -27,7 +27,7 @@ import { SimMaps } from './node/sim-maps.ts';
 import { SimNode } from './node/sim-node.ts';
 import { resolveSeeds } from './node/sim-seeds.ts';
 import { type Outside, SimWorld } from './node/sim-world.ts';
-import { clockOf, type Surroundings } from './node/surroundings.ts';
+import { blockProgram, clockOf, type Surroundings } from './node/surroundings.ts';
 import type { NodeOptions, SimulationOptions } from './options.ts';
 import { Flow } from './time/flow.ts';
 import { Timeline } from './time/timeline.ts';
@@ -319,6 +319,12 @@ export class Simulation {
    */
   pause(name: string, ms: number): void {
     this.node(name).pausedUntilMs = this.nowMs + ms;
+  }
+
+  /** Blocks the event loop of a node's program for a while. Its engine goes on, so it stays a member. */
+  block(name: string, ms: number): void {
+    checkMs('ms', ms);
+    blockProgram(this.node(name), ms, this.#timeline, this.#flow);
   }
 
   /**

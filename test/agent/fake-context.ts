@@ -2,6 +2,7 @@ import { AgentLogbook } from '../../src/agent/log.ts';
 import { Catalog } from '../../src/agent/services/catalog.ts';
 import { KvStore } from '../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../src/agent/services/local-services.ts';
+import { ShardHealth } from '../../src/agent/shard-health.ts';
 import { SavedFiles } from '../../src/agent/system/saved-files.ts';
 import { systemClock } from '../../src/cluster/link/system-clock.ts';
 import type { Cluster } from '../../src/index.ts';
@@ -12,6 +13,7 @@ export function fakeContext(cluster: Cluster) {
   return {
     cluster,
     catalog: new Catalog(cluster),
+    shards: new ShardHealth(cluster, systemClock(true)),
     services: new LocalServices(cluster, log, systemClock(true)),
     kv: new KvStore(cluster),
     files: new SavedFiles(log),

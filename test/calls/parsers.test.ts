@@ -1,7 +1,14 @@
 // Everything that reads the bytes of a link: records, frames, and the messages of shards.
 import { describe, expect, test } from 'vitest';
 import { FRAME, FRAME_BYTES_MAX, type Frame, FrameReader, FrameWriter } from '../../src/calls/frames.ts';
-import { encodeCall, encodeControl, encodeName, parseCall, parseControl } from '../../src/shards/messages.ts';
+import {
+  encodeCall,
+  encodeControl,
+  encodeName,
+  parseCall,
+  parseControl,
+  withPriority,
+} from '../../src/shards/messages.ts';
 import { concatBytes, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
@@ -139,7 +146,13 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
   const offer = { what: 'offer', serial: 1, life: 1, id: 3, epoch: [1, 2], hasState: true, isDoubt: false } as const;
   const bodies = [
     encodeCall(name, 'key', randomBytes(prng, 20)),
-    encodeControl(name, record, offer, randomBytes(prng, 20)),
+    withPriority(encodeCall(name, 'key', randomBytes(prng, 20)), 7),
+    encodeControl(
+      name,
+      record,
+      { ...offer, generation: 1, lineage: { origin: 1, answered: [[1, 1]] } },
+      randomBytes(prng, 20),
+    ),
     encodeControl(name, record, { what: 'survey', digest: 1, ids: [1, 2], generation: 0 }),
   ];
   const writer = new FrameWriter();
@@ -157,7 +170,7 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
     };
     new RecordReader(keys, OURS, THEIRS).push(bytes, ({ data }) => frames.push(data, onFrame));
     expect(total + frames.heldBytes).toBeLessThanOrEqual(bytes.length);
-    onFrame({ body: mutate(prng, bodies[round % 3] as Uint8Array) });
+    onFrame({ body: mutate(prng, bodies[round % bodies.length] as Uint8Array) });
     expect(parseHello(mutate(prng, hello))?.nonce.length ?? 12).toBe(12);
   }
   expect(parsed).toBeGreaterThan(ROUNDS);

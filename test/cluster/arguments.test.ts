@@ -91,7 +91,7 @@ describe('arguments that are refused', () => {
       'leave with a number',
       (c, options) => c.leave(options),
       1000,
-      'options: expected an object with timeoutMs, lingerMs, got 1000',
+      'options: expected an object with timeoutMs, lingerMs, rejectOnLoss, got 1000',
     ],
   ])('a call with a wrong argument is refused with what was expected: %s', async (_, call, wrong, problem) => {
     const a = await startNode('a', { thread: 'inline' });

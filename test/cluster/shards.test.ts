@@ -1,7 +1,9 @@
 // Shards and links on real sockets. test/shards and test/calls have the cases in virtual time.
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { Folder } from '../../scripts/programs.mjs';
 import { nextEvent, PATIENCE_MS, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -43,4 +45,49 @@ test('a partition of a FaultyNetwork also cuts an open link', async () => {
   expect(textOf((await arrived).data)).toBe('before');
   network.add(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
   await expect(a.send('b', 'after', { reliable: true })).rejects.toMatchObject({ code: 'ERR_STREAM_FAILED' });
+});
+
+test('with joinTimeoutMs, the first node waits for the second, and rejects when none comes', async () => {
+  const probes = await Promise.all([startNode('x'), startNode('y')]);
+  const seeds = probes.map(({ self }) => self.address);
+  await Promise.all(probes.map((probe) => probe.stop()));
+  const start = (i: number, joinTimeoutMs: number, more = {}) =>
+    startNode(`n${i}`, { bind: seeds[i], seeds, requireJoin: true, joinTimeoutMs, ...more });
+  const first = start(0, PATIENCE_MS);
+  const beganMs = performance.now();
+  await expect(start(2, 1000, { bind: '127.0.0.1:0', seeds: [seeds[1]] })).rejects.toMatchObject({
+    code: 'ERR_JOIN_FAILED',
+  });
+  expect(performance.now() - beganMs).toBeGreaterThanOrEqual(1000);
+  for (const node of await Promise.all([first, start(1, PATIENCE_MS)])) expect(node.members()).toHaveLength(2);
+});
+
+test('the deployment recipe starts from nothing, and keeps its counts through a rolling deploy', async () => {
+  const manual = readFileSync(new URL('../../docs/shards.md', import.meta.url), 'utf8');
+  const [, recipe = ''] = /## Deploying.*?```js\n(.*?)```/s.exec(manual) ?? [];
+  const folder = new Folder();
+  onTestFinished(() => folder.end());
+  const onLoopback = recipe
+    .replace('start({', "start({ name: String(process.pid), bind: '127.0.0.1:0', profile: 'lan',")
+    .replace('?? 0),', "?? 0), '127.0.0.1',");
+  folder.write('host.mjs', onLoopback);
+  const seed = await startNode('seed', { profile: 'lan' });
+  const start = async () => {
+    const host = folder.node(['host.mjs'], { SEEDS: seed.self.address });
+    await host.until(/^ready /m);
+    return host;
+  };
+  const visit = async (): Promise<string[]> => {
+    const calls = Array.from({ length: 50 }, (_, i) =>
+      seed.shards('visits').ask(`/${i}`, '', { timeoutMs: PATIENCE_MS }),
+    );
+    return [...new Set((await Promise.all(calls)).map(textOf))];
+  };
+  for (const [i, old] of [await start(), await start(), await start()].entries()) {
+    expect(await visit()).toEqual([`${i + 1}`]);
+    await start();
+    old.signal('SIGTERM');
+    expect(await old.ended()).toBe(0);
+  }
+  expect(await visit()).toEqual(['4']);
 });

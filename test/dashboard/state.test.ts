@@ -3,7 +3,7 @@ import type { Change, Snapshot } from '../../src/agent/view/messages.ts';
 import { Follower, SILENCE_MS, type Source } from '../../src/dashboard/state/follow.ts';
 import { Picture } from '../../src/dashboard/state/picture.ts';
 import { formatRoute, parseRoute } from '../../src/dashboard/state/route.ts';
-import { headline } from '../../src/dashboard/state/verdict.ts';
+import { type Health, headline } from '../../src/dashboard/state/verdict.ts';
 import { InventedCluster } from './invented/cluster.ts';
 
 const START = 1_800_000_000_000;
@@ -172,17 +172,26 @@ describe('the picture of the cluster', () => {
 describe('the headline', () => {
   const counts = { alive: 1000, suspected: 0, failed: 0, left: 0, blocked: 0 };
   const agreement = { at: 0, asked: 64, answered: 64, agree: 64, behind: [] };
-  const say = (...parameters: Parameters<typeof headline>): string =>
-    headline(...parameters)
+  type Given = [Health['counts'], Health['agreement'], number, Partial<Health>?];
+  const say = (...[counts, agreement, silentMs, more]: Given): string =>
+    headline({ counts, agreement, silentMs, ...more })
       .map(({ text }) => text)
       .join('');
 
-  test.each<[string, ...Parameters<typeof headline>]>([
+  test.each<[string, ...Given]>([
     ['Healthy, and everybody agrees.', counts, agreement, 0],
     ['Healthy, but not everybody agrees.', counts, { ...agreement, behind: [3] }, 0],
     ['Healthy.', counts, undefined, 0],
     ['Healthy.', counts, { ...agreement, answered: 6, agree: 6 }, 0],
-    ['Nobody here reaches rome, oslo. The others agree.', counts, agreement, 0, ['rome', 'oslo']],
+    ['Nobody here reaches rome, oslo. The others agree.', counts, agreement, 0, { lostZones: ['rome', 'oslo'] }],
+    ['report has no owner.', counts, agreement, 0, { shardProblems: { count: 1, texts: ['report has no owner'] } }],
+    [
+      'mail has no passing instance. Shards have 3 problems. 11 of 1,011 members have failed.',
+      { ...counts, failed: 11 },
+      agreement,
+      0,
+      { downServices: { count: 1, names: ['mail'] }, shardProblems: { count: 3, texts: [] } },
+    ],
     ['Healthy, and everybody agrees.', { ...counts, failed: 10, suspected: 10 }, agreement, 0],
     ['11 of 1,011 members have failed. The others agree.', { ...counts, failed: 11 }, agreement, 0],
     [

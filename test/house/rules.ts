@@ -98,7 +98,10 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   // The exports of `hearsay/socket.io`. It uses hearsay as any program does.
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
-  sim: { rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'driver', 'cluster'], modules: [] },
+  sim: {
+    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'shards', 'driver', 'cluster'],
+    modules: [],
+  },
   loadtest: {
     rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'driver', 'transport', 'sim'],
     modules: ['node:os', 'node:perf_hooks', 'node:timers/promises', 'node:worker_threads'],
@@ -111,7 +114,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   // Runs in a browser. It knows only the format of the agent's messages.
   dashboard: { rooms: ['agent'], modules: ['preact', 'preact/hooks', '@preact/signals'] },
   cli: {
-    rooms: [...PORT, ...ENGINE, 'loadtest', 'state', 'transport', 'pool', 'cluster', 'sim', 'agent', 'root'],
+    rooms: [...PORT, ...ENGINE, 'loadtest', 'state', 'shards', 'transport', 'pool', 'cluster', 'sim', 'agent', 'root'],
     modules: ['node:*', 'commander', 'nanotar', 'picocolors'],
   },
   root: {

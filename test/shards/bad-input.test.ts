@@ -14,28 +14,23 @@ const FAULTS = {
 const KINDS = ['throws', 'hangs'] as const;
 const WHY = { throws: 'out of order', hangs: 'it has not ended within 10000 ms' };
 
-/** Calls each shard once, and resolves with the hosts that answered. */
-function callAll(world: World): Promise<string[]> {
-  return Promise.all(Array.from({ length: world.count }, (_, id) => world.ask(world.keyOf(id), 'c', 60_000)));
-}
-
 /** One host with four shards, whose callbacks are changed. Each shard has had a call. */
 async function loneHost(change: Parameters<World['host']>[1]): Promise<World> {
   const world = new World({ count: 4 });
   world.sim.addNode('c');
   world.join('h0', change);
   await world.settled();
-  await callAll(world);
+  await world.callAll();
   return world;
 }
 
 describe('callbacks that fail', () => {
   test.each(KINDS)('when gain %s on a new host, the shards stay where they are, with their state', async (kind) => {
     const world = await World.start(1, { count: 8 });
-    await callAll(world);
+    await world.callAll();
     world.join('bad', () => ({ gain: FAULTS[kind] }));
     await world.sim.runAsync(500);
-    expect(new Set(await callAll(world))).toEqual(new Set(['h0']));
+    expect(new Set(await world.callAll())).toEqual(new Set(['h0']));
     expect(warnings).toContainEqual(
       expect.stringMatching(`HEARSAY_SHARD_FAULT w: gain failed for shard \\d: ${WHY[kind]}`),
     );
@@ -46,11 +41,11 @@ describe('callbacks that fail', () => {
 
   test('a draining host gives its shards to the next best host when gain throws at their target', async () => {
     const world = await World.start(2);
-    await callAll(world);
+    await world.callAll();
     world.join('bad', () => ({ gain: FAULTS.throws }));
     await world.sim.runAsync(3000);
     expect((await world.handle('h0').drain()).dropped).toBe(0);
-    await callAll(world);
+    await world.callAll();
     expect(world.verdict()).toEqual(FLAWLESS);
   });
 
@@ -74,9 +69,12 @@ describe('callbacks that fail', () => {
     expect((await world.sim.cluster('h0').stats()).shards).toMatchObject([
       { handedOver: 3, dropped: 1, callbackFaults: 1 },
     ]);
-    expect(new Set(await callAll(world))).toEqual(new Set(['h1']));
+    expect(new Set(await world.callAll())).toEqual(new Set(['h1']));
     expect(world.verdict([0])).toEqual(FLAWLESS);
-    expect(warnings).toEqual([`HEARSAY_SHARD_FAULT w: lose failed for shard 0: ${WHY[kind]}`]);
+    expect(warnings).toEqual([
+      `HEARSAY_SHARD_FAULT w: lose failed for shard 0: ${WHY[kind]}`,
+      'HEARSAY_SHARD_LOST w: discarded the state of shard 0: `lose` failed or returned too much',
+    ]);
   });
 
   test('an answer that hangs delays the handoff, costs no state, and is not acknowledged when it ends', async () => {
@@ -128,7 +126,7 @@ describe('callbacks that fail', () => {
     expect(world.sim.nowMs - beganMs).toBeGreaterThanOrEqual(1000);
     // That of an earlier gain has no effect.
     abandon?.();
-    await callAll(world);
+    await world.callAll();
     expect(world.gains.slice(4)).toMatchObject([{ id: 0, hasState: false }]);
   });
 });
@@ -138,11 +136,14 @@ test('an oversized state stays on its host, and is dropped only when that host d
   const world = await loneHost(({ lose }) => ({ lose: async (shard) => pad(await lose(shard)) }));
   world.join('h1');
   await world.sim.runAsync(3000);
-  expect(new Set(await callAll(world))).toEqual(new Set(['h0']));
+  expect(new Set(await world.callAll())).toEqual(new Set(['h0']));
   expect(world.verdict()).toEqual(FLAWLESS);
   expect(warnings).toEqual([expect.stringMatching(/HEARSAY_SHARD_FAULT .*16777217 bytes .* it stays on this host/)]);
   expect(await world.handle('h0').drain()).toEqual({ handedOver: 0, dropped: 4 });
-  expect(warnings.at(-1)).toContain('it moves without its state');
+  expect(warnings.slice(1)).toEqual([
+    expect.stringContaining('it moves without its state'),
+    expect.stringContaining('discarded the state of 4 shards'),
+  ]);
 });
 
 test('drain() ends at its timeout when no host takes the shards', async () => {
@@ -198,6 +199,9 @@ test('wrong arguments are refused with what was expected', async () => {
   expect(() => cluster.shards('x', { count: 0 })).toThrow('count: expected a whole number from 1 to 16384');
   expect(() => cluster.shards('x', { quorum: 1.5 })).toThrow('quorum: expected a whole number');
   expect(() => cluster.shards('x', { answer: gain })).toThrow('gain: expected a function');
+  expect(() => cluster.shards('x', { gain, merge: () => '' })).toThrow('lose: expected a function');
+  expect(() => cluster.shards('x', { takeoverMs: 4e6 })).toThrow('takeoverMs: expected at most');
+  expect(() => cluster.shards('x', { minUptimeMs: -1 })).toThrow('minUptimeMs: expected');
   expect(() => cluster.shards('x', { gian: gain } as never)).toThrow('gian');
   expect(() => cluster.singleton('x', { count: 2 } as never)).toThrow('count');
   expect(() => cluster.shards('w', { gain })).toThrow('is a host of "w" already');

@@ -1,6 +1,7 @@
 // A simulated cluster whose shards hold lists of numbered calls, with the checks that all tests of shards
 // share.
 import type { Shards, Singleton } from '../../src/cluster/features/shards.ts';
+import { shardOfKey } from '../../src/shards/hosts.ts';
 import type { ShardsOptions } from '../../src/shards/types.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/simulation.ts';
 import { textOf } from '../../src/util/bytes.ts';
@@ -51,13 +52,13 @@ export class World {
   }
 
   /** Starts hosts `h0`, `h1`, ... and a caller `c`, and waits until the shards have settled. */
-  static async start(hosts: number, options: WorldOptions = {}): Promise<World> {
+  static async start(hosts: number, options: WorldOptions = {}, change?: Parameters<World['host']>[1]): Promise<World> {
     const world = new World(options);
     const names = Array.from({ length: hosts }, (_, i) => `h${i}`);
     world.sim.addNode('c');
     for (const name of names) world.sim.addNode(name, { seeds: ['c'] });
     world.sim.joinAll();
-    for (const name of names) world.host(name);
+    for (const name of names) world.host(name, change);
     await world.settled();
     return world;
   }
@@ -133,9 +134,21 @@ export class World {
     }
   }
 
+  /** Calls each shard once, and resolves with the hosts that answered. */
+  callAll(from = 'c'): Promise<string[]> {
+    return Promise.all(Array.from({ length: this.count }, (_, id) => this.ask(this.keyOf(id), from, 60_000)));
+  }
+
+  /** Resolves with the time until each shard has an owner, ms. */
+  async untilOwned(): Promise<number> {
+    const beganMs = this.sim.nowMs;
+    while (this.owners().includes('') && this.sim.nowMs - beganMs < 60_000) await this.sim.runAsync(20);
+    return this.sim.nowMs - beganMs;
+  }
+
   /** A key of this shard. */
   keyOf(id: number): string {
-    for (let i = 0; ; i++) if (this.handle().shardOf(`k${i}`) === id) return `k${i}`;
+    for (let i = 0; ; i++) if (shardOfKey(`k${i}`, this.count) === id) return `k${i}`;
   }
 
   /** Each of `loops` clients on a member makes a call, pauses, and makes the next. */

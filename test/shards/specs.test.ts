@@ -288,11 +288,14 @@ describe('quorum and partitions', () => {
     const heal = world.sim.partition(hosts(2));
     await world.sim.runAsync(10_000);
     expect(world.owners().filter((owner) => !owner.includes('+'))).toEqual([]);
+    await Promise.all([world.callAll('h0'), world.callAll('h3')]);
     heal();
     await world.sim.untilAsync(() => world.sim.isConverged(), 60_000);
     await world.settled();
     expect(world.owners().filter((owner) => !/^h\d$/.test(owner))).toEqual([]);
-    expect(warnings).toContainEqual(expect.stringMatching(/HEARSAY_SHARD_LOST .*two hosts had shard/));
+    expect(world.verdict().lost).toHaveLength(world.count);
+    await world.sim.runAsync(1000);
+    expect(warnings).toContainEqual(expect.stringMatching(/HEARSAY_SHARD_LOST .*both answered/));
   });
 
   // IndirectlyConnected3NodeSpec, ConvergenceSpec

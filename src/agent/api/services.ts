@@ -71,17 +71,24 @@ export function serviceRoutes({ cluster, catalog, log }: AgentContext): readonly
       path: '/v1/hearsay/drain/:member',
       access: 'write',
       summary: "Takes a member's service instances out of rotation, also those that its program has registered.",
-      query: { service: 'Only the instances of this service.', undo: 'Puts them back.' },
+      query: {
+        service: 'Only the instances of this service.',
+        undo: 'Puts them back.',
+        shards: 'Also hands its shards and singletons over, until it restarts.',
+      },
       handle: ({ params: { member = '' }, query }) =>
         refusing(async () => {
           const [service, undo] = [query.get('service') || undefined, isOn(query, 'undo')];
+          if (undo && isOn(query, 'shards'))
+            throw new HttpError(400, 'A drain of shards ends only when the process restarts.');
+          const shards = isOn(query, 'shards') ? await cluster.admin.drainShards(member) : undefined;
           const instances = await cluster.admin.drain(member, { undo, ...(service && { service }) });
-          if (instances === 0) {
+          if (instances === 0 && shards === undefined) {
             const what = service === undefined ? 'service' : `instance of ${JSON.stringify(service)}`;
             throw new HttpError(404, `${JSON.stringify(member)} runs no ${what}.`);
           }
-          log.info({ member, service, instances }, undo ? 'instances were put back' : 'instances were drained');
-          return json({ instances });
+          log.info({ member, service, instances, shards }, undo ? 'instances were put back' : 'instances were drained');
+          return json({ instances, shards });
         }),
     },
   ];

@@ -7,6 +7,7 @@ import type { HttpRequest, HttpResponse, Route } from '../http/port.ts';
 import { type CompatName, compatMetrics } from './compat.ts';
 import { metricsToJson } from './json.ts';
 import { serviceMetrics } from './services.ts';
+import { shardHealthMetrics } from './shards.ts';
 
 /** `/metrics`, and Consul's path for the same. */
 export function metricsRoutes(context: AgentContext): Route[] {
@@ -20,6 +21,7 @@ export function metricsRoutes(context: AgentContext): Route[] {
       ...zoneMetrics(await context.cluster.zones()),
       gauge('hearsay_unsaved_files', 'Files of the agent that cannot be written.', context.files.problems.length),
       ...serviceMetrics(context.catalog.health.all),
+      ...shardHealthMetrics(context.shards.all),
       ...context.metricSources.flatMap((source) => source()),
       ...(like === undefined ? [] : compatMetrics(like, stats)),
     ];

@@ -92,6 +92,8 @@ export interface Summary {
   readonly lostZones?: readonly string[];
   /** Services without a passing instance: how many, and the first 16. Undefined when there is none. */
   readonly downServices?: { readonly count: number; readonly names: readonly string[] };
+  /** Unavailable shards and discarded state: how many problems, and the first 16. Undefined without any. */
+  readonly shardProblems?: { readonly count: number; readonly texts: readonly string[] };
   /** Undefined until the present members were asked. They are asked while somebody looks. */
   readonly agreement?: Agreement;
 }
@@ -124,6 +126,10 @@ export type LiveEventKind =
   | 'warning'
   | 'critical'
   | 'draining'
+  // Shards have no owner, have one again, or have lost their state. The text names them.
+  | 'unavailable'
+  | 'available'
+  | 'lost'
   | 'message'
   | 'log';
 

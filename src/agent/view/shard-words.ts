@@ -8,33 +8,56 @@ export interface ShardsSummary {
   readonly isSettled: boolean;
   readonly unavailable: number;
   readonly hosts: readonly ShardHostSummary[];
+  readonly losses?: readonly { readonly host: string; readonly count: number }[];
 }
 
 export interface ShardHostSummary {
   readonly name: string;
   readonly state: keyof typeof HOST_STATES;
+  readonly standby?: keyof typeof HOST_STATES;
   readonly open: readonly number[];
   readonly moving: readonly { readonly id: number; readonly phase: string; readonly target: string }[];
 }
 
-export const HOST_STATES = {
+const HOST_STATES = {
   serving: 'serving',
   draining: 'draining',
   noQuorum: 'no quorum',
   mismatched: 'other count',
   silent: 'no answer',
+  warming: 'warming up',
+  failing: 'gain fails',
 } as const;
 
 /** Most groups of moving shards that are named for one host. */
 const MOVES_SHOWN = 3;
 
-export function kindOf({ isSingleton, count }: ShardsSummary): string {
-  return isSingleton ? 'singleton' : `${count} ${count === 1 ? 'shard' : 'shards'}`;
+export function shardCount(count: number): string {
+  return `${count} ${count === 1 ? 'shard' : 'shards'}`;
 }
 
-export function conditionOf({ isSettled, unavailable }: ShardsSummary): string {
+export function kindOf({ isSingleton, count }: ShardsSummary): string {
+  return isSingleton ? 'singleton' : shardCount(count);
+}
+
+export function conditionOf({ isSettled, unavailable, hosts }: ShardsSummary): string {
   if (isSettled) return 'settled';
-  return unavailable > 0 ? `${unavailable} unavailable` : 'not settled';
+  if (unavailable > 0) return `${unavailable} unavailable`;
+  return hosts.length > 0 ? 'not settled' : 'no host';
+}
+
+export function stateOf({ state, standby }: ShardHostSummary): string {
+  return HOST_STATES[state === 'serving' ? (standby ?? state) : state];
+}
+
+/** What makes the headline red and `hearsay shards` exit with 1. */
+export function problemsOf({ name, isSingleton, unavailable, losses }: ShardsSummary): string[] {
+  const lack = isSingleton ? 'no owner' : `${shardCount(unavailable)} unavailable`;
+  return [...(unavailable > 0 ? [`${name} has ${lack}`] : []), ...(losses ? [`${name} has lost state`] : [])];
+}
+
+export function lossesOf({ losses = [] }: ShardsSummary): string[] {
+  return losses.map(({ host, count }) => `${host} has discarded the state of ${shardCount(count)}`);
 }
 
 /** `12 to web-2, 1 opening`. */

@@ -20,6 +20,7 @@ import type {
   Summary,
   Suspicion,
 } from './messages.ts';
+import { problemsOf } from './shard-words.ts';
 import { beginningOf, instanceText } from './text.ts';
 
 export const LIVE_PATH = '/v1/hearsay/live';
@@ -107,6 +108,7 @@ export class View implements Channel {
         }),
       () => this.#scheduleNews(),
     );
+    agent.shards.onEvent = (event) => this.#add({ at: clock.wallMs(), ...event });
     void this.#follow();
     this.#schedule(0);
   }
@@ -122,6 +124,7 @@ export class View implements Channel {
     void this.#inquiries.lookAtSuspicions();
     // The first viewer wants to know at once whether everybody agrees.
     void this.#inquiries.look();
+    void this.#agent.shards.refresh();
     this.#schedule(this.#events.length > 0 ? 0 : HEARTBEAT_MS);
   }
 
@@ -238,7 +241,10 @@ export class View implements Channel {
     const trips = this.#columns.updateTrips(this.#inquiries.takeTrips());
     const suspicions = this.#inquiries.takeSuspicions();
     const summary = this.#summarize();
-    if (this.#viewers > 0) void this.#inquiries.look();
+    if (this.#viewers > 0) {
+      void this.#inquiries.look();
+      void this.#agent.shards.refresh();
+    }
     const news: Omit<Change, 'run' | 'number' | 'at'> = {
       ...members,
       ...(trips.length > 0 ? { trips } : {}),
@@ -284,6 +290,7 @@ export class View implements Channel {
     const columns = this.#columns;
     const blocked = columns.count('b');
     const { down } = this.#agent.catalog.health;
+    const problems = this.#agent.shards.all.flatMap(problemsOf);
     return {
       alive: columns.count('a') + blocked,
       suspected: columns.count('s'),
@@ -293,6 +300,7 @@ export class View implements Channel {
       health: this.#inquiries.health,
       ...(this.#lostZones.size > 0 && { lostZones: [...this.#lostZones].sort() }),
       ...(down.length > 0 && { downServices: { count: down.length, names: down.slice(0, NAMED_MAX) } }),
+      ...(problems.length > 0 && { shardProblems: { count: problems.length, texts: problems.slice(0, NAMED_MAX) } }),
       ...this.#describeAgreement(),
     };
   }

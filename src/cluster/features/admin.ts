@@ -20,7 +20,13 @@ import type { HostLink } from '../link/link.ts';
 import type { SuspicionReport } from '../link/suspicion-report.ts';
 import type { Member } from '../members/member.ts';
 import { pairsOf } from './nearest.ts';
-import { answerOperator, isSuspicionReport, type OperatorHost, type OperatorQuestion } from './operator-questions.ts';
+import {
+  answerOperator,
+  isSuspicionReport,
+  type OperatorHost,
+  type OperatorQuestion,
+  type OperatorShards,
+} from './operator-questions.ts';
 import type { Questions } from './questions.ts';
 
 export { type Coordinate, distance } from '../../layers/coordinates/vivaldi.ts';
@@ -98,11 +104,11 @@ const KINDS = {
 } as const;
 const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind]));
 
-type Overview = { overview(): Promise<ShardsStatus[]> };
+type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
 /**
  * Questions of operators to a cluster. The engines answer most of them, so a busy program does not matter;
- * suspicionAt(), mapNames() and drain() need the application thread of the member that is asked.
+ * suspicionAt(), mapNames() and the drains need the application thread of the member that is asked.
  */
 export class ClusterAdmin {
   readonly #call: HostLink['call'];
@@ -115,7 +121,7 @@ export class ClusterAdmin {
     this.#call = call;
     this.#clock = clock;
     this.#questions = questions;
-    questions.operator = (question) => answerOperator(host, () => this.suspicions(), question);
+    questions.operator = (question) => answerOperator(host, shards, () => this.suspicions(), question);
   }
 
   /**
@@ -195,8 +201,22 @@ export class ClusterAdmin {
     const name = targetArgument('member', member);
     const { service, undo } = optionsArgument(options, { service: AS_IS, undo: BOOLEAN });
     if (service !== undefined && typeof service !== 'string') throw invalid(invalidValue('service', service, 'a name'));
-    const answers = await this.#ask([name], { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
+    return this.#drain(name, { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
+  }
+
+  /**
+   * Makes a member hand its shards and singletons over, and take none until it restarts. Resolves at once,
+   * with their number. Rejects as drain() does, and with ERR_ARGUMENT_INVALID for the last host of a name.
+   */
+  async drainShards(member: Member | string): Promise<number> {
+    return this.#drain(targetArgument('member', member), { what: 'drainShards' });
+  }
+
+  async #drain(name: string, request: OperatorQuestion): Promise<number> {
+    const answers = await this.#ask([name], request);
     const count = answers.get(name);
+    if (typeof count === 'string')
+      throw invalid(`drain: ${describe(name)} is the last host of ${describe(count)}; start another first`);
     if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
     if (!answers.has(name)) throw new HearsayError('ERR_TIMEOUT', `drain: ${describe(name)} does not answer`);
     throw new HearsayError(

@@ -1,21 +1,27 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Handler } from '../../calls/request.ts';
 import type { Callbacks } from '../../shards/copies.ts';
+import type { Group } from '../../shards/group.ts';
 import { absentHandler, Groups, NAME_PATTERN, SHARD_NAMES_MAX } from '../../shards/groups.ts';
+import { TAKEOVER_MS_MAX } from '../../shards/host-list.ts';
 import { SHARD_COUNT_MAX, SINGLETON } from '../../shards/hosts.ts';
+import { type AnswerScope, Nesting } from '../../shards/nesting.ts';
 import type { HostMap } from '../../shards/port.ts';
-import type { ShardStats, ShardsStatus } from '../../shards/types.ts';
+import { TAKEOVER_MS_DEFAULT } from '../../shards/takeover.ts';
+import type { Drained, ShardStats, ShardsStatus } from '../../shards/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError, type WarningCode } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
-import { AS_IS, NUMBER } from '../../util/options.ts';
-import { functionArgument, optionsArgument } from '../input/arguments.ts';
+import { AS_IS, MS, NUMBER } from '../../util/options.ts';
+import { functionArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 import { stopped } from '../link/abort.ts';
-import type { Member } from '../members/member.ts';
+import { isLiving, type Member } from '../members/member.ts';
 import type { ClusterMap } from './map.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { SHARD_COUNT_DEFAULT, Shards, Singleton } from './shards.ts';
+import { zoneNameOf } from './zone-name.ts';
 
 /** Name of the map in which hosts announce themselves. */
 const HOSTS_MAP = 'hearsay.shards';
@@ -25,7 +31,16 @@ const MAP_OPTIONS: MapOptions = {
   antiEntropyIntervalMs: 5000,
   limits: { keyBytes: 128, valueBytes: 512, ownRecords: 2 * SHARD_NAMES_MAX },
 };
-const SINGLETON_FORMS = { quorum: NUMBER, gain: AS_IS, answer: AS_IS, lose: AS_IS };
+const SINGLETON_FORMS = {
+  quorum: NUMBER,
+  takeoverMs: MS,
+  minUptimeMs: MS,
+  gain: AS_IS,
+  answer: AS_IS,
+  lose: AS_IS,
+  merge: AS_IS,
+  onLoss: AS_IS,
+};
 const QUORUM_MAX = 10_000;
 
 /** The parts of a Cluster that shards use. */
@@ -46,6 +61,9 @@ export class ClusterShards {
   readonly #clock: Clock;
   readonly #warn: Warn;
   readonly #opened = new Map<string, Shards | Singleton>();
+  readonly #lostZones = new Set<string | undefined>();
+  /** The discarded states when the drain of everything began. */
+  #lostBeforeDrain: number | undefined;
   #groups: Groups | undefined;
 
   constructor(cluster: ShardsCluster, links: MemberCalls, clock: Clock, warn: Warn) {
@@ -83,15 +101,46 @@ export class ClusterShards {
     this.#groups?.onMemberChange(member.name);
   }
 
+  onZoneChange(zone: string, isLost: boolean): void {
+    if (isLost) this.#lostZones.add(zone);
+    else this.#lostZones.delete(zone);
+    this.#groups?.onZoneChange();
+  }
+
   /** Drains everything that this member hosts. undefined when that is nothing. */
-  drain(timeoutMs: number): Promise<unknown> | undefined {
+  drain(): Promise<Drained[]> | undefined {
     if (this.#cluster.isStopped) return undefined;
-    const drains = [...(this.#groups?.all.values() ?? [])].flatMap(({ host }) => host?.drain(timeoutMs) ?? []);
+    this.#lostBeforeDrain ??= this.#statesLost;
+    const drains = this.#openGroups.flatMap(({ host }) => host?.drain(undefined) ?? []);
     return drains.length > 0 ? this.#clock.during(Promise.all(drains)) : undefined;
+  }
+
+  /** The drain of an operator. The process goes on running, so it has no deadline. */
+  startDrain(): number | string {
+    const last = this.#openGroups.find(({ host }) => host?.isLast);
+    if (last) return last.context.name;
+    const hosts = this.#openGroups.flatMap(({ host }) => host ?? []);
+    for (const host of hosts) void host.drain(0);
+    return hosts.reduce((sum, { copies }) => sum + copies.size, 0);
+  }
+
+  /** Throws ERR_STATE_LOST when drain() has discarded state. */
+  assertNoLoss(): void {
+    const count = this.#statesLost - (this.#lostBeforeDrain ?? this.#statesLost);
+    if (count > 0)
+      throw new HearsayError('ERR_STATE_LOST', `this node has left, and discarded the state of ${count} of its shards`);
   }
 
   stop(): void {
     this.#groups?.stop();
+  }
+
+  get #openGroups(): Group[] {
+    return [...(this.#groups?.all.values() ?? [])];
+  }
+
+  get #statesLost(): number {
+    return this.#openGroups.reduce((sum, { context }) => sum + context.counters.statesLost, 0);
   }
 
   get #life(): number {
@@ -99,13 +148,19 @@ export class ClusterShards {
   }
 
   #open(name: unknown, count: number, options: Readonly<Record<string, unknown>>): Shards | Singleton {
-    const { quorum = 1, ...callbacks } = options;
+    const { quorum = 1, takeoverMs: takeover, minUptimeMs: minUptime, ...callbacks } = options;
+    const takeoverMs = msArgument('takeoverMs', takeover, TAKEOVER_MS_DEFAULT);
+    const minUptimeMs = msArgument('minUptimeMs', minUptime, 0);
+    if (takeoverMs > TAKEOVER_MS_MAX)
+      throw invalid(invalidValue('takeoverMs', takeoverMs, `at most ${TAKEOVER_MS_MAX} ms`));
     if (typeof name !== 'string' || !NAME_PATTERN.test(name))
       throw invalid(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
     if (!isIntegerWithin(quorum, 1, QUORUM_MAX))
       throw invalid(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
     for (const [field, callback] of Object.entries(callbacks)) functionArgument(field, callback);
-    const { gain, answer, lose } = callbacks;
+    const { gain, answer, lose, merge, onLoss } = callbacks;
+    if (!lose && (merge || onLoss))
+      throw invalid('lose: expected a function, because `merge` and `onLoss` get what it returns');
     if (!gain && (answer || lose))
       throw invalid('gain: expected a function, because only a host has `answer` or `lose`');
     const known = this.#opened.get(name);
@@ -118,10 +173,15 @@ export class ClusterShards {
     const group = this.#all().open(name);
     if (gain && group.host) throw invalid(`gain: this member is a host of ${JSON.stringify(name)} already`);
     const isJob = count === SINGLETON && !answer && !lose;
-    if (gain) group.becomeHost({ count, quorum, callbacks: { gain, answer, lose, isJob } as Callbacks });
+    if (gain)
+      group.becomeHost({ count, quorum, takeoverMs, minUptimeMs, callbacks: { ...callbacks, isJob } as Callbacks });
     const opened = known ?? (count === SINGLETON ? new Singleton(group) : new Shards(group, count));
     this.#opened.set(name, opened);
     return opened;
+  }
+
+  #isInLostZone(member: Member): boolean {
+    return this.#lostZones.size > 0 && this.#lostZones.has(zoneNameOf(member));
   }
 
   #all(): Groups {
@@ -133,10 +193,17 @@ export class ClusterShards {
       clock: this.#clock,
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,
+      nesting: new Nesting(new AsyncLocalStorage<AnswerScope>()),
       member: (name) => {
-        const { status, startedAt } = cluster.member(name) ?? {};
-        const isSuspect = status === 'suspect';
-        return isSuspect || status === 'alive' ? { isSuspect, life: startedAt } : undefined;
+        const member = cluster.member(name);
+        if (!member || !isLiving(member) || this.#isInLostZone(member)) return undefined;
+        return { isSuspect: member.status === 'suspect', life: member.startedAt };
+      },
+      absence: (name) => {
+        const member = cluster.member(name);
+        if (member?.status === 'left' || (member && 'failure' in member && member.failure === 'crashed'))
+          return 'ended';
+        return member && isLiving(member) && this.#isInLostZone(member) ? 'zoneLost' : 'silent';
       },
       warn: this.#warn,
     });
@@ -146,8 +213,13 @@ export class ClusterShards {
 
 function hostMapOf(map: ClusterMap): HostMap {
   return {
-    hasPeers: () => map.peers.length > 0,
-    synced: (signal) => map.synced({ signal }),
+    peers: () => map.peers,
+    compare: (member) =>
+      map.exchange(member).then(
+        ({ isComplete, needsFull }) => isComplete && !needsFull,
+        () => false,
+      ),
+    synced: () => map.synced().catch(() => undefined),
     write: (name, record) => map.own.setJson(name, record),
     read: (member, name) => map.of(member).get(name),
     *entries() {

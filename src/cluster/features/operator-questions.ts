@@ -4,7 +4,7 @@ import type { SuspicionReport } from '../link/suspicion-report.ts';
 
 /** What ClusterAdmin asks the application thread of another member. Question and answer are JSON. */
 export type OperatorQuestion =
-  | { readonly what: 'maps' }
+  | { readonly what: 'maps' | 'drainShards' }
   | { readonly what: 'suspicion'; readonly name: string }
   | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
 
@@ -15,18 +15,25 @@ export interface OperatorHost {
   instances(): readonly Registration[];
 }
 
+export interface OperatorShards {
+  /** Returns the number of shards that will move. Refuses with a name that has no other host. */
+  startDrain(): number | string;
+}
+
 /** Names of maps in one answer, so that it stays within the size of an answer. */
 const NAMES_MAX = 200;
 
 /** The question is from the network. undefined: it is none that this version knows. */
 export async function answerOperator(
   host: OperatorHost,
+  shards: OperatorShards,
   suspicions: () => Promise<readonly SuspicionReport[]>,
   question: unknown,
 ): Promise<unknown> {
   const { what, name, service, undo } = isRecord(question) ? question : ({} as Record<string, unknown>);
   if (what === 'maps') return host.mapNames().slice(0, NAMES_MAX);
   if (what === 'suspicion') return (await suspicions()).find((one) => one.name === name) ?? null;
+  if (what === 'drainShards') return shards.startDrain();
   if (what !== 'drain') return undefined;
   const chosen = host.instances().filter((one) => service === undefined || one.name === service);
   for (const registration of chosen) registration.hold(undo !== true);

@@ -10,7 +10,6 @@ import { invalidValue } from '../input/describe.ts';
 import { stopped, whenAborted } from '../link/abort.ts';
 
 export const SHARD_COUNT_DEFAULT = 256;
-export const DRAIN_TIMEOUT_MS = 30_000;
 const CALL_TIMEOUT_MS = 5000;
 
 export interface ShardCallOptions {
@@ -29,29 +28,42 @@ abstract class Owned {
   }
 
   /**
-   * Resolves when all hosts see the same hosts, and each shard is open only at its target. Use it as the
-   * readiness check of a deployment. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose
-   * `count` differs from that of the oldest host.
+   * Resolves when all hosts see the same hosts, and each shard is open only at its target. Below the quorum
+   * it waits. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose `count` differs from that
+   * of the oldest host.
    */
-  async settled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    const signal = signalArgument('signal', optionsArgument(options, { signal: AS_IS }).signal);
-    const settled = new Promise<void>((resolve, reject) => {
-      const abort = (): void =>
-        reject(new HearsayError('ERR_ABORTED', `${this.name}: settled() was aborted`, { cause: signal?.reason }));
-      if (signal?.aborted) return abort();
-      const forget = signal && whenAborted(signal, abort);
-      void this.group.settled(signal).then(resolve, reject).then(forget);
-    });
-    return this.group.context.clock.during(settled);
+  settled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    return this.#until('settled', options);
   }
 
   /**
-   * Hands the shards of this host over, for good. The member can still call. Shards that are left after
-   * `timeoutMs` (default 30,000; 0 = no limit), or when no other host is left, are dropped. cluster.leave()
-   * does this first.
+   * Resolves when a deployment may go on: the other hosts know this one, and it has opened its shards. Below
+   * the quorum it does not wait for shards, so that the next host can start. Rejects as settled() does.
+   */
+  ready(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    return this.#until('ready', options);
+  }
+
+  async #until(goal: 'settled' | 'ready', options: unknown): Promise<void> {
+    const signal = signalArgument('signal', optionsArgument(options, { signal: AS_IS }).signal);
+    const reached = new Promise<void>((resolve, reject) => {
+      const abort = (): void =>
+        reject(new HearsayError('ERR_ABORTED', `${this.name}: ${goal}() was aborted`, { cause: signal?.reason }));
+      if (signal?.aborted) return abort();
+      const forget = signal && whenAborted(signal, abort);
+      void this.group.until(goal, signal).then(resolve, reject).then(forget);
+    });
+    return this.group.context.clock.during(reached);
+  }
+
+  /**
+   * Hands the shards of this host over, for good. The member can still call. cluster.leave() does this
+   * first. The remaining shards are dropped when no other host is left, or after `timeoutMs` (0 = no limit).
+   * By default it goes on until no shard has moved for 30 s.
    */
   async drain(options: { readonly timeoutMs?: number } = {}): Promise<Drained> {
-    const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, DRAIN_TIMEOUT_MS);
+    const given = optionsArgument(options, { timeoutMs: MS }).timeoutMs;
+    const timeoutMs = given === undefined ? undefined : msArgument('timeoutMs', given, 0);
     const { context, host } = running(this.group);
     return host ? context.clock.during(host.drain(timeoutMs)) : { handedOver: 0, dropped: 0 };
   }

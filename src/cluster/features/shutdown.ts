@@ -1,10 +1,11 @@
 import type { Registration } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { AS_IS, MS } from '../../util/options.ts';
-import { msArgument, optionsArgument } from '../input/arguments.ts';
+import { AS_IS, BOOLEAN, MS } from '../../util/options.ts';
+import { booleanArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { hasMethods } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
+import type { LeaveOptions } from '../link/abort.ts';
 
 /** Default time for `close`, ms. Keep-alive connections can delay a server's close() by 5 s. */
 const CLOSE_TIMEOUT_MS = 10_000;
@@ -15,7 +16,7 @@ const CLOSE_TIMEOUT_MS = 10_000;
  */
 export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
 
-export interface ShutdownOptions {
+export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
   /** What the program closes after draining, in this order. */
   readonly close?: Closable | readonly Closable[];
   /** Time for all of `close`, ms; 0 = no limit. Default 10000. The node leaves in any case. */
@@ -26,23 +27,42 @@ export interface ShutdownOptions {
 export interface ShutdownHost {
   readonly instances: readonly Registration[];
   drainShards(): Promise<unknown>;
-  leave(): Promise<void>;
+  leave(options: LeaveOptions): Promise<void>;
 }
 
 interface ShutdownPlan {
   readonly closables: readonly Closable[];
   readonly timeoutMs: number;
+  readonly rejectOnLoss: boolean;
 }
 
 /** Throws ERR_ARGUMENT_INVALID. */
 export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
-  const { close = [], timeoutMs } = optionsArgument(options, { close: AS_IS, timeoutMs: MS });
+  const {
+    close = [],
+    timeoutMs,
+    rejectOnLoss,
+  } = optionsArgument(options, { close: AS_IS, timeoutMs: MS, rejectOnLoss: BOOLEAN });
   const closables: unknown[] = [close].flat();
   for (const one of closables) {
     if (typeof one !== 'function' && !hasMethods(one, ['close']))
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('close', one, 'a function or a server with close()'));
   }
-  return { closables: closables as Closable[], timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS) };
+  return {
+    closables: closables as Closable[],
+    timeoutMs: msArgument('timeoutMs', timeoutMs, CLOSE_TIMEOUT_MS),
+    rejectOnLoss: booleanArgument('rejectOnLoss', rejectOnLoss, false),
+  };
+}
+
+/** Throws ERR_ARGUMENT_INVALID. */
+export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Required<LeaveOptions> {
+  const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
+  return {
+    timeoutMs: msArgument('timeoutMs', given.timeoutMs, defaultTimeoutMs),
+    lingerMs: msArgument('lingerMs', given.lingerMs, 0),
+    rejectOnLoss: booleanArgument('rejectOnLoss', given.rejectOnLoss, false),
+  };
 }
 
 /** Drains, closes and leaves. A step that fails does not stop the later ones; its error is thrown last. */
@@ -53,7 +73,7 @@ export async function shutDown(plan: ShutdownPlan, clock: Clock, host: ShutdownH
   const own = host.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
   await Promise.all([host.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
   await closeAll(clock, plan, note);
-  await host.leave().catch(note);
+  await host.leave({ rejectOnLoss: plan.rejectOnLoss }).catch(note);
   if (errors.length > 1) throw new AggregateError(errors, `shutdown: ${errors.map(String).join('; ')}`);
   if (errors.length > 0) throw errors[0];
 }

@@ -12,6 +12,10 @@ export interface LeaveOptions {
    * do not suspect us first. Default 0.
    */
   readonly lingerMs?: number;
+  /**
+   * True: reject with ERR_STATE_LOST, after leaving, when shards have lost their state. Default: only warn.
+   */
+  readonly rejectOnLoss?: boolean;
 }
 
 export function stopped(): HearsayError {

@@ -1,5 +1,6 @@
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { Clock } from '../../util/clock.ts';
+import type { Logger } from '../events/logger.ts';
 import type { HostSettings } from '../options.ts';
 import type { HostLink, HostSink } from './link.ts';
 
@@ -14,6 +15,7 @@ export type ClusterSettings = Pick<HostSettings, 'name' | 'keys' | 'label' | 'tu
 export interface Attachment {
   readonly settings: ClusterSettings;
   readonly clock: Clock;
+  readonly logger?: Logger | undefined;
   readonly openLink: (sink: HostSink) => HostLink;
   readonly driveMaps: () => MapDriver;
 }

@@ -27,6 +27,9 @@ export const SHORT_WORDS: Readonly<Record<LiveEventKind, string>> = {
   warning: 'check warns',
   critical: 'check fails',
   draining: 'instance drained',
+  unavailable: 'shards unavailable',
+  available: 'shards available',
+  lost: 'state discarded',
   message: 'sent a message',
   log: 'log',
 };
@@ -45,6 +48,9 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   warning: 'check warns',
   critical: 'check fails',
   draining: 'instance out of rotation',
+  unavailable: 'shards without an owner',
+  available: 'all shards have an owner again',
+  lost: 'discarded state',
   message: 'sent a message',
   log: '',
 };

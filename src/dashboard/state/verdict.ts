@@ -1,4 +1,4 @@
-import type { Agreement, Summary } from '../../agent/view/messages.ts';
+import type { Summary } from '../../agent/view/messages.ts';
 import { age, many, num } from '../text.ts';
 import { SILENCE_MS } from './follow.ts';
 import type { Counts } from './members.ts';
@@ -12,39 +12,77 @@ export interface Phrase {
 /** More than this share of the members is trouble of the whole cluster, not of single members. */
 const MANY = 0.01;
 
-/** A service that is down comes before all else, and a cluster that has one is not called healthy. */
-export function withServices(phrases: readonly Phrase[], down: Summary['downServices']): readonly Phrase[] {
-  if (!down) return phrases;
-  const { count, names } = down;
-  const who = count > 2 ? many(count, 'service') : names.join(' and ');
-  const trouble = phrases.find(({ tone }) => tone !== undefined);
-  const rest = trouble ? [{ ...trouble, text: ` ${trouble.text.replace(/^not /, 'Not ')}` }] : [];
-  return [{ text: `${who} ${count === 1 ? 'has' : 'have'} no passing instance.`, tone: 'bad' }, ...rest];
+/** Most conditions that the headline names. */
+const NAMED_MAX = 3;
+
+/** What the headline is derived from. */
+export interface Health extends Pick<Summary, 'agreement' | 'lostZones' | 'downServices' | 'shardProblems'> {
+  readonly counts: Counts;
+  /** How long nothing was heard from the agent. */
+  readonly silentMs: number;
+  readonly isAlone?: boolean;
+  /** The name of the agent, if it has left. */
+  readonly leftAgent?: string | undefined;
 }
 
-/**
- * The two answers: is the cluster healthy, and does everybody agree? `silentMs`: how long nothing was heard.
- */
-export function headline(
-  counts: Counts,
-  agreement: Agreement | undefined,
-  silentMs: number,
-  lostZones?: readonly string[],
-): readonly Phrase[] {
+interface Condition {
+  readonly tone: 'bad' | 'warn';
+  /** It is about some members, so the headline goes on to say whether the others agree. */
+  readonly hasOthers?: boolean;
+  /** Its sentence while it holds. */
+  test(health: Health): string | false | undefined;
+}
+
+const total = ({ alive, suspected, failed }: Counts): number => alive + suspected + failed;
+
+/** A cluster is healthy when none of these holds. The most urgent comes first. */
+const CONDITIONS: readonly Condition[] = [
+  {
+    tone: 'bad',
+    test: ({ downServices: down }) =>
+      down &&
+      `${down.count > 2 ? many(down.count, 'service') : down.names.join(' and ')} ${down.count === 1 ? 'has' : 'have'} no passing instance.`,
+  },
+  {
+    tone: 'bad',
+    test: ({ shardProblems: problems }) =>
+      problems &&
+      (problems.count > 2 ? `Shards have ${num(problems.count)} problems.` : `${problems.texts.join(', and ')}.`),
+  },
+  { tone: 'warn', test: ({ leftAgent }) => leftAgent && `${leftAgent} has left the cluster.` },
+  {
+    tone: 'bad',
+    hasOthers: true,
+    test: ({ counts }) =>
+      counts.failed > total(counts) * MANY &&
+      `${num(counts.failed)} of ${many(total(counts), 'member')} ${counts.failed === 1 ? 'has' : 'have'} failed.`,
+  },
+  {
+    tone: 'warn',
+    hasOthers: true,
+    test: ({ counts }) =>
+      counts.suspected > total(counts) * MANY && `${many(counts.suspected, 'member does', 'members do')} not answer.`,
+  },
+  {
+    tone: 'warn',
+    hasOthers: true,
+    test: ({ lostZones }) => lostZones && `Nobody here reaches ${lostZones.join(', ')}.`,
+  },
+];
+
+/** The two answers: is the cluster healthy, and does everybody agree? */
+export function headline(health: Health): readonly Phrase[] {
+  const { counts, agreement, silentMs, isAlone } = health;
   if (silentMs >= SILENCE_MS) return [{ text: `Last heard ${age(silentMs)} ago.`, tone: 'warn' }];
-  const { alive, suspected, failed } = counts;
-  const all = alive + suspected + failed;
   const differ = agreement !== undefined && agreement.behind.length > 0;
   // A few answers say nothing about the members that are silent.
   const isKnown = differ || (agreement !== undefined && 2 * agreement.answered > agreement.asked);
-  const others = alive < 2 || !isKnown ? '' : differ ? ' Not all others agree.' : ' The others agree.';
-  if (failed > all * MANY) {
-    const text = `${num(failed)} of ${many(all, 'member')} ${failed === 1 ? 'has' : 'have'} failed.`;
-    return [{ text, tone: 'bad' }, { text: others }];
-  }
-  if (suspected > all * MANY)
-    return [{ text: `${many(suspected, 'member does', 'members do')} not answer.`, tone: 'warn' }, { text: others }];
-  if (lostZones) return [{ text: `Nobody here reaches ${lostZones.join(', ')}.`, tone: 'warn' }, { text: others }];
+  const holding = CONDITIONS.filter(({ test }) => test(health)).slice(0, NAMED_MAX);
+  const phrases = holding.map(({ tone, test }, i) => ({ tone, text: `${i > 0 ? ' ' : ''}${test(health)}` }));
+  if (holding[0]?.hasOthers && isKnown && counts.alive >= 2)
+    return [...phrases, { text: differ ? ' Not all others agree.' : ' The others agree.' }];
+  if (holding.length > 0) return differ ? [...phrases, { text: ' Not everybody agrees.', tone: 'warn' }] : phrases;
+  if (isAlone) return [{ text: 'This member is alone.' }];
   if (!isKnown) return [{ text: 'Healthy.' }];
   if (differ) return [{ text: 'Healthy, but ' }, { text: 'not everybody agrees.', tone: 'warn' }];
   return [{ text: 'Healthy, and everybody agrees.' }];

@@ -20,7 +20,7 @@ const KINDS = {
 } as const;
 type Kind = keyof typeof KINDS;
 const MEMBERS_OF: Readonly<Record<Exclude<Kind, 'all'>, readonly LiveEventKind[]>> = {
-  failures: ['suspected', 'answered', 'failed', 'conflict', 'critical'],
+  failures: ['suspected', 'answered', 'failed', 'conflict', 'critical', 'unavailable', 'available', 'lost'],
   checks: ['passing', 'warning', 'critical', 'draining'],
   moves: ['joined', 'left', 'updated'],
   applications: ['blocked', 'unblocked'],

@@ -1,4 +1,4 @@
-import { conditionOf, HOST_STATES, kindOf, movesOf, type ShardsSummary } from '../../agent/view/shard-words.ts';
+import { conditionOf, kindOf, lossesOf, movesOf, type ShardsSummary, stateOf } from '../../agent/view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { formatRoute } from '../state/route.ts';
 import { num } from '../text.ts';
@@ -39,6 +39,11 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
         <span class="soft">{kindOf(shards)}</span>
         <span class={shards.isSettled ? 'good' : shards.unavailable > 0 ? 'bad' : 'warn'}>{conditionOf(shards)}</span>
       </div>
+      {lossesOf(shards).map((text) => (
+        <p key={text} class="bad">
+          {text}.
+        </p>
+      ))}
       <table>
         <thead>
           <tr>
@@ -57,7 +62,7 @@ function Hosts({ shards }: { readonly shards: ShardsSummary }) {
                   <b>{host.name}</b>
                 </a>
               </td>
-              <td class={host.state === 'serving' ? undefined : 'warn'}>{HOST_STATES[host.state]}</td>
+              <td class={host.state === 'serving' && !host.standby ? undefined : 'warn'}>{stateOf(host)}</td>
               <td class="num">{num(host.open.length)}</td>
               <td class="wide">
                 <i class="share" style={{ width: `${(100 * host.open.length) / most}%` }} />

@@ -23,6 +23,7 @@ export function openCluster(node: SimNode, surroundings: Surroundings, driveMaps
   return Cluster[ATTACH]({
     settings: { name: node.name, keys: keyring?.keys ?? [], label, tuning: { extensions } },
     clock: surroundings.clock,
+    logger: node.logger,
     openLink: (sink) => {
       const link = new SimLink(node, surroundings, sink);
       node.link = link;
@@ -72,7 +73,8 @@ export class SimLink implements HostLink {
       deliver: (events) => {
         if (this.#isOver) return;
         surroundings.onInput();
-        sink.peerLinks(events);
+        if (node.backlog) node.backlog.push(() => sink.peerLinks(events));
+        else sink.peerLinks(events);
       },
     };
     // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
@@ -81,6 +83,10 @@ export class SimLink implements HostLink {
       if (member.status === STATUS.alive || member.status === STATUS.suspect) this.onEvent({ type: 'join', member });
       if (member.status === STATUS.suspect) this.onEvent({ type: 'suspect', member });
     }
+  }
+
+  get clock(): Surroundings['clock'] {
+    return this.#surroundings.clock;
   }
 
   call<K extends HostCommandName>(name: K, ...args: HostCommands[K]['args']): Promise<HostCommands[K]['answer']> {

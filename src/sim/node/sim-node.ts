@@ -1,4 +1,5 @@
 import type { Cluster } from '../../cluster/cluster.ts';
+import type { Logger } from '../../cluster/events/logger.ts';
 import type { HostHello } from '../../cluster/link/link.ts';
 import type { ClusterStats } from '../../cluster/link/stats.ts';
 import { SharedTableReader } from '../../cluster/members/shared-table.ts';
@@ -10,6 +11,7 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
 import type { Prng } from '../../util/prng.ts';
 
 /** 14 November 2023, 22:13:20 UTC. */
@@ -60,7 +62,11 @@ export class SimNode {
   maps: (EventSink & { readonly driver: MapDriver }) | undefined;
   /** Its Cluster in the present life, and the link between the two. */
   cluster: Cluster | undefined;
-  link: (EventSink & { end(): void }) | undefined;
+  link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
+  /** The logger of its Cluster. Set it before cluster(). */
+  logger: Logger | undefined;
+  /** While the event loop of its program is blocked: what waits for it. */
+  backlog: (() => void)[] | undefined;
   /** Packets and streams of the present life. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
   /** Its sides of the streams on which it may still send. */
@@ -103,6 +109,7 @@ export class SimNode {
     this.#bornMs = nowMs;
     this.isUp = true;
     this.pausedUntilMs = 0;
+    this.backlog = undefined;
     this.events = [];
     this.maps = undefined;
     this.#members = undefined;

@@ -17,19 +17,44 @@ export interface Surroundings {
   stop(): void;
 }
 
+/** Holds back everything that a node's program would get in the next `ms`. */
+export function blockProgram(node: SimNode, ms: number, timeline: Timeline, flow: Flow): void {
+  const backlog = [...(node.backlog ?? [])];
+  node.backlog = backlog;
+  timeline.at(ms, node, () => {
+    if (node.backlog !== backlog) return;
+    node.backlog = undefined;
+    flow.onInput();
+    for (const run of backlog) run();
+  });
+}
+
 /** The clock for a node's program. After a crash it never calls back. */
 export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
   const asInput =
     (run: () => void): (() => void) =>
     () => {
       flow.onInput();
-      run();
+      if (node.backlog) node.backlog.push(run);
+      else run();
     };
   return {
     now: () => node.clockMs(timeline.nowMs),
     wallMs: () => node.wallMs(timeline.nowMs),
     soon: (run) => timeline.at(0, node, asInput(run)),
-    after: (ms, run) => timeline.timer(ms, node, asInput(run)),
+    after: (ms, run) => {
+      // A timer may be cancelled while it is in the backlog.
+      let isWanted = true;
+      const cancel = timeline.timer(
+        ms,
+        node,
+        asInput(() => isWanted && run()),
+      );
+      return () => {
+        isWanted = false;
+        cancel();
+      };
+    },
     during: (promise) => flow.during(node, promise),
   };
 }

@@ -130,5 +130,14 @@ export class StubCluster {
 
 export function contextOf(cluster: StubCluster): AgentContext {
   const catalog = { health: new ServiceHealth(cluster as never) };
-  return { cluster, catalog, version: '1.2.3', startedAt: 0, settings: {}, state: 'ready' } as unknown as AgentContext;
+  const shards = { all: [], refresh: async () => undefined };
+  return {
+    cluster,
+    catalog,
+    shards,
+    version: '1.2.3',
+    startedAt: 0,
+    settings: {},
+    state: 'ready',
+  } as unknown as AgentContext;
 }

@@ -49,3 +49,36 @@ tests:
             exp_annotations:
               summary: b has been unhealthy for five minutes (health score 4).
               description: Its process is paused now and then, or its packets are lost. Check its CPU and memory.
+  - interval: 1m
+    input_series:
+      - { series: 'hearsay_shards_unavailable{job="agents",name="report"}', values: '0 0 1x3' }
+      - { series: 'hearsay_shard_state_lost{job="agents",name="report"}', values: '0 0 1x3' }
+      - { series: 'hearsay_shards_expected{job="web",instance="a",name="carts"}', values: '256x5' }
+      - { series: 'hearsay_shards_open{job="web",instance="a",name="carts"}', values: '156x5' }
+      - { series: 'hearsay_shards_open{job="web",instance="b",name="carts"}', values: '100 100 0x3' }
+      - { series: 'hearsay_shard_events_total{job="web",name="carts",event="state_lost"}', values: '0 0 7x3' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: HearsayShardsUnavailable }
+      - eval_time: 4m
+        alertname: HearsayShardsUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, job: agents, name: report }
+            exp_annotations:
+              summary: 'Shards of report without an owner: 1.'
+              description: '`hearsay shards NAME` shows the hosts. They may lack their quorum, or their `gain` fails.'
+          - exp_labels: { severity: critical, job: web, name: carts }
+            exp_annotations:
+              summary: 'Shards of carts without an owner: 100.'
+              description: '`hearsay shards NAME` shows the hosts. They may lack their quorum, or their `gain` fails.'
+      - { eval_time: 1m, alertname: HearsayShardStateLost }
+      - eval_time: 4m
+        alertname: HearsayShardStateLost
+        exp_alerts:
+          - exp_labels: { severity: warning, job: agents, name: report }
+            exp_annotations:
+              summary: 'A host of report has discarded state.'
+              description: 'Its warning HEARSAY_SHARD_LOST says why.'
+          - exp_labels: { severity: warning, job: web, name: carts }
+            exp_annotations:
+              summary: 'A host of carts has discarded state.'
+              description: 'Its warning HEARSAY_SHARD_LOST says why.'

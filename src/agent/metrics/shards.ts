@@ -1,0 +1,16 @@
+import type { ShardsStatus } from '../../index.ts';
+import { gauge } from '../../metrics/metric.ts';
+import type { Metric } from '../../metrics/text.ts';
+
+export function shardHealthMetrics(all: readonly ShardsStatus[]): Metric[] {
+  return [
+    gauge('hearsay_shards_unavailable', 'Shards that are open on no host. 1 for a singleton without an owner.', [
+      'name',
+      Object.fromEntries(all.map(({ name, unavailable }) => [name, unavailable])),
+    ]),
+    gauge('hearsay_shard_state_lost', 'Whether a host has discarded state in the last ten minutes: 1 or 0.', [
+      'name',
+      Object.fromEntries(all.map(({ name, losses }) => [name, losses ? 1 : 0])),
+    ]),
+  ];
+}

@@ -1,0 +1,78 @@
+import type { Cluster, ShardsStatus } from '../index.ts';
+import type { Clock } from '../util/clock.ts';
+import type { LiveEventKind } from './view/messages.ts';
+import { conditionOf, shardCount } from './view/shard-words.ts';
+
+/** Pause between two surveys, ms. It grows with the cluster, because each agent asks every host. */
+const PAUSE_MIN_MS = 5000;
+const PAUSE_PER_MEMBER_MS = 200;
+/** The same while somebody watches the dashboard. */
+const WATCHED_PAUSE_MS = 1500;
+
+/** Something has happened to shards. `name` is the host, or ''. */
+export interface ShardEvent {
+  readonly kind: Extract<LiveEventKind, 'unavailable' | 'available' | 'lost'>;
+  readonly name: string;
+  readonly text: string;
+}
+
+/** Surveys the shards of the cluster now and then, for the headline, the events and the metrics. */
+export class ShardHealth {
+  /** The latest survey. */
+  all: readonly ShardsStatus[] = [];
+  onEvent: ((event: ShardEvent) => void) | undefined;
+  readonly #cluster: Cluster;
+  readonly #clock: Clock;
+  /** The open shards of each host when it last replied, by the name of the shards. */
+  #held = new Map<string, ReadonlyMap<string, number>>();
+  #dueMs = 0;
+
+  constructor(cluster: Cluster, clock: Clock) {
+    this.#cluster = cluster;
+    this.#clock = clock;
+  }
+
+  /** Surveys from now on, until the cluster stops. */
+  watch(): void {
+    if (this.#cluster.isStopped) return;
+    void this.refresh();
+    this.#clock.after(Math.max(PAUSE_MIN_MS, PAUSE_PER_MEMBER_MS * this.#cluster.members().length), () => this.watch());
+  }
+
+  /** Surveys now, unless it has just done so. */
+  async refresh(): Promise<void> {
+    if (this.#clock.now() < this.#dueMs) return;
+    this.#dueMs = Number.POSITIVE_INFINITY;
+    // It rejects only on a member that has stopped or has no maps, and such a member sees no shards.
+    const all = await this.#cluster.admin.shards().catch(() => []);
+    this.#dueMs = this.#clock.now() + WATCHED_PAUSE_MS;
+    if (this.#cluster.isStopped) return;
+    const before = new Map(this.all.map((status) => [status.name, status]));
+    const events = all.flatMap((status) => [...this.#changes(before.get(status.name), status)]);
+    this.all = all;
+    this.#held = new Map(all.map((status) => [status.name, this.#heldBy(status)]));
+    for (const event of events) this.onEvent?.(event);
+  }
+
+  #heldBy({ name, hosts }: ShardsStatus): Map<string, number> {
+    const known = this.#held.get(name);
+    return new Map(
+      hosts.map((host) => [host.name, host.state === 'silent' ? (known?.get(host.name) ?? 0) : host.open.length]),
+    );
+  }
+
+  *#changes(before: ShardsStatus | undefined, now: ShardsStatus): Generator<ShardEvent> {
+    for (const [name, count] of this.#held.get(now.name) ?? []) {
+      const hasFailed = this.#cluster.member(name)?.status === 'dead' && !now.hosts.some((host) => host.name === name);
+      if (hasFailed && count > 0)
+        yield { kind: 'unavailable', name, text: `${now.name}, it failed with ${shardCount(count)}` };
+    }
+    for (const { host, count, at } of now.losses ?? []) {
+      if (!before?.losses?.some((known) => known.host === host && known.at === at))
+        yield { kind: 'lost', name: host, text: `${now.name}, ${shardCount(count)} since its start` };
+    }
+    if (now.unavailable > 0 && !before?.unavailable)
+      yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
+    if (now.unavailable === 0 && before?.unavailable) yield { kind: 'available', name: '', text: now.name };
+  }
+}

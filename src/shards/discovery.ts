@@ -1,0 +1,46 @@
+import type { View } from './hosts.ts';
+import type { ShardsPort } from './port.ts';
+
+/** Comparisons of the map at a time. */
+const COMPARISONS_MAX = 32;
+
+/**
+ * Makes sure that a first claim overlooks no host. A sample of members is not enough, because all of them may
+ * be newcomers. All names share one instance.
+ */
+export class Discovery {
+  readonly #port: ShardsPort;
+  readonly #compared = new Set<string>();
+  #queue: string[] = [];
+  readonly #running = new Set<string>();
+
+  constructor(port: ShardsPort) {
+    this.#port = port;
+  }
+
+  /**
+   * The living members that may have the map of hosts and were not compared with yet, apart from the hosts of
+   * `view`, which a survey asks. It starts these comparisons.
+   */
+  unheard(view: View): readonly string[] {
+    const port = this.#port;
+    const missing = port.map
+      .peers()
+      .filter((name) => !this.#compared.has(name) && !view.host(name) && port.member(name));
+    this.#queue = missing.filter((name) => !this.#running.has(name));
+    while (this.#queue.length > 0 && this.#running.size < COMPARISONS_MAX) void this.#work();
+    return missing;
+  }
+
+  onMemberChange(member: string): void {
+    if (this.#compared.has(member) && !this.#port.member(member)) this.#compared.delete(member);
+  }
+
+  async #work(): Promise<void> {
+    for (let name = this.#queue.pop(); name !== undefined; name = this.#queue.pop()) {
+      this.#running.add(name);
+      if (await this.#port.map.compare(name)) this.#compared.add(name);
+      this.#running.delete(name);
+    }
+  }
+}

@@ -1,0 +1,30 @@
+/** Shards that one host hands over at a time: at least, at first and at most. Only these are paused. */
+const HANDOFFS_MIN = 4;
+const HANDOFFS_FIRST = 8;
+export const HANDOFFS_MAX = 64;
+/** The window does not grow beyond this much state, bytes. */
+const WINDOW_BYTES = 64 * 1024 * 1024;
+/** A handoff is slowed by the others when it takes this long, ms, and this much longer than the fastest. */
+const CONGESTED_MS = 2500;
+const CONGESTED_FACTOR = 1.5;
+
+/**
+ * How many handoffs run at once. It doubles with each round, so that slow callbacks overlap. It shrinks when
+ * they queue behind each other, as on a small database pool, where more of them would only time out.
+ */
+export class HandoffWindow {
+  size = HANDOFFS_FIRST;
+  #fastestMs = Number.POSITIVE_INFINITY;
+
+  grow(): void {
+    this.size = Math.min(HANDOFFS_MAX, this.size + 1);
+  }
+
+  /** `tookMs` is the time from `lose` to the acceptance. */
+  onAccepted(tookMs: number, stateBytes: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    const isCongested = tookMs > Math.max(CONGESTED_MS, CONGESTED_FACTOR * this.#fastestMs);
+    if (isCongested || stateBytes * this.size > WINDOW_BYTES) this.size = Math.max(HANDOFFS_MIN, this.size - 1);
+    else this.grow();
+  }
+}

@@ -1,0 +1,142 @@
+import { type Host, type HostRecord, recordOf, STAGE, View } from './hosts.ts';
+import type { ShardsPort } from './port.ts';
+import type { HostLosses } from './types.ts';
+
+/** A host that is gone is remembered for this long, ms. It is also the highest `takeoverMs`. */
+export const TAKEOVER_MS_MAX = 3_600_000;
+/** Most of them that are remembered after the map has dropped their records. */
+const DEPARTURES_MAX = 1024;
+
+/** A host that is no longer living. */
+export interface Departure {
+  readonly host: Host;
+  readonly atMs: number;
+  /** The hosts just before; undefined when this member has never seen it alive. */
+  readonly before: readonly Host[] | undefined;
+  readonly hasEnded: boolean;
+}
+
+/** The records that a member has heard for one name. */
+export class HostList {
+  onChange: (() => void) | undefined;
+  readonly #name: string;
+  readonly #port: ShardsPort;
+  readonly #records = new Map<string, HostRecord>();
+  readonly #departures = new Map<string, Departure>();
+  readonly #losses = new Map<string, HostLosses>();
+  #view = new View([]);
+  #changedMs: number;
+  #isStale = false;
+
+  constructor(name: string, port: ShardsPort) {
+    this.#name = name;
+    this.#port = port;
+    this.#changedMs = port.clock.now();
+  }
+
+  /** When the view last changed. */
+  get changedMs(): number {
+    if (this.#isStale) this.#refresh();
+    return this.#changedMs;
+  }
+
+  /** The same object until the hosts change. */
+  get view(): View {
+    if (this.#isStale) this.#refresh();
+    return this.#view;
+  }
+
+  /** The hosts that are gone, the earliest first. */
+  get departures(): Departure[] {
+    if (this.#isStale) this.#refresh();
+    const sinceMs = this.#port.clock.now() - TAKEOVER_MS_MAX;
+    return [...this.#departures.values()].filter(({ atMs }) => atMs >= sinceMs);
+  }
+
+  /** The latest loss of each host. A new process of that name does not erase it. */
+  get losses(): HostLosses[] {
+    return [...this.#losses.values()];
+  }
+
+  /** `isFirstHand`: the running process has just sent it, so it wins even if its clock went back. */
+  learn(member: string, record: HostRecord, isFirstHand: boolean): void {
+    const known = this.#records.get(member);
+    if (member === this.#port.node && !isFirstHand) return;
+    if (!known && record.stage === STAGE.caller) return;
+    if (known?.life === record.life) {
+      if ((record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0)) <= 0) return;
+    } else if (known && !isFirstHand) {
+      const life = this.#port.member(member)?.life;
+      if (record.life !== life && (known.life === life || record.life < known.life)) return;
+    }
+    this.#records.set(member, record);
+    if (record.lost) this.#losses.set(member, { host: member, count: record.lost, at: record.lostAt ?? 0 });
+    this.#changed();
+  }
+
+  /** Learns the hosts that another host has named. */
+  learnAll(named: readonly Host[]): void {
+    for (const host of named)
+      if (this.#port.member(host.name)) this.learn(host.name, recordOf(host) as HostRecord, false);
+  }
+
+  /** The hosts for a member whose view has this digest: none when it is ours. */
+  differingFrom(digest: number): readonly Host[] {
+    return digest === this.view.digest ? [] : this.view.all;
+  }
+
+  onMemberChange(member: string): void {
+    if (this.#records.has(member)) this.#changed();
+  }
+
+  onZoneChange(): void {
+    this.#changed();
+  }
+
+  /** True when this process will not come back, or is forgotten. */
+  hasEnded(member: string, life: number): boolean {
+    if (this.#isStale) this.#refresh();
+    return this.#records.get(member)?.life !== life || this.#departures.get(member)?.hasEnded === true;
+  }
+
+  #changed(): void {
+    this.#isStale = true;
+    this.onChange?.();
+  }
+
+  #refresh(): void {
+    const port = this.#port;
+    const living: Host[] = [];
+    for (const [name, record] of this.#records) {
+      const member = name === port.node ? { life: port.life } : port.member(name);
+      const isReplaced = record.stage === STAGE.caller || record.life < (member?.life ?? 0);
+      if (member && !isReplaced) {
+        living.push({ name, ...record });
+        this.#departures.delete(name);
+      } else this.#noteDeparture({ name, ...record }, isReplaced);
+    }
+    const view = new View(living);
+    if (
+      view.digest !== this.#view.digest ||
+      view.all.some(({ version }, i) => version !== this.#view.all[i]?.version)
+    ) {
+      this.#view = view;
+      this.#changedMs = port.clock.now();
+    }
+    this.#isStale = false;
+  }
+
+  #noteDeparture(host: Host, isReplaced: boolean): void {
+    const port = this.#port;
+    const { name } = host;
+    const nowMs = port.clock.now();
+    const before = this.#view.host(name) && this.#view.all;
+    const known = this.#departures.get(name) ?? { atMs: nowMs, before, hasEnded: false };
+    const hasEnded = known.hasEnded || isReplaced || port.absence(name) === 'ended';
+    this.#departures.set(name, { ...known, host, hasEnded });
+    // A record stays as long as the map keeps it, because the map does not report it again.
+    const isOld = nowMs - known.atMs > TAKEOVER_MS_MAX || this.#departures.size > DEPARTURES_MAX;
+    if (isOld && !port.map.read(name, this.#name))
+      for (const kept of [this.#records, this.#departures, this.#losses]) kept.delete(name);
+  }
+}

@@ -1,0 +1,58 @@
+/** A claim begins a generation, and each handoff counts one move. */
+export type Epoch = readonly [generation: number, moves: number];
+
+/** Most generations that a lineage remembers. A copy that is further behind counts as a conflict. */
+export const LINEAGE_MAX = 16;
+
+/** Where the state of a copy comes from. */
+export interface Lineage {
+  /** The generation in which it was created empty. */
+  readonly origin: number;
+  /** A version vector: the last epoch of each generation in which it has answered a call, newest first. */
+  readonly answered: readonly Epoch[];
+}
+
+/** One of two copies of a shard that meet on a host. */
+export interface Rival {
+  readonly epoch: Epoch;
+  readonly lineage: Lineage;
+  readonly isDoubt: boolean;
+}
+
+export function compareEpochs(a: Epoch, b: Epoch): number {
+  return a[0] - b[0] || a[1] - b[1];
+}
+
+/** A host of version 1 sends no lineage, so its copy may have answered. */
+export function assumedLineage(epoch: Epoch): Lineage {
+  return { origin: epoch[0], answered: [epoch] };
+}
+
+/** The lineage of a copy that also accounts for the answers of these epochs. */
+export function extend({ origin, answered }: Lineage, epochs: readonly Epoch[]): Lineage {
+  const all = [...answered, ...epochs].sort((a, b) => compareEpochs(b, a));
+  return { origin, answered: all.filter(([generation], i) => generation !== all[i - 1]?.[0]).slice(0, LINEAGE_MAX) };
+}
+
+/** True when the effects of some call may be in both copies. */
+export function overlap(a: Lineage, b: Lineage): boolean {
+  return a.answered.some(([generation]) => b.answered.some(([other]) => other === generation));
+}
+
+/** Chooses the copy that survives. In a conflict, each has answered calls that the other has not. */
+export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOwn: boolean; isConflict: boolean } {
+  const isOwnComplete = contains(own.lineage, offered.lineage);
+  if (isOwnComplete !== contains(offered.lineage, own.lineage)) return { keepsOwn: isOwnComplete, isConflict: false };
+  const isConflict = !isOwnComplete;
+  // A copy whose lease has run out was replaced by a quorum, whose answers must not be undone.
+  const isReplaced = isConflict && hasLease && (own.isDoubt || offered.isDoubt);
+  const order =
+    (isReplaced ? 0 : offered.lineage.origin - own.lineage.origin) ||
+    Number(offered.isDoubt) - Number(own.isDoubt) ||
+    compareEpochs(own.epoch, offered.epoch);
+  return { keepsOwn: order >= 0, isConflict };
+}
+
+function contains(a: Lineage, b: Lineage): boolean {
+  return b.answered.every(([generation, moves]) => a.answered.some((own) => own[0] === generation && own[1] >= moves));
+}

@@ -1,0 +1,47 @@
+import type { Context } from './context.ts';
+import { STAGE } from './hosts.ts';
+import type { ShardLoss } from './types.ts';
+
+/** Losses are collected for this long, so that one warning has their number, ms. */
+const COLLECT_MS = 1000;
+
+const EXPLANATIONS: Readonly<Record<ShardLoss['reason'], string>> = {
+  conflict: 'two copies had both answered calls, in a partition or a pause',
+  lastHost: 'no other host is left',
+  timeout: 'the drain timed out',
+  fault: '`lose` failed or returned too much',
+};
+
+/** Reports discarded state: in a counter, in a warning, and in the host's record, which outlives the host. */
+export class Losses {
+  readonly #context: Context;
+  readonly #unreported = new Map<ShardLoss['reason'], number[]>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  add({ id, reason }: ShardLoss): void {
+    const context = this.#context;
+    context.counters.statesLost++;
+    // A drain reports once, at its end.
+    if (this.#unreported.size === 0)
+      context.after(COLLECT_MS, () => context.record.stage !== STAGE.draining && this.report());
+    const ids = this.#unreported.get(reason) ?? [];
+    ids.push(id);
+    this.#unreported.set(reason, ids);
+  }
+
+  report(): void {
+    const context = this.#context;
+    const { name, port, clock, counters } = context;
+    if (this.#unreported.size === 0) return;
+    for (const [reason, ids] of this.#unreported) {
+      const which = ids.length === 1 ? `shard ${ids[0]}` : `${ids.length} shards`;
+      const fields = { shards: name, id: ids[0], count: ids.length, reason };
+      port.warn('HEARSAY_SHARD_LOST', fields, `${name}: discarded the state of ${which}: ${EXPLANATIONS[reason]}`);
+    }
+    this.#unreported.clear();
+    if (!context.isStopped) context.announce({ lost: counters.statesLost, lostAt: clock.wallMs() });
+  }
+}

@@ -1,0 +1,42 @@
+/** One run of `answer`. */
+export interface AnswerScope {
+  /** undefined once it has ended. Timers that it has set still see the scope. */
+  priority: number | undefined;
+}
+
+/** The part of AsyncLocalStorage that is needed here. */
+export interface ScopeStorage {
+  run<T>(scope: AnswerScope, callback: () => T): T;
+  getStore(): AnswerScope | undefined;
+  disable(): void;
+}
+
+/**
+ * Recognizes the calls that an `answer` makes while a handoff waits for it. They carry the start time of that
+ * handoff as their priority, and a closing shard admits them unless its own handoff is older. So two handoffs
+ * never wait for each other. The storage slows all promises of a process, and is enabled only for that time.
+ */
+export class Nesting {
+  readonly #storage: ScopeStorage;
+  #running = 0;
+
+  constructor(storage: ScopeStorage) {
+    this.#storage = storage;
+  }
+
+  /** The priority for a call that is made now. */
+  get priority(): number | undefined {
+    return this.#running > 0 ? this.#storage.getStore()?.priority : undefined;
+  }
+
+  async track(priority: number, answer: () => unknown): Promise<unknown> {
+    const scope: AnswerScope = { priority };
+    this.#running++;
+    try {
+      return await this.#storage.run(scope, answer);
+    } finally {
+      scope.priority = undefined;
+      if (--this.#running === 0) this.#storage.disable();
+    }
+  }
+}

@@ -1,0 +1,103 @@
+import type { Context } from './context.ts';
+import { type Copies, Copy } from './copies.ts';
+import type { HostRecord } from './hosts.ts';
+import { assumedLineage, choose, extend, overlap, type Rival } from './lineage.ts';
+import type { Offer, Verdict } from './messages.ts';
+import type { Presence } from './presence.ts';
+
+/** What offers need from their host. */
+export interface OfferPort {
+  readonly hasLease: boolean;
+  mayServe(): boolean;
+}
+
+/** Takes the copies that other hosts offer. Only here do two copies of a shard become one. */
+export class Offers {
+  readonly #context: Context;
+  readonly #copies: Copies;
+  readonly #presence: Presence;
+  readonly #port: OfferPort;
+  /** The latest offer of each sender for each shard. A repeated offer gets the same verdict. */
+  readonly #verdicts = new Map<
+    string,
+    { readonly life: number; readonly byId: Map<number, { serial: number; verdict: Promise<Verdict> }> }
+  >();
+
+  constructor(context: Context, copies: Copies, presence: Presence, port: OfferPort) {
+    this.#context = context;
+    this.#copies = copies;
+    this.#presence = presence;
+    this.#port = port;
+  }
+
+  take(from: string, sender: HostRecord, offer: Offer, state: Uint8Array): Promise<Verdict> {
+    const { hosts, record } = this.#context;
+    if (offer.life !== record.life || sender.count !== record.count || offer.id >= Math.max(1, record.count))
+      return Promise.resolve('refused');
+    let known = this.#verdicts.get(from);
+    if (known?.life !== sender.life) {
+      for (const [name, { life }] of this.#verdicts) if (hosts.hasEnded(name, life)) this.#verdicts.delete(name);
+      known = { life: sender.life, byId: new Map() };
+      this.#verdicts.set(from, known);
+    }
+    const last = known.byId.get(offer.id);
+    // An older offer has come late, on a link that its sender has given up.
+    if (last && offer.serial <= last.serial)
+      return offer.serial === last.serial ? last.verdict : Promise.resolve('refused');
+    // A state is a view of its message, which may share memory with many others.
+    const verdict = this.#judge(offer, offer.hasState ? state.slice() : undefined);
+    known.byId.set(offer.id, { serial: offer.serial, verdict });
+    return verdict;
+  }
+
+  async #judge(offer: Offer, state: Uint8Array | undefined): Promise<Verdict> {
+    const context = this.#context;
+    const copies = this.#copies;
+    const presence = this.#presence;
+    const { id, epoch, isDoubt, lineage = assumedLineage(epoch), generation = presence.generation } = offer;
+    // Its sender may have given it up, and a claim since then may have revived the sender's copy.
+    const isLate = generation < presence.generation;
+    presence.learn(Math.max(generation, epoch[0]));
+    if (context.isDraining || context.isStopped || presence.isHolding) return 'refused';
+    if (!isDoubt && (isLate || !this.#port.mayServe())) return 'refused';
+    const own = copies.get(id);
+    if (own) {
+      if (own.isBusy || (own.isSuspended && own.phase !== 'doubt')) return 'refused';
+      if (!(await copies.work(own, () => this.#reconcile(own, { epoch, lineage, isDoubt }, state)))) return 'refused';
+    } else {
+      const copy = new Copy(id, epoch, lineage, state);
+      copies.put(copy);
+      if (isDoubt) copies.suspend(copy);
+      else if (!(await copies.work(copy, () => copies.open(copy)))) {
+        copies.remove(copy);
+        return 'failed';
+      }
+    }
+    context.counters.received++;
+    return 'accepted';
+  }
+
+  /** Takes the offered copy into this host's own. Resolves with false when that was removed meanwhile. */
+  async #reconcile(own: Copy, offered: Rival, state: Uint8Array | undefined): Promise<boolean> {
+    const copies = this.#copies;
+    const { id, epoch, lineage, isSuspended } = own;
+    const { keepsOwn, isConflict } = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
+    if (isSuspended && !offered.isDoubt) own.revive(offered.epoch);
+    // A survey that is running must notice that the offered copy has come here.
+    copies.put(own);
+    if (!state) return true;
+    if (own.phase === 'open' && (!keepsOwn || (isConflict && copies.canMerge))) await copies.close(own);
+    if (!copies.has(own)) return false;
+    const isOwnKept = keepsOwn && (own.phase === 'open' || own.state !== undefined);
+    const [winner, loser] = isOwnKept ? [own.state, state] : [state, own.state];
+    const hasCommonHistory = overlap(lineage, offered.lineage);
+    const isMerging = isConflict && winner && loser;
+    const merged = isMerging ? await copies.merge(winner, loser, { id, hasCommonHistory }) : undefined;
+    if (!copies.has(own)) return false;
+    own.state = merged ?? winner;
+    own.isStateLost = false;
+    own.lineage = isOwnKept ? extend(own.lineage, offered.lineage.answered) : extend(offered.lineage, lineage.answered);
+    if (isConflict && loser && !merged) copies.reportLoss({ id, reason: 'conflict', state: loser });
+    return true;
+  }
+}

@@ -1,0 +1,136 @@
+import { hashOf } from '../util/rendezvous.ts';
+import type { Context } from './context.ts';
+import type { Lease } from './lease.ts';
+
+/** Calls wait this long for a confirmation, ms. */
+const HOLD_MS = 2500;
+const ASK_AGAIN_MS = 50;
+/** The low digits of a generation come from its claimant, so the sides of a partition use different ones. */
+const GENERATION_STEP = 65_536;
+/** The high digits are a hybrid logical clock with this resolution, ms. It orders hosts that never met. */
+const GENERATION_MS = 100;
+
+const roundOf = (generation: number): number => Math.floor(generation / GENERATION_STEP);
+
+/**
+ * Finds out whether shards were claimed while this host was away. A claim announces its generation to all
+ * living hosts, so a generation that this host has not heard of means that it was declared dead.
+ */
+export class Presence {
+  /** The highest generation that this host has seen. */
+  generation = 0;
+  /** How often the lease has run out. */
+  lapses = 0;
+  readonly #context: Context;
+  readonly #lease: Lease;
+  readonly #onDecided: (isInDoubt: boolean) => void;
+  /** The highest generation whose claim has taken this host into account. */
+  #witnessed = 0;
+  #isConfirmed = true;
+  #hold: { readonly waiting: (() => void)[]; readonly cancel: () => void } | undefined;
+
+  constructor(context: Context, lease: Lease, onDecided: (isInDoubt: boolean) => void) {
+    this.#context = context;
+    this.#lease = lease;
+    this.#onDecided = onDecided;
+    lease.onLapse = (renewedMs) => this.#onLapse(renewedMs);
+  }
+
+  /** The host may answer calls and take shards. */
+  get isConfirmed(): boolean {
+    return this.#lease.isValid && this.#isConfirmed;
+  }
+
+  /** It is not decided yet whether the open copies stay open. */
+  get isHolding(): boolean {
+    return !this.isConfirmed && this.#hold !== undefined;
+  }
+
+  /** Only while it `isHolding`. */
+  whenDecided(run: () => void): void {
+    this.#hold?.waiting.push(run);
+  }
+
+  /** Another host has named its generation. */
+  learn(generation: number): void {
+    if (this.isConfirmed || this.lapses === 0) this.witness(generation);
+    else this.generation = Math.max(this.generation, generation);
+  }
+
+  /** A claim that has surveyed this host uses this generation. */
+  witness(generation: number): void {
+    this.generation = Math.max(this.generation, generation);
+    this.#witnessed = Math.max(this.#witnessed, generation);
+  }
+
+  /** The generation for a claim of this host. */
+  nextGeneration(): number {
+    const { clock, port } = this.#context;
+    const round = Math.max(roundOf(this.generation) + 1, Math.floor(clock.wallMs() / GENERATION_MS));
+    this.witness(round * GENERATION_STEP + (hashOf(`${port.node}/${port.life}`) % GENERATION_STEP));
+    return this.generation;
+  }
+
+  /** Lets the waiting calls go on. */
+  endHold(isInDoubt: boolean): void {
+    const hold = this.#hold;
+    this.#hold = undefined;
+    hold?.cancel();
+    if (hold) this.#onDecided(isInDoubt);
+    for (const run of hold?.waiting ?? []) run();
+  }
+
+  #onLapse(renewedMs: number): void {
+    this.lapses++;
+    if (!this.#isConfirmed) return;
+    this.#isConfirmed = false;
+    // Without a quorum, a host that reaches nobody serves.
+    const expire = (): void => (this.#lease.needed > 0 ? this.endHold(true) : this.#confirm(false));
+    this.#hold = { waiting: [], cancel: this.#context.after(HOLD_MS, expire) };
+    this.#context.clock.soon(() => void this.#investigate(renewedMs));
+  }
+
+  async #investigate(renewedMs: number): Promise<void> {
+    const context = this.#context;
+    const lease = this.#lease;
+    for (; !this.#isConfirmed && !context.isStopped; await context.pause(ASK_AGAIN_MS)) {
+      if (!lease.isValid) continue;
+      const lapses = this.lapses;
+      const hasMissed = await this.#poll(renewedMs);
+      const isCurrent = lease.needed === 0 || (lease.isValid && lapses === this.lapses);
+      if (hasMissed !== undefined && isCurrent && !context.isStopped) return this.#confirm(hasMissed);
+    }
+  }
+
+  #confirm(hasMissed: boolean): void {
+    this.#isConfirmed = true;
+    this.#witnessed = this.generation;
+    if (this.#hold) this.endHold(hasMissed);
+    else this.#onDecided(false);
+  }
+
+  /** Resolves with whether this host has missed a claim; undefined when too few hosts have replied. */
+  #poll(renewedMs: number): Promise<boolean | undefined> {
+    const context = this.#context;
+    const { needed } = this.#lease;
+    const { view } = context.hosts;
+    const others = view.hosts.filter(({ name }) => name !== context.port.node);
+    let agreeing = 0;
+    return new Promise((resolve) => {
+      const replies = others.map(async ({ name }) => {
+        const reply = await context.statusOf(name, true);
+        const generation = reply?.generation ?? 0;
+        // A host that has listed this one all the time has taken part in no claim without it.
+        const isUnchanged = reply?.digest === view.digest && (reply.stableMs ?? 0) > context.clock.now() - renewedMs;
+        if (isUnchanged && reply.isServing) this.witness(generation);
+        else this.learn(generation);
+        if (generation !== this.#witnessed) {
+          if (roundOf(generation) >= roundOf(this.#witnessed)) resolve(true);
+          // Any two quorums share a host. Without one, the word of a host that was not away itself counts.
+        } else if (reply && (needed > 0 ? ++agreeing >= needed : reply.isServing)) resolve(false);
+        return reply;
+      });
+      void Promise.all(replies).then((all) => resolve(all.every(Boolean) && all.length >= needed ? false : undefined));
+    });
+  }
+}

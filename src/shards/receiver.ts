@@ -1,0 +1,111 @@
+import type { Context } from './context.ts';
+import type { Copy } from './copies.ts';
+import type { Host, View } from './hosts.ts';
+
+/** A shard is closed only for a receiver that has replied within this time, ms. */
+const FRESH_MS = 250;
+/** A receiver that does not reply, or lacks its quorum, for this long is skipped, ms. */
+const STUCK_MS = 2000;
+/** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
+const PING_MS = 50;
+const STUCK_PING_MS = 500;
+/** A receiver whose `gain` fails is tried with one shard, after a pause that doubles in this range, ms. */
+const TRIAL_MIN_MS = 2000;
+const TRIAL_MAX_MS = 300_000;
+
+/** From best to worst. */
+export const CONDITION = { good: 0, failing: 1, noQuorum: 2, silent: 3 } as const;
+
+/** Another host as the destination of handoffs: its queue, and whether it can take shards. */
+export class Receiver {
+  readonly host: Host;
+  condition: number = CONDITION.good;
+  /** Copies that wait for their turn. Those in doubt need no receiver that is ready. */
+  queue: Copy[] = [];
+  doubtQueue: Copy[] = [];
+  running = 0;
+  /** Bytes of the offers that have no reply yet. */
+  offeredBytes = 0;
+  repliedMs = Number.NEGATIVE_INFINITY;
+  readonly #context: Context;
+  readonly #onNews: (hasChanged: boolean) => void;
+  #readyMs = Number.NEGATIVE_INFINITY;
+  #isPinging = false;
+  #isTrialDue = false;
+  #trialPauseMs = TRIAL_MIN_MS;
+  #cancelTrial: (() => void) | undefined;
+
+  constructor(context: Context, host: Host, onNews: (hasChanged: boolean) => void) {
+    this.#context = context;
+    this.host = host;
+    this.#onNews = onNews;
+  }
+
+  isIn(view: View): boolean {
+    return view.host(this.host.name)?.life === this.host.life;
+  }
+
+  /** True when it has just said that it takes shards. Otherwise it is asked. */
+  checkReady(): boolean {
+    const { clock, port } = this.#context;
+    if (clock.now() - this.#readyMs < FRESH_MS) return port.member(this.host.name)?.isSuspect === false;
+    if (!this.#isPinging) void this.#ping();
+    return false;
+  }
+
+  /** False while a receiver that is failing is left alone. */
+  get isWorthTrying(): boolean {
+    return this.condition !== CONDITION.failing || this.#isTrialDue;
+  }
+
+  onStart(): void {
+    this.running++;
+    if (this.#isTrialDue) this.#planTrial(Math.min(TRIAL_MAX_MS, 2 * this.#trialPauseMs));
+  }
+
+  onEnd(isAccepted: boolean): void {
+    this.running--;
+    if (isAccepted && this.condition === CONDITION.good) return;
+    this.#readyMs = Number.NEGATIVE_INFINITY;
+    this.checkReady();
+  }
+
+  async #ping(): Promise<void> {
+    const context = this.#context;
+    const { clock, hosts } = context;
+    const beganMs = clock.now();
+    this.#isPinging = true;
+    while (!context.isStopped && this.isIn(hosts.view)) {
+      const reply = await context.statusOf(this.host.name, true);
+      if (reply) this.repliedMs = clock.now();
+      const isStuck = clock.now() - beganMs >= STUCK_MS;
+      // While a partition heals, a host that only the receiver knows yet may be the real target.
+      const isBehind = !isStuck && reply?.hosts.some(({ name }) => !hosts.view.host(name));
+      if (reply && !isBehind && (reply.isServing ?? reply.hasQuorum)) {
+        this.#readyMs = this.repliedMs;
+        this.#set(reply.isFailing ? CONDITION.failing : CONDITION.good);
+        break;
+      }
+      if (isStuck) this.#set(reply ? CONDITION.noQuorum : CONDITION.silent);
+      await context.pause(isStuck ? STUCK_PING_MS : PING_MS);
+    }
+    this.#isPinging = false;
+  }
+
+  #set(condition: number): void {
+    const hasChanged = condition !== this.condition;
+    this.condition = condition;
+    if (hasChanged && condition === CONDITION.failing) this.#planTrial(TRIAL_MIN_MS);
+    this.#onNews(hasChanged);
+  }
+
+  #planTrial(pauseMs: number): void {
+    this.#isTrialDue = false;
+    this.#trialPauseMs = pauseMs;
+    this.#cancelTrial?.();
+    this.#cancelTrial = this.#context.after(pauseMs, () => {
+      this.#isTrialDue = true;
+      this.#onNews(false);
+    });
+  }
+}

@@ -1,0 +1,31 @@
+import type { Departure, HostList } from './host-list.ts';
+import { View } from './hosts.ts';
+
+export const TAKEOVER_MS_DEFAULT = 1000;
+
+/** The silent hosts that are still waited for at one moment. They may return with their shards. */
+export class Takeover {
+  /** When the last wait ends; -Infinity without one. */
+  readonly untilMs: number;
+  readonly #hosts: HostList;
+  readonly #awaited: readonly Departure[];
+  #views: readonly View[] | undefined;
+
+  /** A host that `isNew` also waits for those that were gone before it came. */
+  constructor(hosts: HostList, takeoverMs: number, nowMs: number, isNew: boolean) {
+    this.#hosts = hosts;
+    this.#awaited = hosts.departures.filter(
+      ({ atMs, before, hasEnded }) => !hasEnded && (before || isNew) && atMs + takeoverMs > nowMs,
+    );
+    this.untilMs = Math.max(...this.#awaited.map(({ atMs }) => atMs + takeoverMs));
+  }
+
+  /** Shards may have been moving, so every ownerless one waits, unless its host is known to have ended. */
+  awaits(id: number): boolean {
+    this.#views ??= this.#awaited.map(({ before = [] }) => new View([...before]));
+    return this.#views.some((view) => {
+      const target = view.target(id);
+      return !target || !this.#hosts.hasEnded(target.name, target.life);
+    });
+  }
+}

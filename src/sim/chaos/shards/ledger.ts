@@ -1,0 +1,29 @@
+import type { ShardLoss } from '../../../shards/types.ts';
+
+/** What the processes of a run and its conductor record, in the order of the events. */
+export type LedgerEntry =
+  | { readonly type: 'gain' | 'lose'; readonly host: string; readonly id: number; readonly writes: readonly string[] }
+  | { readonly type: 'ran'; readonly host: string; readonly id: number; readonly write: string }
+  | { readonly type: 'acknowledged' | 'refused'; readonly write: string }
+  | {
+      readonly type: 'loss';
+      readonly id: number;
+      readonly reason: ShardLoss['reason'];
+      readonly writes: readonly string[];
+    }
+  | { readonly type: 'killed'; readonly host: string }
+  /** Some host was cut off, paused or declared dead. */
+  | { readonly type: 'split' }
+  /** The faults are over, and these are the contents of all shards. */
+  | { readonly type: 'settled'; readonly writes: readonly string[] };
+
+/** What all hosts of a run have in common. */
+export interface ShardSetup {
+  /** Absent options have their defaults. */
+  readonly options: { readonly count?: number; readonly quorum?: number; readonly takeoverMs?: number };
+  readonly hasMerge: boolean;
+  /** Each callback takes a random time up to this, ms. */
+  readonly callbackMs: number;
+  /** Pause between the writes of each host, ms. */
+  readonly writeMs: number;
+}

@@ -1,0 +1,74 @@
+import { silentLogger } from '../../../cluster/events/logger.ts';
+import type { Simulation } from '../../simulation.ts';
+import type { NetworkFaults } from '../testbed.ts';
+import type { LedgerEntry, ShardSetup } from './ledger.ts';
+import { ShardProgram } from './program.ts';
+import { SHARDS_SETTLE_MS, type ShardTestbed } from './run.ts';
+
+/** Runs the hosts of a shard run in a simulation. */
+export class SimulatedShardTestbed implements ShardTestbed {
+  readonly #simulation: Simulation;
+  readonly #setup: ShardSetup;
+  readonly #zoneOf: (name: string) => string | undefined;
+  readonly #programs = new Map<string, ShardProgram>();
+  readonly #ledger: LedgerEntry[] = [];
+
+  constructor(simulation: Simulation, setup: ShardSetup, zoneOf: (name: string) => string | undefined) {
+    this.#simulation = simulation;
+    this.#setup = setup;
+    this.#zoneOf = zoneOf;
+  }
+
+  get nowMs(): number {
+    return this.#simulation.nowMs;
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.#simulation.runAsync(ms);
+  }
+
+  async start(name: string, seeds: readonly string[]): Promise<void> {
+    const simulation = this.#simulation;
+    const zone = this.#zoneOf(name);
+    const isKnown = simulation.nodes.has(name);
+    const node = isKnown ? simulation.restart(name) : simulation.addNode(name, { seeds, ...(zone && { zone }) });
+    // Any logger but the default one keeps the expected warnings off standard error.
+    node.logger = { ...silentLogger };
+    const cluster = simulation.cluster(name);
+    // A restarted node has only its first seeds, which may be gone.
+    if (isKnown) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
+    if (seeds.length > 0) await simulation.untilAsync(() => node.engine.aliveCount > 1, SHARDS_SETTLE_MS);
+    const sleep = (ms: number) => new Promise<void>((resolve) => node.link?.clock.after(ms, resolve));
+    this.#programs.set(name, new ShardProgram(cluster, this.#setup, { record: (entry) => this.record(entry), sleep }));
+  }
+
+  async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
+    if (how === 'leave') await this.#simulation.cluster(name).leave();
+    else this.#simulation.crash(name);
+  }
+
+  pause(name: string, ms: number): void {
+    this.#simulation.pause(name, ms);
+  }
+
+  block(name: string, ms: number): void {
+    this.#simulation.block(name, ms);
+  }
+
+  async setNetwork({ isCut }: NetworkFaults): Promise<void> {
+    this.#simulation.network.clear();
+    if (isCut) this.#simulation.rule(({ from, to }) => (isCut(from, to) ? 'drop' : undefined));
+  }
+
+  async call<M extends keyof ShardProgram>(name: string, method: M): Promise<Awaited<ReturnType<ShardProgram[M]>>> {
+    return (await this.#programs.get(name)?.[method]()) as Awaited<ReturnType<ShardProgram[M]>>;
+  }
+
+  record(entry: LedgerEntry): void {
+    this.#ledger.push(entry);
+  }
+
+  ledger(): readonly LedgerEntry[] {
+    return this.#ledger;
+  }
+}
