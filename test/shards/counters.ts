@@ -173,8 +173,8 @@ export class World {
     await this.sim.untilAsync(this.handle(at).settled({ signal: abort.signal }), limitMs).finally(() => abort.abort());
   }
 
-  crash(name: string): void {
-    this.sim.crash(name);
+  crash(name: string, closeSockets = false): void {
+    this.sim.crash(name, { closeSockets });
     for (const owners of this.#owners.values()) owners.delete(name);
   }
 

@@ -131,6 +131,18 @@ describe('nothing is claimed in ignorance', () => {
 });
 
 describe('takeover', () => {
+  test.each([
+    ['starts at once', 1, 0, 200],
+    ['waits only for the lease of a quorum', 2, 1200, 1600],
+  ])('after an observed crash it %s', async (_, quorum, minMs, maxMs) => {
+    const world = await World.start(3, { quorum }, () => ({ takeoverMs: 10_000 }));
+    await world.sim.runAsync(5000);
+    world.crash('h0', true);
+    const tookMs = await world.untilOwned();
+    expect(tookMs).toBeGreaterThan(minMs);
+    expect(tookMs).toBeLessThan(maxMs);
+  });
+
   test('waits takeoverMs for a silent host, also on a host that joins meanwhile', async () => {
     const patient = () => ({ takeoverMs: 10_000 });
     const world = await World.start(3, {}, patient);

@@ -201,8 +201,7 @@ export class ClusterShards {
       },
       absence: (name) => {
         const member = cluster.member(name);
-        if (member?.status === 'left' || (member && 'failure' in member && member.failure === 'crashed'))
-          return 'ended';
+        if (member?.status === 'left' || member?.failure === 'crashed') return 'ended';
         return member && isLiving(member) && this.#isInLostZone(member) ? 'zoneLost' : 'silent';
       },
       warn: this.#warn,

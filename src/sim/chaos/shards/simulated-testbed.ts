@@ -44,7 +44,8 @@ export class SimulatedShardTestbed implements ShardTestbed {
 
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
     if (how === 'leave') await this.#simulation.cluster(name).leave();
-    else this.#simulation.crash(name);
+    // About half of the crashes are observed, and the others are silent.
+    else this.#simulation.crash(name, { closeSockets: this.#ledger.length % 2 === 0 });
   }
 
   pause(name: string, ms: number): void {
