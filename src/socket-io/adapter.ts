@@ -1,18 +1,34 @@
-import { ClusterAdapterWithHeartbeat, type ClusterMessage, type ClusterResponse, MessageType } from 'socket.io-adapter';
-import type { Envelope } from './batch.ts';
+import {
+  Adapter,
+  type BroadcastOptions,
+  ClusterAdapterWithHeartbeat,
+  type ClusterMessage,
+  type ClusterResponse,
+  MessageType,
+  type Room,
+} from 'socket.io-adapter';
+import { copyOf, type Envelope } from './batch.ts';
 import type { Bus, Endpoint } from './bus.ts';
 
 /** Other servers that one namespace keeps track of. */
 export const SERVERS_MAX = 4096;
+/** In place of the response of a server that does not have the namespace. */
+const ABSENT = Symbol('absent');
+/** The methods for this server's own clients. */
+const local = Adapter.prototype;
 
 /** The part of Socket.IO's Namespace that is read here. */
 export interface Namespace {
   readonly name: string;
-  readonly server: object;
+  readonly server: { readonly opts?: { readonly connectionStateRecovery?: unknown } };
 }
 
-/** The adapter of one namespace. The base class has Socket.IO's semantics; this one adds the transport. */
+/**
+ * The adapter of one namespace. The base class has the requests and their responses. It would serve local
+ * clients only after an await, so the methods that affect them are replaced with synchronous ones.
+ */
 export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpoint {
+  protected override readonly uid: string;
   readonly #bus: Bus;
   readonly #name: string;
   /** The member of each other server, by the server's id. */
@@ -22,6 +38,9 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     super(namespace, {});
     this.#bus = bus;
     this.#name = namespace.name;
+    this.uid = bus.servers.ownId;
+    if (this.#name === '/' && namespace.server.opts?.connectionStateRecovery)
+      bus.warn('connectionStateRecovery is not supported', 'a client that reconnects gets a new session');
     bus.attach(this.#name, this);
     super.init();
   }
@@ -34,6 +53,51 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     this.#bus.detach(this.#name, this);
   }
 
+  override broadcast(packet: unknown, opts: BroadcastOptions): Promise<void> {
+    this.#forward(MessageType.BROADCAST, opts, { packet });
+    return Promise.resolve(local.broadcast.call(this, packet, opts));
+  }
+
+  override addSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    this.#forward(MessageType.SOCKETS_JOIN, opts, { rooms });
+    return Promise.resolve(local.addSockets.call(this, opts, rooms));
+  }
+
+  override delSockets(opts: BroadcastOptions, rooms: Room[]): Promise<void> {
+    this.#forward(MessageType.SOCKETS_LEAVE, opts, { rooms });
+    return Promise.resolve(local.delSockets.call(this, opts, rooms));
+  }
+
+  override disconnectSockets(opts: BroadcastOptions, close: boolean): Promise<void> {
+    this.#forward(MessageType.DISCONNECT_SOCKETS, opts, { close });
+    return Promise.resolve(local.disconnectSockets.call(this, opts, close));
+  }
+
+  /** fetchSockets() and broadcasts with acknowledgements call it to learn whom they wait for. */
+  override async serverCount(): Promise<number> {
+    if (this.#bus.servers.discovery) await this.#bus.servers.discovery;
+    this.#includeAllServers();
+    return super.serverCount();
+  }
+
+  override serverSideEmit(packet: unknown[]): Promise<unknown> {
+    const ack = packet.at(-1);
+    if (typeof ack !== 'function') return super.serverSideEmit(packet);
+    const request = (args: unknown[]): Promise<unknown> => {
+      this.#includeAllServers();
+      const onEnd = (error: unknown, responses: unknown[]) =>
+        ack(
+          error,
+          responses.filter((one) => one !== ABSENT),
+        );
+      return super.serverSideEmit([...args, onEnd]);
+    };
+    const { discovery } = this.#bus.servers;
+    if (discovery === undefined) return request(packet.slice(0, -1));
+    const args = copyOf(packet.slice(0, -1));
+    return discovery.then(() => request(args));
+  }
+
   receive(member: string, message: Envelope): void {
     const { uid, type } = message;
     if (type === MessageType.ADAPTER_CLOSE) this.#members.delete(uid);
@@ -42,6 +106,14 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
       this.#bus.warn('a message was dropped', `the namespace has ${SERVERS_MAX} other servers already`);
       return;
     }
+    if (type === MessageType.BROADCAST && message.data.requestId === undefined) {
+      // The base class would append an offset for connection state recovery. It only learns of the sender.
+      this.onMessage({ type: MessageType.HEARTBEAT, uid, nsp: this.#name });
+      const { packet, opts } = message.data;
+      local.broadcast.call(this, packet, { ...opts, rooms: new Set(opts.rooms), except: new Set(opts.except) });
+      return;
+    }
+    if (type === MessageType.SERVER_SIDE_EMIT_RESPONSE && 'isAbsent' in message.data) message.data.packet = ABSENT;
     // It passes responses on to onResponse().
     this.onMessage(message as ClusterMessage);
   }
@@ -65,5 +137,20 @@ export class HearsayAdapter extends ClusterAdapterWithHeartbeat implements Endpo
     const member = this.#members.get(requester);
     // Otherwise the requester has gone, and nobody waits for the response.
     if (member !== undefined) this.#bus.publish(response, member);
+  }
+
+  /** Comes before the local effect, whose listeners may emit events of their own. */
+  #forward(type: MessageType, { rooms, except = new Set(), flags }: BroadcastOptions, fields: object): void {
+    if (flags?.local) return;
+    this.publish({
+      type,
+      data: { ...fields, opts: { rooms: [...rooms], except: [...except], flags } },
+    } as ClusterMessage);
+  }
+
+  /** The base class knows only the servers that it has heard in this namespace. */
+  #includeAllServers(): void {
+    for (const [member, uid] of this.#bus.servers.list())
+      this.receive(member, { type: MessageType.HEARTBEAT, uid, nsp: this.#name });
   }
 }

@@ -53,6 +53,14 @@ export function entryOf(message: Envelope): Entry {
   return { head, text, attachments, bytes: attachments.reduce((sum, { length }) => sum + length, text.length) };
 }
 
+/** Arguments as another server would receive them. Throws what JSON.stringify() throws. */
+export function copyOf(args: readonly unknown[]): unknown[] {
+  const found: [Path, Uint8Array][] = [];
+  const copy = JSON.parse(JSON.stringify(withoutBinary(args, [], found))) as unknown[];
+  for (const [path, bytes] of found) attach(copy, path, bytes);
+  return copy;
+}
+
 /** Most messages are plain events, and their envelope is longer than most arguments. */
 function split(message: Envelope): [head: string, body: unknown] {
   if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return [NO_HEAD, message];
@@ -71,7 +79,7 @@ function joined(head: unknown, body: unknown): unknown {
 }
 
 /** Returns `value` itself when there is nothing to replace in it. */
-function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array][]): unknown {
+function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array][], callsToJson = true): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
     const view = ArrayBuffer.isView(value) ? value : new Uint8Array(value);
@@ -79,8 +87,13 @@ function withoutBinary(value: unknown, path: string[], found: [Path, Uint8Array]
     return null;
   }
   const fields = value as Fields;
-  if (typeof fields['toJSON'] === 'function') return withoutBinary(fields['toJSON'](), path, found);
+  const { toJSON } = fields;
   let copy: Fields | undefined;
+  if (typeof toJSON === 'function') {
+    if (callsToJson) return withoutBinary(toJSON.call(value, path.at(-1) ?? ''), path, found, false);
+    // This is the result of a toJSON(), on which JSON.stringify() must not call it again.
+    copy = (Array.isArray(value) ? [...value] : { ...value, toJSON: undefined }) as Fields;
+  }
   for (const key of Object.keys(fields)) {
     const field = fields[key];
     if (typeof field !== 'object') continue;

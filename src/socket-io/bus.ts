@@ -1,7 +1,8 @@
-import { randomUUID } from 'node:crypto';
+import { MessageType } from 'socket.io-adapter';
 import type { Cluster, Logger, Member, TopicMessage } from '../index.ts';
 import { type Batch, type Entry, type Envelope, encodeBatch, entryOf, parseBatch } from './batch.ts';
 import { Batcher } from './batcher.ts';
+import { Servers } from './servers.ts';
 
 /** Each kind of problem is reported at most once in this time, with a count, ms. */
 const WARN_MS = 10_000;
@@ -17,10 +18,10 @@ export interface Endpoint {
 
 /** Carries the messages of all namespaces of one Socket.IO server over a topic. */
 export class Bus {
+  readonly servers: Servers;
   readonly #cluster: Cluster;
   readonly #topic: string;
   readonly #logger: Pick<Logger, 'warn'> | undefined;
-  readonly #id = randomUUID().slice(0, 8);
   /** By namespace. */
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #toAll = new Batcher((entries) => this.#broadcast(entries));
@@ -38,18 +39,25 @@ export class Bus {
     this.#topic = topic;
     this.#logger = logger;
     const unsubscribe = cluster.subscribe(topic, (message) => this.#receive(message));
+    this.servers = new Servers(cluster, topic);
     const announce = (): void => {
       for (const endpoint of this.#endpoints.values()) endpoint.announce();
+    };
+    const greet = ({ name }: Member): void => {
+      // A server that was paused does not know yet that we have dropped it.
+      if (this.#last.has(name)) void this.servers.discover([name]);
+      announce();
     };
     const drop = ({ name }: Member): void => {
       // The sequence of a dead member is kept, so that a gap is noticed if it returns.
       if (cluster.member(name)?.status === 'left') this.#last.delete(name);
       this.#drop(name);
     };
-    cluster.on('join', announce).on('rejoined', announce).on('dead', drop).on('leave', drop);
+    cluster.on('join', greet).on('rejoined', announce).on('dead', drop).on('leave', drop);
     this.#stop = () => {
       unsubscribe();
-      cluster.off('join', announce).off('rejoined', announce).off('dead', drop).off('leave', drop);
+      this.servers.stop();
+      cluster.off('join', greet).off('rejoined', announce).off('dead', drop).off('leave', drop);
       onStop();
     };
   }
@@ -90,7 +98,7 @@ export class Bus {
   }
 
   #broadcast(entries: readonly Entry[]): void {
-    const batch = encodeBatch(this.#id, ++this.#sequence, entries);
+    const batch = encodeBatch(this.servers.ownId, ++this.#sequence, entries);
     this.#cluster
       .broadcast(batch, { topic: this.#topic, order: 'sender', ack: false })
       .catch((error: Error) => this.warn('a batch of events was not sent', error.message));
@@ -99,7 +107,7 @@ export class Bus {
   #batcherOf(member: string): Batcher {
     const send = (entries: readonly Entry[]): void => {
       this.#cluster
-        .send(member, encodeBatch(this.#id, 0, entries), { topic: this.#topic, reliable: true })
+        .send(member, encodeBatch(this.servers.ownId, 0, entries), { topic: this.#topic, reliable: true })
         .catch((error: Error) => this.warn('a batch of responses was not sent', error.message));
     };
     const batcher = this.#toOne.get(member) ?? new Batcher(send, () => this.#toOne.delete(member));
@@ -116,8 +124,11 @@ export class Bus {
     const status = this.#cluster.isStopped ? undefined : this.#cluster.member(from)?.status;
     if (batch.sequence > 0 && status !== undefined) this.#noteSequence(from, batch);
     for (const message of batch.messages) {
+      const endpoint = this.#endpoints.get(message.nsp);
+      const response = endpoint ? undefined : this.servers.emptyResponse(message);
+      if (response) this.publish(response, from);
       try {
-        this.#endpoints.get(message.nsp)?.receive(from, message);
+        endpoint?.receive(from, message);
       } catch (error) {
         // A listener of the program has thrown. That stays uncaught, but the rest of the batch is delivered.
         process.nextTick(() => {
@@ -125,8 +136,11 @@ export class Bus {
         });
       }
     }
+    // The main namespace closes only with its server.
+    const closes = batch.messages.filter(({ type }) => type === MessageType.ADAPTER_CLOSE);
     // A late batch must not make requests wait for a server that is gone.
-    if (status === 'dead' || status === 'left') this.#drop(from);
+    if (status === 'dead' || status === 'left' || closes.some(({ nsp }) => nsp === '/')) this.#drop(from);
+    else if (batch.sequence > 0 && closes.length === 0) this.servers.add(from, batch.sender);
   }
 
   #noteSequence(from: string, { sender, sequence }: Batch): void {
@@ -142,6 +156,7 @@ export class Bus {
   }
 
   #drop(member: string): void {
+    this.servers.drop(member);
     for (const endpoint of this.#endpoints.values()) endpoint.drop(member);
   }
 }

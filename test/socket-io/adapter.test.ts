@@ -95,6 +95,17 @@ describe('the Socket.IO adapter', () => {
     await expect.poll(() => Promise.all(servers.map(({ adapter }) => adapter.serverCount())), POLL).toEqual([2, 2]);
   });
 
+  it('a server that has just started waits for the others, with the arguments as they were at the call', async () => {
+    const [one, two] = (await startNodes(['a', 'b'])).map(serve);
+    const list = [Buffer.of(1)];
+    const responses = new Promise((resolve) => two.adapter.serverSideEmit([list, (...all: unknown[]) => resolve(all)]));
+    list.pop()?.fill(0);
+    expect(await two.adapter.serverCount()).toBe(2);
+    await expect.poll(() => one.events[0], POLL).toEqual([Buffer.of(1)]);
+    (one.events[1] as (reply: string) => void)('reply');
+    expect(await responses).toEqual([null, ['reply']]);
+  });
+
   it('finds a server whose member joins later, and sends a burst in few broadcasts', async () => {
     const [a, b] = [await startNode('a'), await startNode('b')];
     const [one, two] = [serve(a), serve(b)];

@@ -4,6 +4,7 @@ import { describeFetch } from './fetch.ts';
 import { Project } from './project.ts';
 import { describeRecipes } from './recipes.ts';
 import { describeSocketIo } from './socket-io.ts';
+import { describeSocketIoDifferential } from './socket-io-differential.ts';
 
 const project = new Project(process.env['INTEROP_ADAPTERS'] as string);
 beforeAll(async () => {
@@ -15,3 +16,4 @@ afterAll(() => project.remove());
 describeRecipes(project);
 describeFetch(project);
 describeSocketIo(project);
+describeSocketIoDifferential(project);
