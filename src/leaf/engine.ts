@@ -4,6 +4,7 @@ import {
   FRAME,
   LEAF_MESSAGE,
   type LeafMessage,
+  MAIL_IDS_MAX,
   OUTCOME,
   parseFrame,
   parseLeafMessage,
@@ -15,6 +16,7 @@ import { UPDATES_MAX } from '../layers/leaves/update-log.ts';
 import { SeenSet } from '../protocol/gossip/seen-set.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
+import { RecentIds } from '../util/recent-ids.ts';
 import { ByteReader } from '../wire/binary.ts';
 import type { PacketSeal } from '../wire/packet.ts';
 import { CoreLink } from './link.ts';
@@ -72,8 +74,10 @@ interface Request {
   readonly done: LeafAnswerer;
   /** The core member that has it. */
   link: CoreLink | undefined;
-  /** Only that one can answer it. */
+  /** It is not repeated at another one. */
   readonly isBound: boolean;
+  /** A core member that was lost may have run it. */
+  isRepeated?: true;
 }
 
 export interface LeafStats {
@@ -107,6 +111,7 @@ export class LeafEngine {
   readonly #timeout = new RetransmitTimeout();
   readonly #life: number;
   readonly #seen = new SeenSet(SEEN_MAX);
+  #mailIds: RecentIds | undefined;
   #links: CoreLink[] = [];
   readonly #requests = new Map<number, Request>();
   #lastRequest = 0;
@@ -220,6 +225,7 @@ export class LeafEngine {
       this.#requests.delete(question);
       request.done(false, undefined);
     }
+    this.#releaseGuides(nowMs);
   }
 
   /** Receives a datagram. */
@@ -245,12 +251,27 @@ export class LeafEngine {
     home?: number,
   ): boolean {
     const link = this.#links.find(({ session }) => session === home);
-    if (this.#requests.size >= REQUESTS_MAX || (home !== undefined && !link)) return false;
+    if (home !== undefined && !link) return false;
+    return this.#begin(nowMs, type, fields, { endMs: nowMs + timeoutMs, done, link, isBound: link !== undefined });
+  }
+
+  /** request() for what must not run twice. It ends without an answer when its core member is lost. */
+  requestOnce(
+    nowMs: number,
+    type: number,
+    fields: readonly Uint8Array[],
+    timeoutMs: number,
+    done: LeafAnswerer,
+  ): boolean {
+    return this.#begin(nowMs, type, fields, { endMs: nowMs + timeoutMs, done, link: undefined, isBound: true });
+  }
+
+  #begin(nowMs: number, type: number, fields: readonly Uint8Array[], terms: Omit<Request, 'frame'>): boolean {
+    if (this.#requests.size >= REQUESTS_MAX) return false;
     const question = ++this.#lastRequest;
-    const frame = encodeFrame(type, question, ...fields);
-    const request: Request = { frame, endMs: nowMs + timeoutMs, done, link, isBound: home !== undefined };
+    const request = { ...terms, frame: encodeFrame(type, question, ...fields) };
     this.#requests.set(question, request);
-    if (link) link.channel.post(nowMs, frame);
+    if (request.link) request.link.channel.post(nowMs, request.frame);
     else this.#hand(nowMs, request);
     return true;
   }
@@ -349,9 +370,18 @@ export class LeafEngine {
     this.#port.emit({ type: 'attached', core: from });
     this.#aloneMs = undefined;
     this.#neighbours.leave(nowMs, this.cores);
-    if (this.#wanted === 0) for (const guide of this.#links.filter(({ isGuide }) => isGuide)) this.#end(nowMs, guide);
+    this.#releaseGuides(nowMs);
     this.#settle(nowMs);
     return true;
+  }
+
+  /** Leaves a seed that has only shown the way, once it has answered what cannot be repeated elsewhere. */
+  #releaseGuides(nowMs: number): void {
+    if (this.#wanted > 0) return;
+    for (const guide of this.#links) {
+      if (guide.isGuide && ![...this.#requests.values()].some(({ link, isBound }) => link === guide && isBound))
+        this.#end(nowMs, guide);
+    }
   }
 
   /** A core member does not answer, or does not know us any more. */
@@ -369,6 +399,8 @@ export class LeafEngine {
     for (const [question, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
+      // A guide is left while it works, so it had the same result as the next core member.
+      if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
       this.#requests.delete(question);
       request.done(false, undefined);
@@ -384,7 +416,8 @@ export class LeafEngine {
   }
 
   #hand(nowMs: number, request: Request): void {
-    request.link = this.#links.find(({ isEager }) => isEager);
+    const eager = this.#links.find(({ isEager }) => isEager);
+    request.link = eager?.isGuide && this.#wanted === 0 ? this.#links.find(({ isGuide }) => !isGuide) : eager;
     request.link?.channel.post(nowMs, request.frame);
   }
 
@@ -395,14 +428,19 @@ export class LeafEngine {
     if (type === FRAME.answer) {
       const request = this.#requests.get(question);
       this.#requests.delete(question);
-      request?.done(fields.u8() === OUTCOME.done, fields.rest());
+      const isDone = fields.u8() === OUTCOME.done;
+      const mayHaveArrived = !isDone && request?.isRepeated && request.frame[0] === FRAME.send;
+      request?.done(isDone, mayHaveArrived ? undefined : fields.rest());
     } else if (type === FRAME.news) {
       if (this.#seen.add(idOf(fields.u32(), fields.u32())))
         this.#port.emit({ type: 'message', from: fields.text(), payload: fields.rest(), via: 'broadcast' });
       else this.stats.copies++;
-    } else if (type === FRAME.message)
-      this.#port.emit({ type: 'message', from: fields.text(), payload: fields.rest(), via: 'stream' });
-    else if (type === FRAME.places) this.#learn(nowMs, link, fields);
+    } else if (type === FRAME.message) {
+      const from = fields.text();
+      this.#mailIds ??= new RecentIds(MAIL_IDS_MAX);
+      if (question === 0 || this.#mailIds.add(`${question} ${from}`))
+        this.#port.emit({ type: 'message', from, payload: fields.rest(), via: 'stream' });
+    } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }
 
   /** Without core members, leaves keep together. */

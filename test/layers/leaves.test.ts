@@ -1,6 +1,6 @@
 // Leaves in virtual time: they attach to core members, get every broadcast, and are found by name.
 import { describe, expect, it } from 'vitest';
-import { FRAME, textField } from '../../src/layers/leaves/message.ts';
+import { DELIVERY, FRAME, textField } from '../../src/layers/leaves/message.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type SimLeaf, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -77,7 +77,7 @@ describe('leaves of a cluster', () => {
     expect(cores).toHaveLength(2);
     expect(first.engine.cores).toEqual(expect.arrayContaining(cores));
     expect(ask(sim, 'n3', 'find', 'nobody')).toEqual([]);
-    expect(ask(sim, 'n3', 'send', { to: 'leaf0', data: bytesOf('from n3') })).toBeUndefined();
+    expect(ask(sim, 'n3', 'send', { to: 'leaf0', data: bytesOf('from n3') })).toBe(DELIVERY.arrived);
     send(second, 'leaf0', 'from a leaf');
     send(first, 'n7', 'to a member');
     sim.run(1000);

@@ -1,7 +1,7 @@
 // @module-tag slow
 // Questions to many members (cluster.ask), and the change of keys that is built on them, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { QUESTIONS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
+import { QUESTIONS_OPEN_MAX, REPLIES_MAX } from '../../src/layers/messages/answers.ts';
 import { ABOUT, ASKS_MAX, QUESTION_BYTES_MAX } from '../../src/layers/messages/questions.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
@@ -95,16 +95,45 @@ describe('ask()', () => {
     expect(sim.packetsSent - before).toBeLessThan(399 * 7);
   });
 
-  it('ask() limits the open calls to several members, and the questions that wait for a program', async () => {
+  it('ask() limits the questions that wait for a program', async () => {
     const sim = together(3);
     const [asker, hanging] = [sim.cluster('n0'), sim.cluster('n1')];
     hanging.answer(() => new Promise(() => {}));
     const calls = Array.from({ length: ASKS_MAX }, () => asker.ask(['n1', 'n2'], 'x', { timeoutMs: 100 }));
-    await expect(asker.ask(['n1', 'n2'], 'x')).rejects.toThrow(`${ASKS_MAX} calls of ask() are under way`);
     await Promise.all(calls);
     for (let i = ASKS_MAX; i < QUESTIONS_OPEN_MAX; i += ASKS_MAX)
       await Promise.all(calls.map(() => asker.ask(['n1'], 'x', { timeoutMs: 100 })));
     const { errors } = await asker.ask(['n1'], 'x');
     expect(errors.get('n1')).toBe(`${QUESTIONS_OPEN_MAX} questions wait for this member's program`);
+  });
+
+  it('keys can be rotated while the requests of programs are at their limits', async () => {
+    const sim = together(18, {}, { keys: [new Uint8Array(16)] });
+    let waiting = 0;
+    sim.cluster('n1').answer(() => new Promise(() => waiting++));
+    for (const { name } of sim.up)
+      for (let i = 0; i < 100; i++) void sim.cluster(name).ask(['n1', 'n2'], 'x', { timeoutMs: 60_000 });
+    await sim.untilAsync(() => waiting === QUESTIONS_OPEN_MAX, 5000);
+    const next = new Uint8Array(16).fill(1);
+    await sim.cluster('n0').keys.rotate(next);
+    expect(await sim.cluster('n1').keys.list()).toEqual([next]);
+  });
+
+  it('a request whose reply was lost and evicted does not run the handler again, even after minutes', async () => {
+    const sim = together(3, { profile: 'lan' });
+    let runs = 0;
+    await sim.cluster('n0').ask(['n1', 'n2'], 'first contact');
+    sim.cluster('n1').answer(({ from }) => (from === 'n0' ? ++runs : 0));
+    sim.rule(({ from, to }) => (from === 'n1' && to === 'n0' ? 'drop' : undefined));
+    const lost = sim.cluster('n0').ask(['n1', 'n2'], 'x', { timeoutMs: 300_000 });
+    for (let i = 0; i <= REPLIES_MAX; i++) await sim.cluster('n2').ask(['n1', 'n2'], 'x');
+    expect([(await lost).silent, runs]).toEqual([['n1'], 1]);
+  });
+
+  it('ask() refuses a name of Object.prototype as `combine`', async () => {
+    const call = together(1)
+      .cluster('n0')
+      .ask('x', { combine: 'toString' as never });
+    await expect(call).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
   });
 });

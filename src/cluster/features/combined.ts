@@ -64,7 +64,7 @@ export function combineArguments(question: unknown, options: CombineOptions): Tr
     topic,
   } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS, topic: AS_IS });
   const text = framedArgument('question', question, topic);
-  const kind = COMBINE[combine as Combine];
+  const kind = Object.hasOwn(COMBINE, combine as string) ? COMBINE[combine as Combine] : undefined;
   if (kind === undefined) throw invalid(invalidValue('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))
     throw invalid(invalidValue('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));

@@ -1,3 +1,4 @@
+import { isUint8Array } from 'node:util/types';
 import type { Handler } from '../../calls/request.ts';
 import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
 import type { TreeAnswerRequest } from '../../layers/broadcast/receiver.ts';
@@ -26,9 +27,9 @@ import {
   topicArgument,
 } from '../input/arguments.ts';
 import { dataProblem } from '../input/checks.ts';
+import { AskRouter } from './ask-router.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
-import { SingleQuestions } from './single-questions.ts';
 
 /** Most characters of an error that are sent to the asking member. */
 const ERROR_CHARACTERS = 1000;
@@ -81,7 +82,7 @@ type CallLayer = (
 /** Questions and answers between programs, on the application's thread. */
 export class Questions {
   readonly #call: CallLayer;
-  readonly #single: SingleQuestions;
+  readonly #router: AskRouter;
   /** By topic. Questions without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
   /** Describes the problem of an instance that runs on this node. */
@@ -95,11 +96,7 @@ export class Questions {
 
   constructor(call: CallLayer, links: MemberCalls, clock: Clock) {
     this.#call = call;
-    this.#single = new SingleQuestions(
-      links,
-      clock,
-      (request) => call('messages', 'ask', request) as Promise<AskResult>,
-    );
+    this.#router = new AskRouter(links, clock, (request) => call('messages', 'ask', request) as Promise<AskResult>);
   }
 
   /** Answers a question that has come on a link. */
@@ -136,10 +133,7 @@ export class Questions {
         `ask: expected a question of at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`,
       );
     }
-    const request = { to, about, data, timeoutMs };
-    const result = (await (to.length === 1
-      ? this.#single.ask(request)
-      : this.#call('messages', 'ask', request))) as AskResult;
+    const result = await this.#router.ask({ to, about, data, timeoutMs });
     const answers = new Map<string, Uint8Array>();
     const errors = new Map<string, string>();
     const unable: string[] = [];
@@ -161,8 +155,9 @@ export class Questions {
         `ask: expected a question to all of at most ${ASKED_ALL_BYTES_MAX} bytes, got ${length}`,
       );
     }
-    const layer = options.topic === undefined ? 'broadcast' : 'topics';
-    return combinedAnswer(options.combine, (await this.#call(layer, 'ask', request)) as Tally);
+    const { combine, topic } = options;
+    const layer = topic === undefined ? 'broadcast' : 'topics';
+    return combinedAnswer(combine, (await this.#call(layer, 'ask', request)) as Tally);
   }
 
   /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
@@ -229,11 +224,13 @@ export class Questions {
       return failed(`${QUESTIONS_OPEN_MAX} questions wait for this member's program`);
     this.#open++;
     try {
-      const given = await handler({ from, data: frame.data });
+      const result = handler({ from, data: frame.data });
+      // Bytes are copied before the next request can reuse the handler's buffer.
+      const given = isUint8Array(result) ? result : await result;
       const answer = typeof given === 'number' ? String(given) : given;
       const problem = dataProblem('answer', answer);
       if (problem !== undefined) return failed(problem);
-      const data = typeof answer === 'string' ? bytesOf(answer) : answer;
+      const data = typeof answer === 'string' ? bytesOf(answer) : new Uint8Array(answer);
       if (data.length <= QUESTION_BYTES_MAX) return { outcome: OUTCOME.answer, data };
       return failed(`answer: expected at most ${QUESTION_BYTES_MAX} bytes, got ${data.length}`);
     } catch (error) {

@@ -1,6 +1,8 @@
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
 import type { BroadcastResult } from '../../layers/broadcast/index.ts';
 import type { LeafMail } from '../../layers/leaves/index.ts';
+import { deliveryError } from '../../layers/leaves/mail.ts';
+import { DELIVERY } from '../../layers/leaves/message.ts';
 import { isSealed } from '../../layers/messages/key-steps.ts';
 import type { TopicMail } from '../../layers/messages/messages.ts';
 import type { AskResult } from '../../layers/messages/questions.ts';
@@ -284,8 +286,9 @@ export class CommandRunner {
     if (!this.#driver.engine.config.extensions) throw unknownTarget(to);
     checkLeafMessage('send', data);
     const mail: LeafMail = { to, data };
-    const { ok } = await this.#run((engine, now) => engine.commandLayer(now, 'leaves', 'send', mail));
-    if (!ok) throw unknownTarget(to);
+    const delivery = (await this.call('layer', 'leaves', 'send', mail)) as number;
+    const error = delivery === DELIVERY.absent ? unknownTarget(to) : deliveryError(to, delivery);
+    if (error) throw error;
   }
 
   #keyPort(): KeyPort {

@@ -11,7 +11,7 @@ export function targetAddress(text: string): Address | undefined {
   }
 }
 
-/** `to` is neither a member, nor an address, nor a leaf that answers. */
+/** `to` is neither a member, nor an address, nor a leaf. */
 export function unknownTarget(to: string): HearsayError {
   const text = `no member and no leaf is named ${JSON.stringify(to)}, and it is not an "ip:port" either`;
   return new HearsayError('ERR_MEMBER_UNKNOWN', text);

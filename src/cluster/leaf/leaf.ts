@@ -192,7 +192,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /**
    * Sends up to 64 KiB to a member or to another leaf, by its name, as a 'message' event. Resolves when it is
-   * there. Rejects with ERR_MEMBER_UNKNOWN when nobody of this name answers.
+   * there. Rejects with ERR_MEMBER_UNKNOWN when nobody has this name. After ERR_TIMEOUT it may have arrived.
    */
   async send(to: string, data: Uint8Array | string): Promise<void> {
     const name = targetArgument('to', to);
@@ -215,7 +215,10 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   ): Promise<Answers> {
     const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, ASK_TIMEOUT_MS);
     const question = { do: 'ask', members: targetsArgument('members', members), timeoutMs } as const;
-    const { head, bytes } = parseMixed(await this.#askCore(question, messageArgument('ask', data)));
+    const fields = [encodeMixed(question, messageArgument('ask', data))];
+    const waitMs = ANSWER_MS + Math.max(0, timeoutMs - ASK_TIMEOUT_MS);
+    const reply = await this.#wait((nowMs, done) => this.#engine.requestOnce(nowMs, FRAME.ask, fields, waitMs, done));
+    const { head, bytes } = parseMixed(reply);
     const { lengths, errors, silent, unable } = head as {
       readonly lengths: readonly (readonly [name: string, length: number])[];
       readonly errors: readonly (readonly [name: string, text: string])[];
@@ -406,7 +409,7 @@ async function resolved(seeds: readonly string[]): Promise<readonly Address[]> {
 function messageArgument(what: string, data: unknown): Uint8Array {
   const bytes = dataArgument('data', data);
   checkLeafMessage(what, bytes);
-  return bytes;
+  return new Uint8Array(bytes);
 }
 
 /** The error of a core member: its code, and its text. */

@@ -14,8 +14,8 @@ export const DIGEST_BYTES_MAX = SENDERS_MAX * ENTRY_BYTES;
 /** Older messages are not told of. Members remember them for longer, so nobody asks for one that it had. */
 const AGE_MS_MAX = 5000;
 const AGE_UNIT_MS = 100;
-/** Messages that a member asks for after one ack. */
-const WANTED_MAX = 32;
+/** Messages that a member requests at a time. */
+export const WANTED_MAX = 32;
 
 interface Known {
   readonly startMs: number;

@@ -3,6 +3,7 @@ import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
 import { COMBINE } from './combine.ts';
 import { DIGEST_BYTES_MAX, encodeDigest, missingFrom, Transfers } from './digest.ts';
+import { GapRepair } from './gaps.ts';
 import { ALONE } from './interval.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedReceiver } from './order.ts';
@@ -79,6 +80,9 @@ export class Broadcast implements Layer {
   readonly #outgoing: Outgoing;
   readonly #backlog = new Backlog((from, message) => this.#accept(from, message));
   readonly #transfers = new Transfers();
+  readonly #ordered: OrderedReceiver;
+  /** Created with the first ordered message. */
+  #gaps: GapRepair | undefined;
   /** When the first of all relays is to be forgotten, or earlier. */
   #forgetMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
@@ -92,6 +96,7 @@ export class Broadcast implements Layer {
 
   constructor(port: LayerPort, queue: ProgramQueue | undefined, ordered = new OrderedReceiver()) {
     this.#port = port;
+    this.#ordered = ordered;
     this.#receiver = new Receiver(port, queue, ordered);
     this.#outgoing = new Outgoing({
       nowMs: () => this.#nowMs,
@@ -230,6 +235,11 @@ export class Broadcast implements Layer {
     if (known === undefined) {
       if (relay.isLong) this.#transfers.note(this.#nowMs, message.id);
       this.#receiver.receive(this.#nowMs, relay, message);
+      if (message.place) {
+        this.#gaps ??= new GapRepair(this.#port, this.#ordered, this.#relays, this.#transfers);
+        this.#gaps.note(this.#nowMs, message.id, from);
+        this.#wakeAt(this.#gaps.dueMs);
+      }
     }
     relay.confirm(from, message);
     this.#plan(relay);
@@ -253,6 +263,8 @@ export class Broadcast implements Layer {
     this.dueMs = undefined;
     this.#backlog.tick(nowMs);
     this.#receiver.tick(nowMs);
+    this.#gaps?.tick(nowMs);
+    if (this.#gaps) this.#wakeAt(this.#gaps.dueMs);
     if (nowMs >= this.#forgetMs) this.#forgetOld(nowMs);
     for (const relay of this.#active) {
       if (relay.dueMs <= nowMs) relay.tick(nowMs);

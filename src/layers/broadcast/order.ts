@@ -25,10 +25,18 @@ export class OrderedSender {
   }
 }
 
-interface Waiting {
+/** What the first waiting message of a sender waits for. */
+export interface Gap extends Place {
+  /** Counts of the last message that was passed on, and of the waiting one. */
+  readonly last: number;
+  readonly count: number;
+  /** Stops waiting. */
+  readonly skip: () => void;
+}
+
+interface Waiting extends Place {
   readonly life: number;
   readonly count: number;
-  readonly before: number;
   readonly untilMs: number;
   readonly bytes: number;
   readonly pass: () => void;
@@ -57,6 +65,21 @@ export class OrderedReceiver {
     return this.#next()?.untilMs ?? Number.POSITIVE_INFINITY;
   }
 
+  get hasWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** By the life of the sender. What a sender has sent before its first message to us is no gap. */
+  gaps(): Map<number, Gap> {
+    const gaps = new Map<number, Gap>();
+    for (const one of this.#waiting) {
+      const [last, other] = [this.#last.get(one.life), gaps.get(one.life)];
+      if (last !== undefined && (other === undefined || isBefore(one.count, other.count)))
+        gaps.set(one.life, { ...one, last, skip: () => this.#stopWaiting(one) });
+    }
+    return gaps;
+  }
+
   /**
    * Calls `pass` now or later. Returns false when the message comes too late. `bytes` is how many it keeps.
    */
@@ -65,7 +88,7 @@ export class OrderedReceiver {
     const last = this.#last.get(life);
     if (last !== undefined && !isBefore(last, count)) return false;
     const isImpatient = last === undefined && this.#isAroundJoin(nowMs - agoMs);
-    const one = { life, count, before, untilMs: nowMs + (isImpatient ? JOIN_ORDER_MS : ORDER_MS), bytes, pass };
+    const one = { life, count, before, agoMs, untilMs: nowMs + (isImpatient ? JOIN_ORDER_MS : ORDER_MS), bytes, pass };
     if (isImpatient) this.#impatient.add(one);
     this.#waiting.add(one);
     this.#bytes += bytes;

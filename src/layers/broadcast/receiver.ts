@@ -1,5 +1,6 @@
 import type { LayerPort } from '../../protocol/layer.ts';
 import { textOf } from '../../util/bytes.ts';
+import { RecentIds } from '../../util/recent-ids.ts';
 import { ByteWriter } from '../../wire/binary.ts';
 import { OUTCOME } from '../messages/questions.ts';
 import { ownList } from './agreement.ts';
@@ -29,6 +30,8 @@ export interface ProgramQueue {
 
 /** The program hears of the progress of a message this often at most, ms. */
 const PROGRESS_MS = 100;
+/** Ids of requests to all that are remembered, in case the tree has forgotten one that is repeated. */
+export const REQUEST_IDS_MAX = 65_536;
 /** Instead of the number of a question: the event tells of progress. */
 export const PROGRESS_EVENT = 0;
 
@@ -46,6 +49,7 @@ export class Receiver {
   readonly #questions = new Map<number, Relay>();
   /** Who wants to know when a message is whole, by its id. */
   readonly #awaited = new Map<string, Relay>();
+  #asked: RecentIds | undefined;
   #questionCount = PROGRESS_EVENT;
   #progressMs = 0;
 
@@ -153,6 +157,11 @@ export class Receiver {
       if (isDelivered === undefined) this.#awaited.set(id, relay);
       else this.#confirm(relay, isDelivered);
     } else {
+      this.#asked ??= new RecentIds(REQUEST_IDS_MAX);
+      if (!this.#asked.add(relay.id)) {
+        this.#confirm(relay, false);
+        return;
+      }
       relay.number = ++this.#questionCount;
       const event = new ByteWriter(8 + question.text.length).f64(relay.number).bytes(question.text).finish();
       this.#questions.set(relay.number, relay);

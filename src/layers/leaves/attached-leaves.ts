@@ -133,12 +133,11 @@ export class AttachedLeaves {
     this.#plan(leaf);
   }
 
-  /** Sends a frame to a leaf. `done` learns whether it has arrived. */
-  post(nowMs: number, leaf: AttachedLeaf, frame: Uint8Array, done?: (isThere: boolean) => void): void {
+  /** Sends a frame to a leaf. `done` learns whether it was confirmed. Returns false when too many wait. */
+  post(nowMs: number, leaf: AttachedLeaf, frame: Uint8Array, done?: (isThere: boolean) => void): boolean {
     if (leaf.channel.size >= 2 * FRAMES_MAX) {
       this.#port.refuse();
-      done?.(false);
-      return;
+      return false;
     }
     leaf.channel.post(nowMs, frame, (isThere) => {
       done?.(isThere);
@@ -146,6 +145,7 @@ export class AttachedLeaves {
       else if (leaf.wanted.length > 0 || (leaf.isEager && leaf.sent < this.#log.last)) this.#fallBehind(nowMs, leaf);
     });
     this.#plan(leaf);
+    return true;
   }
 
   /** Passes a broadcast on to the leaves. */

@@ -1,5 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { type Address, socketHost } from '../../util/address.ts';
+import { socketHost } from '../../util/address.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { countOf, idOf, lifeOf } from '../broadcast/id.ts';
@@ -7,6 +7,7 @@ import type { Tally } from '../broadcast/tally.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
+import { deliveryError, MailRouter } from './mail.ts';
 import {
   CORE,
   encodeFrame,
@@ -24,16 +25,14 @@ import {
 const PLACES_MAX = 24;
 /** Questions of leaves that the program has not answered yet. */
 const QUESTIONS_MAX = 1024;
-const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
-const YES = Uint8Array.of(1);
-const NO = Uint8Array.of(0);
+const FIND_TIMEOUT = 'ERR_TIMEOUT find: the member that stores the location of this leaf has not replied in time';
 
 export interface LeavesOptions {
   /** Random bytes that nobody else knows. */
   readonly secret: Uint8Array;
 }
 
-/** Arguments of the command `send`. */
+/** Arguments of the command `send`. Its answer is a value of DELIVERY. */
 export interface LeafMail {
   readonly to: string;
   readonly data: Uint8Array;
@@ -73,6 +72,7 @@ class Leaves implements Layer {
   readonly #leaves: AttachedLeaves;
   readonly #directory: Directory;
   readonly #calls: Calls;
+  readonly #mail: MailRouter;
   /** The questions that the program has, by their numbers, the oldest first. */
   readonly #questions = new Map<number, { readonly leaf: AttachedLeaf; readonly question: number }>();
   #lastQuestion = 0;
@@ -87,10 +87,14 @@ class Leaves implements Layer {
       places: (name: string) => this.#places(name),
     };
     this.#leaves = new AttachedLeaves(port, host, secret);
+    this.#mail = new MailRouter(port, this.#leaves, {
+      forward: (to, fields, done) => this.#calls.ask(this.#nowMs, to, SUBJECT.deliver, fields, done),
+      find: (name, done) => this.#find(this.#nowMs, name, done),
+    });
     this.#calls = new Calls(port, (nowMs, subject, fields, done) => {
       if (subject === SUBJECT.find) done(concatBytes(this.#directory.coresOf(nowMs, fields.text()).map(textField)));
       else if (subject === SUBJECT.deliver)
-        this.#deliver(nowMs, fields.text(), fields.text(), fields.rest(), (isThere) => done(isThere ? YES : NO));
+        this.#mail.onForwarded(nowMs, fields, (delivery) => done(Uint8Array.of(delivery)));
       else port.refuse();
     });
   }
@@ -125,12 +129,11 @@ class Leaves implements Layer {
   command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
     this.#nowMs = nowMs;
     if (name === 'count') answer(this.#leaves.size);
-    else if (name === 'find') this.#find(nowMs, args as string, answer);
+    else if (name === 'find') this.#find(nowMs, args as string, (cores = []) => answer(cores));
     else if (name === 'send') {
       const { to, data } = args as LeafMail;
-      this.#send(nowMs, to, this.#port.self.name, data, (isThere) =>
-        answer(isThere ? undefined : new Error(unknown(to))),
-      );
+      const mail = { to, from: this.#port.self.name, id: this.#mail.nextId(), data };
+      this.#mail.send(nowMs, mail, answer);
     } else if (name === 'answer') {
       this.#onAnswer(nowMs, args as LeafAnswer);
       answer(undefined);
@@ -150,12 +153,16 @@ class Leaves implements Layer {
     if (type === FRAME.want) this.#leaves.repeat(nowMs, leaf, frame);
     else if (type === FRAME.broadcast) this.#broadcast(leaf, fields, answer);
     else if (type === FRAME.send) {
-      const to = fields.text();
-      this.#send(nowMs, to, leaf.name, fields.rest(), (isThere) =>
-        answer(isThere, bytesOf(isThere ? '' : unknown(to))),
-      );
+      // A leaf repeats a request at another core member under the same number.
+      const mail = { to: fields.text(), from: leaf.name, id: (leaf.life + question) >>> 0, data: fields.rest() };
+      this.#mail.send(nowMs, mail, (delivery) => {
+        const error = deliveryError(mail.to, delivery);
+        answer(!error, bytesOf(error ? `${error.code} ${error.message}` : ''));
+      });
     } else if (type === FRAME.find)
-      this.#find(nowMs, fields.text(), (cores) => answer(true, concatBytes(cores.map(textField))));
+      this.#find(nowMs, fields.text(), (cores) =>
+        answer(cores !== undefined, cores ? concatBytes(cores.map(textField)) : bytesOf(FIND_TIMEOUT)),
+      );
     else if (type === FRAME.ask) this.#ask(leaf, question, fields.rest());
     else this.#port.refuse();
   }
@@ -204,50 +211,13 @@ class Leaves implements Layer {
     this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.answer, question, outcome, data));
   }
 
-  /** Sends a message to the program of a member or a leaf, wherever it is. */
-  #send(nowMs: number, to: string, from: string, data: Uint8Array, done: (isThere: boolean) => void): void {
-    if (to === this.#port.self.name || this.#leaves.find(to)) {
-      this.#deliver(nowMs, to, from, data, done);
-      return;
-    }
-    const fields = [textField(to), textField(from), data];
-    const ask = (member: MemberRef, next: () => void): void =>
-      this.#calls.ask(this.#nowMs, member, SUBJECT.deliver, fields, (answer) =>
-        answer?.[0] === 1 ? done(true) : next(),
-      );
-    const member = this.#port.find(to);
-    if (member) {
-      ask(member, () => done(false));
-      return;
-    }
-    this.#find(nowMs, to, (cores) => {
-      const left = cores.flatMap((core) => this.#port.find(core) ?? []);
-      const next = (): void => {
-        const core = left.shift();
-        if (core) ask(core, next);
-        else done(false);
-      };
-      next();
-    });
-  }
-
-  /** Gives a message to our program, or to a leaf that is attached here. */
-  #deliver(nowMs: number, to: string, from: string, data: Uint8Array, done: (isThere: boolean) => void): void {
-    const leaf = this.#leaves.find(to);
-    if (to === this.#port.self.name) {
-      this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
-      done(true);
-    } else if (leaf) this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.message, 0, textField(from), data), done);
-    else done(false);
-  }
-
-  /** The names of the core members to which a leaf is attached. Empty: there is no such leaf. */
-  #find(nowMs: number, name: string, done: (cores: string[]) => void): void {
+  /** The core members of a leaf. Empty: there is no such leaf. undefined: its directory has not replied. */
+  #find(nowMs: number, name: string, done: (cores: string[] | undefined) => void): void {
     this.#calls.ask(nowMs, this.#directory.owner(nowMs, name), SUBJECT.find, [textField(name)], (answer) => {
-      const fields = new ByteReader(answer ?? NO.subarray(1));
+      const fields = new ByteReader(answer ?? new Uint8Array(0));
       const cores: string[] = [];
       while (!fields.isAtEnd) cores.push(fields.text());
-      done(cores);
+      done(answer && cores);
     });
   }
 
@@ -256,9 +226,4 @@ class Leaves implements Layer {
     const chosen = this.#directory.choose(this.#nowMs, name, PLACES_MAX);
     return Uint8Array.from(chosen.flatMap(({ address: { ip, port } }) => [ip.length, ...ip, port & 255, port >> 8]));
   }
-}
-
-/** A text with the code of the error in front. */
-function unknown(name: string): string {
-  return `ERR_MEMBER_UNKNOWN send: no member and no leaf with the name ${JSON.stringify(name)} has answered`;
 }

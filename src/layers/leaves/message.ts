@@ -107,7 +107,7 @@ export const FRAME = {
   want: 4,
   /** Outcome u8 | data. */
   answer: 5,
-  /** Name of the sender | data. */
+  /** Name of the sender | data. Its number is the id of the message, or 0. */
   message: 6,
   /** Id (two words) | name of the sender | data. */
   news: 7,
@@ -161,6 +161,24 @@ export const CORE = {
 export const SUBJECT = {
   /** Name of a leaf. The answer has the names of its core members. */
   find: 0,
-  /** Receiver | sender | data. The answer is one byte, 1 if it has arrived. */
+  /**
+   * Empty name | sender | receiver | id u32 | data. Without an id: receiver | sender | data. The answer is a
+   * byte of DELIVERY.
+   */
   deliver: 1,
 } as const;
+
+/** What became of a message. When several routes fail, the highest value counts. */
+export const DELIVERY = {
+  /** A release without ids has not found the receiver, which is how it reads the empty name. */
+  withoutIds: 0,
+  arrived: 1,
+  absent: 2,
+  /** Too many frames wait for the leaf, so it was not sent. */
+  full: 3,
+  /** It was not confirmed in time, and may have arrived. */
+  unknown: 4,
+} as const;
+
+/** Ids of received messages that are remembered. A copy on another route follows within seconds. */
+export const MAIL_IDS_MAX = 65_536;

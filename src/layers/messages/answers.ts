@@ -1,10 +1,18 @@
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { Fifo } from '../../util/fifo.ts';
 import { ByteReader } from '../../wire/binary.ts';
 import type { Envelope } from './envelope.ts';
 import { ABOUT, OUTCOME, QUESTION_BYTES_MAX } from './questions.ts';
 
-/** Most questions of others that are remembered: open ones, and those that were answered a moment ago. */
+/** Most unanswered requests of programs. */
 export const QUESTIONS_OPEN_MAX = 1024;
+/** Further ones about keys, services and operations, which a stuck program must not block. */
+export const REQUESTS_RESERVED = 256;
+/** Replies that are kept in case they were lost, and their bytes. */
+export const REPLIES_MAX = 16_384;
+export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
+/** The caller's timeout starts with its last request. Sending to 10,000 members takes this long, ms. */
+const SENDING_MS = 5000;
 
 /** A question for the program. */
 interface Open {
@@ -14,8 +22,6 @@ interface Open {
   readonly endMs: number;
   /** False while we do not know the asking member, which has just joined. */
   isEmitted: boolean;
-  /** The encoded answer. It is sent again when the question is repeated. */
-  answer: Uint8Array | undefined;
 }
 
 export interface AnswererPort {
@@ -31,6 +37,10 @@ export interface AnswererPort {
 export class Answerer {
   readonly #port: AnswererPort;
   readonly #open = new Map<string, Open>();
+  /** They are sent again when a request is repeated. */
+  readonly #replies = new Map<string, Uint8Array>();
+  readonly #oldestReplies = new Fifo<{ readonly key: string; readonly endMs: number }>();
+  #replyBytes = 0;
 
   constructor(port: AnswererPort) {
     this.#port = port;
@@ -39,25 +49,26 @@ export class Answerer {
   /** `isNew`: this envelope has arrived for the first time. */
   question(nowMs: number, { id, from, data }: Envelope, isNew: boolean): void {
     const key = `${id} ${from}`;
-    const known = this.#open.get(key);
-    if (known !== undefined) {
-      if (known.answer) this.#port.send(nowMs, from, id, known.answer);
-      else if (!known.isEmitted && data.length >= 5) this.#emit(nowMs, known, data);
-      return;
-    }
-    if (!isNew || data.length < 5 || data.length > 5 + QUESTION_BYTES_MAX) {
-      this.#port.refuse();
-      return;
-    }
+    const [known, reply] = [this.#open.get(key), this.#replies.get(key)];
+    if (data.length < 5 || data.length > 5 + QUESTION_BYTES_MAX) this.#port.refuse();
+    else if (reply) this.#port.send(nowMs, from, id, reply);
+    else if (known) {
+      if (!known.isEmitted) this.#emit(nowMs, known, data);
+    } else if (isNew)
+      this.#begin(nowMs, { from, id, endMs: nowMs + new ByteReader(data, 1).u32(), isEmitted: false }, data);
+    // Its reply was evicted, and the handler must not run again.
+    else this.#port.refuse();
+  }
+
+  #begin(nowMs: number, open: Open, data: Uint8Array): void {
     this.#forget(nowMs);
-    if (this.#open.size >= QUESTIONS_OPEN_MAX) {
+    const isOfProgram = data[0] === ABOUT.program || data[0] === ABOUT.topic;
+    if (this.#open.size >= QUESTIONS_OPEN_MAX + (isOfProgram ? 0 : REQUESTS_RESERVED)) {
       const text = bytesOf(`${QUESTIONS_OPEN_MAX} questions wait for this member's program already`);
-      this.#port.send(nowMs, from, id, outcomeOf(OUTCOME.error, text));
+      this.#answer(nowMs, open, outcomeOf(OUTCOME.error, text));
       return;
     }
-    const timeoutMs = new ByteReader(data, 1).u32();
-    const open: Open = { from, id, endMs: nowMs + timeoutMs, isEmitted: false, answer: undefined };
-    this.#open.set(key, open);
+    this.#open.set(`${open.id} ${open.from}`, open);
     const answer = data[0] === ABOUT.keys ? this.#port.keyStep(nowMs, data.subarray(5)) : undefined;
     if (answer) this.#answer(nowMs, open, answer);
     else this.#emit(nowMs, open, data);
@@ -72,12 +83,23 @@ export class Answerer {
   /** The program has answered. */
   answer(nowMs: number, from: string, id: number, outcome: number, data: Uint8Array): void {
     const open = this.#open.get(`${id} ${from}`);
-    if (open !== undefined && open.answer === undefined) this.#answer(nowMs, open, outcomeOf(outcome, data));
+    if (open !== undefined) this.#answer(nowMs, open, outcomeOf(outcome, data));
   }
 
-  #answer(nowMs: number, open: Open, answer: Uint8Array): void {
-    open.answer = answer;
-    this.#port.send(nowMs, open.from, open.id, answer);
+  #answer(nowMs: number, { from, id, endMs }: Open, reply: Uint8Array): void {
+    const key = `${id} ${from}`;
+    this.#open.delete(key);
+    this.#replyBytes += reply.length;
+    for (let oldest = this.#oldestReplies.first; oldest; oldest = this.#oldestReplies.first) {
+      const hasRoom = this.#replies.size < REPLIES_MAX && this.#replyBytes <= REPLY_BYTES_MAX;
+      if (hasRoom && nowMs < oldest.endMs + SENDING_MS) break;
+      this.#replyBytes -= (this.#replies.get(oldest.key) as Uint8Array).length;
+      this.#replies.delete(oldest.key);
+      this.#oldestReplies.shift();
+    }
+    this.#replies.set(key, reply);
+    this.#oldestReplies.push({ key, endMs });
+    this.#port.send(nowMs, from, id, reply);
   }
 
   #forget(nowMs: number): void {

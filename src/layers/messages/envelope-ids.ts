@@ -26,8 +26,9 @@ export class EnvelopeIds {
       this.#previous = this.#current;
       this.#current = new Set();
     }
-    if (this.#current.has(id) || this.#previous.has(id)) return false;
+    if (this.#current.has(id)) return false;
+    // Also an id of the older half, so that a request is remembered for as long as it is repeated.
     this.#current.add(id);
-    return true;
+    return !this.#previous.has(id);
   }
 }

@@ -1,11 +1,11 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { ByteWriter } from '../../wire/binary.ts';
 import type { TopicArrival } from '../topics/index.ts';
-import { Answerer } from './answers.ts';
+import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
-import { ABOUT, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
+import { ABOUT, ASKS_MAX, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
@@ -73,11 +73,14 @@ class Messages implements Layer {
       deliver: (nowMs, arrival, isNew) => this.#open(nowMs, arrival, isNew),
       refuse: () => port.refuse(),
     });
-    this.#asker = new Asker({
-      randomId,
-      members: port,
-      send: (nowMs, to, id, data) => this.#send(nowMs, ENVELOPE.question, to, id, { data }),
-    });
+    this.#asker = new Asker(
+      {
+        randomId,
+        members: port,
+        send: (nowMs, to, id, data) => this.#send(nowMs, ENVELOPE.question, to, id, { data }),
+      },
+      ASKS_MAX + REQUESTS_RESERVED,
+    );
     this.#answerer = new Answerer({
       emit: (from, id, about, data) => this.#emit(from, id, about, data),
       send: (nowMs, to, id, data) => void this.#send(nowMs, ENVELOPE.answer, to, id, { data }),

@@ -1,6 +1,6 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { concatBytes } from '../../util/bytes.ts';
-import { Fifo } from '../../util/fifo.ts';
+import { RecentIds } from '../../util/recent-ids.ts';
 import { Broadcast, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
 import type { ProgramQueue } from '../broadcast/receiver.ts';
@@ -85,8 +85,7 @@ class Topics implements Layer {
 
 /** The port of the tree. It passes broadcasts to the program as events of this layer, and to nobody else. */
 function treePortOf(port: LayerPort): LayerPort {
-  const seen = new Set<string>();
-  const oldestFirst = new Fifo<string>();
+  const seen = new RecentIds(TOPIC_IDS_MAX);
   return {
     ...port,
     get self(): MemberRef {
@@ -95,14 +94,12 @@ function treePortOf(port: LayerPort): LayerPort {
     emit: (body, from) => port.emit(eventOf(TOPIC_EVENT.tree, body), from),
     sendPlainBroadcast: () => {},
     deliverBroadcast: (id, origin, frame) => {
-      if (seen.has(id) || origin === port.self.name) return false;
+      if (origin === port.self.name) return false;
       if (!isFrame(frame)) {
         port.refuse();
         return false;
       }
-      seen.add(id);
-      oldestFirst.push(id);
-      if (seen.size > TOPIC_IDS_MAX) seen.delete(oldestFirst.shift() as string);
+      if (!seen.add(id)) return false;
       // The origin may have joined a moment ago, so it need not be in our table. Events carry only its name.
       port.emit(frame, { name: origin, address: port.self.address });
       return true;

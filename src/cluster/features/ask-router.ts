@@ -5,10 +5,11 @@ import { stopped } from '../link/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
 /**
- * Questions to one member. They travel on the link as `about u8 | data`; the reply is `outcome u8 | data`.
- * One that the link has not taken goes to the layer `messages`, which takes only so many at a time.
+ * Routes the program's ask() calls to named members. A request to one member travels on the link as `about u8
+ * | data`; the reply is `outcome u8 | data`. Requests to several, and those that the link has not taken,
+ * queue for the layer `messages`.
  */
-export class SingleQuestions {
+export class AskRouter {
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
@@ -25,17 +26,26 @@ export class SingleQuestions {
   async ask(request: AskRequest): Promise<AskResult> {
     const { to, about, timeoutMs } = request;
     const name = to[0] as string;
-    if (!this.#links.mayReach(name)) return this.#askLayer(request);
     const endMs = this.#clock.now() + timeoutMs;
     const body = prefixed(about, request.data);
+    const data = body.subarray(1);
+    if (to.length !== 1 || !this.#links.mayReach(name))
+      return this.#queue({ to, about, data }, timeoutMs, () => timeoutMs);
     const reply = await this.#links.request(name, SERVICE.questions, body, timeoutMs);
     if (reply instanceof Uint8Array)
       return { answers: [{ name, outcome: reply[0] ?? OUTCOME.error, data: reply.slice(1) }], silent: [] };
     if (this.#links.isStopped) throw stopped();
-    if (reply.isSent || !this.#links.mayReach(name) || !(await this.#enter(endMs))) return { answers: [], silent: to };
+    const leftMs = (): number => Math.round(endMs - this.#clock.now());
+    if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) return { answers: [], silent: to };
+    return this.#queue({ to, about, data }, leftMs(), () => Math.max(1, leftMs()));
+  }
+
+  /** Waits up to `waitMs` for a place in the layer, and then up to `timeoutMs()` for the replies. */
+  async #queue(request: Omit<AskRequest, 'timeoutMs'>, waitMs: number, timeoutMs: () => number): Promise<AskResult> {
+    if (this.#open < ASKS_MAX) this.#open++;
+    else if (!(await this.#enter(waitMs))) return { answers: [], silent: [...new Set(request.to)] };
     try {
-      const leftMs = Math.max(1, Math.round(endMs - this.#clock.now()));
-      return await this.#askLayer({ to, about, data: body.subarray(1), timeoutMs: leftMs });
+      return await this.#askLayer({ ...request, timeoutMs: timeoutMs() });
     } finally {
       const [next] = this.#waiting;
       if (next) next();
@@ -43,14 +53,8 @@ export class SingleQuestions {
     }
   }
 
-  /** Waits for a place in the layer. Resolves with false at `endMs`. */
-  #enter(endMs: number): Promise<boolean> | boolean {
-    const leftMs = endMs - this.#clock.now();
-    if (leftMs < 1) return false;
-    if (this.#open < ASKS_MAX) {
-      this.#open++;
-      return true;
-    }
+  /** Resolves with true when a call that has ended hands its place over. */
+  #enter(waitMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const end = (hasPlace: boolean): void => {
         this.#waiting.delete(enter);
@@ -58,7 +62,7 @@ export class SingleQuestions {
         resolve(hasPlace);
       };
       const enter = (): void => end(true);
-      const cancel = this.#clock.after(leftMs, () => end(false));
+      const cancel = this.#clock.after(waitMs, () => end(false));
       this.#waiting.add(enter);
     });
   }

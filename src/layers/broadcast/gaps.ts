@@ -1,0 +1,82 @@
+import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { type Transfers, WANTED_MAX } from './digest.ts';
+import { idOf, lifeOf } from './id.ts';
+import { ALONE } from './interval.ts';
+import { encodeShort, KIND } from './message.ts';
+import { type Gap, ORDER_MS, ORDERED_MAX, type OrderedReceiver } from './order.ts';
+import type { Relay } from './relay.ts';
+import { PARTS_MAX } from './windows.ts';
+
+/** Shortest time between two requests for one gap, ms. An overtaken message arrives within it. */
+const ROUND_MS = 25;
+
+interface Repair {
+  /** The member that last passed us a message of this sender. */
+  source: MemberRef;
+  /** The end of the gap at the last request. The pause doubles while it stays the same. */
+  before: number | undefined;
+  pauseMs: number;
+  dueMs: number;
+}
+
+/**
+ * Requests the messages that ordered ones wait for. Nobody retransmits what was sent while this member
+ * counted as dead, and digests list only the latest messages.
+ */
+export class GapRepair {
+  readonly #port: LayerPort;
+  readonly #ordered: OrderedReceiver;
+  readonly #relays: ReadonlyMap<string, Relay>;
+  readonly #transfers: Transfers;
+  /** By the life of the sender. */
+  readonly #repairs = new Map<number, Repair>();
+  dueMs = Number.POSITIVE_INFINITY;
+
+  constructor(port: LayerPort, ordered: OrderedReceiver, relays: ReadonlyMap<string, Relay>, transfers: Transfers) {
+    this.#port = port;
+    this.#ordered = ordered;
+    this.#relays = relays;
+    this.#transfers = transfers;
+  }
+
+  /** An ordered message has arrived. */
+  note(nowMs: number, id: string, source: MemberRef): void {
+    if (!this.#ordered.hasWaiting || source.name === '') return;
+    const repair = this.#repairs.get(lifeOf(id)) ?? { before: undefined, pauseMs: 0, dueMs: nowMs + this.#roundMs };
+    this.#repairs.set(lifeOf(id), { ...repair, source });
+    this.dueMs = Math.min(this.dueMs, nowMs + ROUND_MS);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.dueMs) return;
+    const gaps = this.#ordered.gaps();
+    for (const [life, repair] of this.#repairs) {
+      const gap = gaps.get(life);
+      if (gap === undefined) this.#repairs.delete(life);
+      else if (nowMs >= repair.dueMs) this.#request(nowMs, life, gap, repair);
+    }
+    this.dueMs = this.#repairs.size > 0 ? nowMs + ROUND_MS : Number.POSITIVE_INFINITY;
+  }
+
+  get #roundMs(): number {
+    return Math.max(ROUND_MS, this.#port.view.answerMs() ?? 0);
+  }
+
+  /** Works backwards, because only a message tells how old the one before it is. */
+  #request(nowMs: number, life: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
+    const missing: string[] = [];
+    for (let i = 0; i < Math.min((before - last) >>> 0, ORDERED_MAX) && missing.length < WANTED_MAX; i++) {
+      const id = idOf(life, before - i);
+      if (!this.#relays.has(id)) missing.push(id);
+    }
+    // A few messages on streams are more likely slow than lost.
+    const mayBeSlow = missing.length <= PARTS_MAX && this.#transfers.mayBeUnderWay(nowMs, idOf(life, before));
+    if (missing.length === 0 || (mayBeSlow && repair.before === undefined)) return;
+    const sentMs = (this.#relays.get(idOf(life, count))?.startMs ?? nowMs) - agoMs;
+    if (repair.before !== undefined && nowMs - sentMs > ORDER_MS) skip();
+    else for (const id of missing) this.#port.send(repair.source, encodeShort(KIND.want, id, ALONE));
+    repair.pauseMs = before === repair.before ? 2 * repair.pauseMs : this.#roundMs;
+    repair.before = before;
+    repair.dueMs = nowMs + repair.pauseMs;
+  }
+}

@@ -1,0 +1,114 @@
+import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { RecentIds } from '../../util/recent-ids.ts';
+import type { ByteReader } from '../../wire/binary.ts';
+import type { AttachedLeaves } from './attached-leaves.ts';
+import { DELIVERY, encodeFrame, FRAME, MAIL_IDS_MAX, textField, words } from './message.ts';
+
+const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
+
+/** A message of send() to or from a leaf. */
+export interface Mail {
+  readonly to: string;
+  readonly from: string;
+  /** The same on each route that is tried, so the receiver drops copies. 0: the sender has no ids. */
+  readonly id: number;
+  readonly data: Uint8Array;
+}
+
+/** Gets a value of DELIVERY. */
+type Done = (delivery: number) => void;
+
+/** In both callbacks, undefined means that no reply has come. */
+export interface MailHost {
+  /** Asks a member to deliver a message. */
+  forward(to: MemberRef, fields: readonly Uint8Array[], done: (reply: Uint8Array | undefined) => void): void;
+  /** Finds the core members of a leaf. */
+  find(name: string, done: (cores: readonly string[] | undefined) => void): void;
+}
+
+/** Routes messages to the program of a member or a leaf, wherever it is. */
+export class MailRouter {
+  readonly #port: LayerPort;
+  readonly #leaves: AttachedLeaves;
+  readonly #host: MailHost;
+  #received: RecentIds | undefined;
+  #lastId: number | undefined;
+
+  constructor(port: LayerPort, leaves: AttachedLeaves, host: MailHost) {
+    this.#port = port;
+    this.#leaves = leaves;
+    this.#host = host;
+  }
+
+  /** The id for a message of our program. */
+  nextId(): number {
+    this.#lastId = ((this.#lastId ?? Math.floor(this.#port.random() * 2 ** 32)) + 1) >>> 0;
+    return this.#lastId;
+  }
+
+  send(nowMs: number, mail: Mail, done: Done): void {
+    const port = this.#port;
+    const member = port.find(mail.to);
+    if (mail.to === port.self.name || this.#leaves.find(mail.to)) this.#deliver(nowMs, mail, done);
+    else if (member) this.#tryEach(port.has(member) ? [member] : [], mail, DELIVERY.absent, done);
+    else
+      this.#host.find(mail.to, (cores) => {
+        const members = cores?.flatMap((core) => port.find(core) ?? []);
+        this.#tryEach(members ?? [], mail, members ? DELIVERY.absent : DELIVERY.unknown, done);
+      });
+  }
+
+  /** Another member asks us to deliver a message (SUBJECT.deliver). */
+  onForwarded(nowMs: number, fields: ByteReader, done: Done): void {
+    const [first, from] = [fields.text(), fields.text()];
+    const [to, id] = first === '' ? [fields.text(), fields.u32()] : [first, 0];
+    if (fields.isWhole) this.#deliver(nowMs, { to, from, id, data: fields.rest() }, done);
+    else this.#port.refuse();
+  }
+
+  /** `soFar` is the result of the routes that were tried before. */
+  #tryEach([member, ...others]: readonly MemberRef[], mail: Mail, soFar: number, done: Done): void {
+    if (member === undefined) {
+      done(soFar);
+      return;
+    }
+    const next = (reply: Uint8Array | undefined): void => {
+      const delivery = reply?.[0] ?? DELIVERY.unknown;
+      if (delivery === DELIVERY.arrived) done(delivery);
+      else this.#tryEach(others, mail, Math.max(soFar, delivery), done);
+    };
+    const [to, from] = [textField(mail.to), textField(mail.from)];
+    this.#host.forward(member, [textField(''), from, to, words(mail.id), mail.data], (reply) => {
+      if (reply?.[0] === DELIVERY.withoutIds) this.#host.forward(member, [to, from, mail.data], next);
+      else next(reply);
+    });
+  }
+
+  /** Gives a message to our program, or to a leaf that is attached here. */
+  #deliver(nowMs: number, { to, from, id, data }: Mail, done: Done): void {
+    const leaf = this.#leaves.find(to);
+    if (to === this.#port.self.name) {
+      this.#received ??= new RecentIds(MAIL_IDS_MAX);
+      if (id === 0 || this.#received.add(`${id} ${from}`))
+        this.#port.deliver(this.#port.find(from) ?? { name: from, address: NOWHERE }, data.slice(), true);
+      done(DELIVERY.arrived);
+    } else if (leaf) {
+      const frame = encodeFrame(FRAME.message, id, textField(from), data);
+      const onEnd = (isConfirmed: boolean): void => done(isConfirmed ? DELIVERY.arrived : DELIVERY.unknown);
+      if (!this.#leaves.post(nowMs, leaf, frame, onEnd)) done(DELIVERY.full);
+    } else done(DELIVERY.absent);
+  }
+}
+
+/** What send() rejects with; undefined when the message has arrived. */
+export function deliveryError(to: string, delivery: number): HearsayError | undefined {
+  if (delivery === DELIVERY.arrived) return undefined;
+  const name = JSON.stringify(to);
+  if (delivery === DELIVERY.absent)
+    return new HearsayError('ERR_MEMBER_UNKNOWN', `send: no member and no leaf is named ${name}`);
+  if (delivery === DELIVERY.full)
+    return new HearsayError('ERR_SEND_QUEUE_FULL', `send: too many messages wait for ${name}; await earlier calls`);
+  return new HearsayError('ERR_TIMEOUT', `send: ${name} has not confirmed the message in time; it may have arrived`);
+}

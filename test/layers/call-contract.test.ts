@@ -1,0 +1,134 @@
+// @module-tag slow
+// One contract for ask() and send() on every route, in virtual time.
+import { describe, expect, it } from 'vitest';
+import { encodeMixed, parseMixed } from '../../src/cluster/leaf/question.ts';
+import { FRAME, textField } from '../../src/layers/leaves/message.ts';
+import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
+import { bytesOf, textOf } from '../../src/util/bytes.ts';
+
+/** Three members and two leaves. `arrivals` counts what each program has received. */
+async function world() {
+  const sim = new Simulation({ seed: 5, profile: 'lan', history: 100 });
+  const arrivals = new Map<string, number>();
+  const note = (name: string, data: Uint8Array): string => {
+    const key = `${name} ${textOf(data)}`;
+    arrivals.set(key, (arrivals.get(key) ?? 0) + 1);
+    return 'ok';
+  };
+  for (const { name } of sim.addNodes(3)) {
+    sim.cluster(name).on('message', ({ data }) => note(name, data));
+    sim.cluster(name).answer(({ data }) => note(name, data));
+  }
+  sim.joinAll();
+  const [phone, tablet] = ['phone', 'tablet'].map((name) => sim.addLeaf(name, ['n0'])) as [SimLeaf, SimLeaf];
+  phone.onEvent = (event) => event.type === 'message' && note('phone', event.payload);
+  await sim.runAsync(5000);
+  return { sim, arrivals, member: sim.cluster('n0'), phone, tablet };
+}
+type World = Awaited<ReturnType<typeof world>>;
+
+/** Settles as the methods of Leaf do. */
+function request(leaf: SimLeaf, method: 'request' | 'requestOnce', type: number, fields: Uint8Array[]) {
+  return new Promise<Uint8Array>((resolve, reject) =>
+    leaf.act((engine, now) =>
+      engine[method](now, type, fields, 10_000, (isDone, data = bytesOf('ERR_TIMEOUT')) =>
+        isDone ? resolve(data) : reject({ code: textOf(data).split(' ')[0] }),
+      ),
+    ),
+  );
+}
+
+async function askFromLeaf(leaf: SimLeaf, members: string[], text: string): Promise<number> {
+  const question = encodeMixed({ do: 'ask', members, timeoutMs: 5000 }, bytesOf(text));
+  const { head } = parseMixed(await request(leaf, 'requestOnce', FRAME.ask, [question]));
+  return (head as { lengths: unknown[] }).lengths.length;
+}
+
+/** Resolves with the number of receivers that have confirmed. */
+type Call = (world: World, to: string[], text: string) => Promise<number>;
+const ask: Call = async ({ member }, to, text) => (await member.ask(to, text)).answers.size;
+const askAll: Call = async ({ member }, _, text) => (await member.ask(text, { combine: 'count' })).answered;
+const send: Call = ({ member }, [to], text) => member.send(to, text, { reliable: true }).then(() => 1);
+const sendFromLeaf: Call = ({ tablet }, [to], text) =>
+  request(tablet, 'request', FRAME.send, [textField(to), bytesOf(text)]).then(() => 1);
+
+/** The routes from a leaf continue on those of a member, so they get fewer calls. */
+const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
+  ['ask() to one member', ['n1'], ask, 100_000],
+  ['ask() to several members', ['n1', 'n2'], ask, 100_000],
+  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, 100_000],
+  ['send() to a member', ['n1'], send, 100_000],
+  ['send() to a leaf', ['phone'], send, 100_000],
+  ['ask() from a leaf', ['n1', 'n2'], ({ tablet }, to, text) => askFromLeaf(tablet, to, text), 5000],
+  ['send() from a leaf to a member', ['n1'], sendFromLeaf, 5000],
+  ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, 5000],
+];
+
+/** Each lasts until the returned function is called. */
+const FAULTS: Record<string, (sim: Simulation, name: string) => () => void> = {
+  'loses what it sends': (sim, name) => sim.rule(({ from }) => (from === name ? 'drop' : undefined)),
+  'is cut off': (sim, name) => sim.rule(({ from, to }) => (from === name || to === name ? 'drop' : undefined)),
+  'is not heard by leaves': (sim, name) =>
+    sim.rule(({ from, to }) => (from === name && !sim.nodes.has(to) ? 'drop' : undefined)),
+};
+/** Errors that leave open whether a message has arrived. */
+const UNKNOWN_OUTCOMES = ['ERR_TIMEOUT', 'ERR_STREAM_FAILED'];
+
+describe.each(ROUTES)('%s', (_, to, call, count) => {
+  async function expectEachOnce(rounds: number, concurrent: number): Promise<void> {
+    const it = await world();
+    let [sent, confirmed] = [0, 0];
+    const run = async (): Promise<void> => {
+      for (let i = 0; i < rounds; i++) if ((await call(it, to, `${sent++}`)) === to.length) confirmed++;
+    };
+    await it.sim.untilAsync(Promise.all(Array.from({ length: concurrent }, run)), 3_600_000);
+    await it.sim.runAsync(1000);
+    expect([confirmed, it.arrivals.size, new Set(it.arrivals.values())]).toEqual([
+      sent,
+      sent * to.length,
+      new Set([1]),
+    ]);
+  }
+
+  it(`confirms ${count} calls in a row, and each arrives once`, () => expectEachOnce(count, 1));
+  it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
+
+  it.each(Object.keys(FAULTS))('delivers nothing twice and reports no wrong outcome when a node %s', async (fault) => {
+    for (const name of ['n0', 'n1', 'n2', 'phone']) {
+      for (const ms of [4500, 12_000]) {
+        const it = await world();
+        await it.sim.untilAsync(call(it, to, 'before'), 1000);
+        const heal = FAULTS[fault](it.sim, name);
+        const result = call(it, to, 'x').catch(({ code }) => code);
+        await it.sim.runAsync(ms);
+        heal();
+        await it.sim.runAsync(30_000);
+        const [outcome, times] = [await result, to.flatMap((one) => it.arrivals.get(`${one} x`) ?? [])];
+        const context = `${name} for ${ms} ms: ${outcome}`;
+        expect(Math.max(0, ...times), context).toBeLessThanOrEqual(1);
+        if (typeof outcome === 'number') expect(times.length, context).toBeGreaterThanOrEqual(outcome);
+        else if (times.length > 0) expect(UNKNOWN_OUTCOMES, context).toContain(outcome);
+      }
+    }
+  });
+});
+
+describe('calls of a leaf', () => {
+  it.each(['n0', 'n1'])('send() succeeds through the other core member when %s has just crashed', async (name) => {
+    const it = await world();
+    it.sim.crash(name);
+    await it.sim.untilAsync(sendFromLeaf(it, ['n2'], 'x'), 10_000);
+    await it.sim.runAsync(100);
+    expect([...it.arrivals]).toEqual([['n2 x', 1]]);
+  });
+
+  it('ask() right after the start is answered, although the leaf moves on from its seed', async () => {
+    const { sim } = await world();
+    sim.pause('n1', 300);
+    const leaves = Array.from({ length: 20 }, (_, i) => sim.addLeaf(`new${i}`, ['n0']));
+    const answers = Promise.all(leaves.map((leaf) => askFromLeaf(leaf, ['n1'], leaf.name)));
+    expect(await sim.untilAsync(answers, 10_000)).toEqual(leaves.map(() => 1));
+    await sim.runAsync(3000);
+    expect(leaves.map(({ engine }) => engine.cores.length)).toEqual(leaves.map(() => 2));
+  });
+});
