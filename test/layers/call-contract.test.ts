@@ -28,19 +28,23 @@ async function world() {
 type World = Awaited<ReturnType<typeof world>>;
 
 /** Settles as the methods of Leaf do. */
-function request(leaf: SimLeaf, method: 'request' | 'requestOnce', type: number, fields: Uint8Array[]) {
-  return new Promise<Uint8Array>((resolve, reject) =>
-    leaf.act((engine, now) =>
-      engine[method](now, type, fields, 10_000, (isDone, data = bytesOf('ERR_TIMEOUT')) =>
-        isDone ? resolve(data) : reject({ code: textOf(data).split(' ')[0] }),
-      ),
-    ),
-  );
+async function request(
+  sim: Simulation,
+  leaf: SimLeaf,
+  method: 'request' | 'requestOnce',
+  type: number,
+  fields: Uint8Array[],
+) {
+  const result: unknown[] = [];
+  leaf.act((engine, now) => engine[method](now, type, fields, 10_000, (...args) => result.push(...args)));
+  await sim.untilAsync(() => result.length > 0, 20_000);
+  const [isDone, data = bytesOf('ERR_TIMEOUT')] = result as [boolean, Uint8Array?];
+  return isDone ? data : Promise.reject({ code: textOf(data).split(' ')[0] });
 }
 
-async function askFromLeaf(leaf: SimLeaf, members: string[], text: string): Promise<number> {
+async function askFromLeaf(sim: Simulation, leaf: SimLeaf, members: string[], text: string): Promise<number> {
   const question = encodeMixed({ do: 'ask', members, timeoutMs: 5000 }, bytesOf(text));
-  const { head } = parseMixed(await request(leaf, 'requestOnce', FRAME.ask, [question]));
+  const { head } = parseMixed(await request(sim, leaf, 'requestOnce', FRAME.ask, [question]));
   return (head as { lengths: unknown[] }).lengths.length;
 }
 
@@ -49,17 +53,17 @@ type Call = (world: World, to: string[], text: string) => Promise<number>;
 const ask: Call = async ({ member }, to, text) => (await member.ask(to, text)).answers.size;
 const askAll: Call = async ({ member }, _, text) => (await member.ask(text, { combine: 'count' })).answered;
 const send: Call = ({ member }, [to], text) => member.send(to, text, { reliable: true }).then(() => 1);
-const sendFromLeaf: Call = ({ tablet }, [to], text) =>
-  request(tablet, 'request', FRAME.send, [textField(to), bytesOf(text)]).then(() => 1);
+const sendFromLeaf: Call = ({ sim, tablet }, [to], text) =>
+  request(sim, tablet, 'request', FRAME.send, [textField(to), bytesOf(text)]).then(() => 1);
 
-/** The routes from a leaf continue on those of a member, so they get fewer calls. */
+/** The costlier routes get fewer calls, but more than any of their tables of open requests holds. */
 const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
   ['ask() to one member', ['n1'], ask, 100_000],
   ['ask() to several members', ['n1', 'n2'], ask, 100_000],
-  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, 100_000],
+  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, 10_000],
   ['send() to a member', ['n1'], send, 100_000],
-  ['send() to a leaf', ['phone'], send, 100_000],
-  ['ask() from a leaf', ['n1', 'n2'], ({ tablet }, to, text) => askFromLeaf(tablet, to, text), 5000],
+  ['send() to a leaf', ['phone'], send, 10_000],
+  ['ask() from a leaf', ['n1', 'n2'], ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text), 5000],
   ['send() from a leaf to a member', ['n1'], sendFromLeaf, 5000],
   ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, 5000],
 ];
@@ -126,7 +130,7 @@ describe('calls of a leaf', () => {
     const { sim } = await world();
     sim.pause('n1', 300);
     const leaves = Array.from({ length: 20 }, (_, i) => sim.addLeaf(`new${i}`, ['n0']));
-    const answers = Promise.all(leaves.map((leaf) => askFromLeaf(leaf, ['n1'], leaf.name)));
+    const answers = Promise.all(leaves.map((leaf) => askFromLeaf(sim, leaf, ['n1'], leaf.name)));
     expect(await sim.untilAsync(answers, 10_000)).toEqual(leaves.map(() => 1));
     await sim.runAsync(3000);
     expect(leaves.map(({ engine }) => engine.cores.length)).toEqual(leaves.map(() => 2));

@@ -1,11 +1,12 @@
 // @module-tag slow
 // Questions to many members (cluster.ask), and the change of keys that is built on them, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { QUESTIONS_OPEN_MAX, REPLIES_MAX } from '../../src/layers/messages/answers.ts';
+import { QUESTIONS_OPEN_MAX, REPLY_BYTES_MAX } from '../../src/layers/messages/answers.ts';
 import { ABOUT, ASKS_MAX, QUESTION_BYTES_MAX } from '../../src/layers/messages/questions.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { Keyring } from '../../src/wire/keyring.ts';
 
 function together(count: number, options: SimulationOptions = {}, node: NodeOptions = {}): Simulation {
   const sim = new Simulation({ seed: 3, ...options });
@@ -108,7 +109,9 @@ describe('ask()', () => {
   });
 
   it('keys can be rotated while the requests of programs are at their limits', async () => {
-    const sim = together(18, {}, { keys: [new Uint8Array(16)] });
+    const sim = new Simulation({ seed: 3 });
+    for (let i = 0; i < 18; i++) sim.addNode(`n${i}`, { tuning: { keyring: Keyring.create([], new Uint8Array(16)) } });
+    sim.joinAll();
     let waiting = 0;
     sim.cluster('n1').answer(() => new Promise(() => waiting++));
     for (const { name } of sim.up)
@@ -123,10 +126,10 @@ describe('ask()', () => {
     const sim = together(3, { profile: 'lan' });
     let runs = 0;
     await sim.cluster('n0').ask(['n1', 'n2'], 'first contact');
-    sim.cluster('n1').answer(({ from }) => (from === 'n0' ? ++runs : 0));
+    sim.cluster('n1').answer(({ from }) => (from === 'n0' ? ++runs : new Uint8Array(QUESTION_BYTES_MAX)));
     sim.rule(({ from, to }) => (from === 'n1' && to === 'n0' ? 'drop' : undefined));
     const lost = sim.cluster('n0').ask(['n1', 'n2'], 'x', { timeoutMs: 300_000 });
-    for (let i = 0; i <= REPLIES_MAX; i++) await sim.cluster('n2').ask(['n1', 'n2'], 'x');
+    for (let i = 0; i <= REPLY_BYTES_MAX / QUESTION_BYTES_MAX; i++) await sim.cluster('n1').ask(['n1', 'n2'], 'x');
     expect([(await lost).silent, runs]).toEqual([['n1'], 1]);
   });
 

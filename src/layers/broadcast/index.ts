@@ -128,7 +128,8 @@ export class Broadcast implements Layer {
         answer(result instanceof Error ? result : agreementOf(this.#nowMs, this.#port.view, result)),
       );
     } else if (name === 'answer') {
-      this.#receiver.answered(args as TreeAnswerRequest);
+      const relay = this.#receiver.answered(args as TreeAnswerRequest);
+      if (relay) this.#plan(relay);
       answer(undefined);
     } else answer(new Error(`there is no command ${name}`));
     this.#endTurn();

@@ -79,12 +79,14 @@ export class Receiver {
     else this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(relay, isDelivered));
   }
 
-  answered({ id, outcome, data }: TreeAnswerRequest): void {
+  /** Returns the relay that has waited for this answer, if it still does. */
+  answered({ id, outcome, data }: TreeAnswerRequest): Relay | undefined {
     const relay = this.#questions.get(id);
     this.#questions.delete(id);
-    if (relay === undefined) return;
+    if (relay === undefined) return undefined;
     if (outcome === OUTCOME.answer) this.#conclude(relay, data);
     else relay.answered(UNCONFIRMED);
+    return relay;
   }
 
   forget(relay: Relay): void {
