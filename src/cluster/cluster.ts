@@ -34,6 +34,7 @@ import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } fro
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
+import { noteStart } from './host/repeated-start.ts';
 import { startHost, withFreeName } from './host/start-host.ts';
 import {
   booleanArgument,
@@ -168,14 +169,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   static async start(options?: ClusterOptions): Promise<Cluster>;
   static async start(options: ClusterOptions | LeafOptions = {}): Promise<Cluster | Leaf> {
     if (isLeaf(options)) return Leaf.start(options);
-    return withFreeName(resolveOptions(options), (resolved) => Cluster.#start(resolved, options));
+    return withFreeName(resolveOptions(options), (resolved) => Cluster.#start(resolved));
   }
 
-  static async #start(resolved: ResolvedOptions, options: ClusterOptions): Promise<Cluster> {
-    const { settings } = resolved;
-    const { signal } = options;
+  static async #start(resolved: ResolvedOptions): Promise<Cluster> {
+    const { settings, signal, logger } = resolved;
     if (signal?.aborted) throw aborted(signal);
-    const cluster = new Cluster(settings, readableLogger(options.logger), systemClock(settings.unref));
+    const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
     // map() is synchronous, so its code is loaded now, while the engine's thread starts.
     const maps = import('./features/map-host.ts');
     maps.catch(() => undefined);
@@ -190,6 +190,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (signal) cluster.#forgetSignal = whenAborted(signal, () => void cluster.stop());
     if (cluster.#logger !== silentLogger)
       logStart(cluster.#logger, cluster.#settings, cluster.#require().hello, cluster.self.address);
+    noteStart(cluster, settings, cluster.#logger);
     setImmediate(() => cluster.#release());
     return cluster;
   }
@@ -276,7 +277,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     const isReliable = booleanArgument('reliable', reliable, false);
     const bytes = framedArgument('data', data, topic);
     const hasTopic = topic !== undefined;
-    const send = (message: Uint8Array) => this.#call('send', target, message, isReliable, hasTopic);
+    const send = (message: Uint8Array) => this.#call('send', target, new Uint8Array(message), isReliable, hasTopic);
     await (isReliable ? this.#calls.send(target, bytes, hasTopic, send) : send(bytes));
   }
 

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import type { BackendName } from '../kernels/contract.ts';
+import { workerOptions } from '../util/node-options.ts';
 import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
 import { openAnswer, type PoolInput, type PoolOutput, runJob } from './jobs.ts';
 import { openPiscina } from './piscina.ts';
@@ -109,6 +110,10 @@ function largeBuffers(input: PoolInput): ArrayBuffer[] {
 
 async function openThreads(workerFile: string): Promise<Threads> {
   const options = { name: 'work', minThreads: 0, maxThreads: THREADS, idleTimeout: IDLE_MS };
-  const pool = openPiscina(workerFile, { ...options, filename: fileURLToPath(workerFile) });
+  const pool = openPiscina(workerFile, {
+    ...options,
+    ...workerOptions(process.env),
+    filename: fileURLToPath(workerFile),
+  });
   return { run: (input, transferList = []) => pool.run(input, { transferList }), destroy: () => pool.destroy() };
 }

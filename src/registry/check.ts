@@ -61,10 +61,9 @@ export function planCheck(check: Check, host: string, port: number): CheckPlan |
     // Without this, localhost:8080/ would be a URL with the scheme localhost.
     if (!/^(\/|https?:\/\/)/i.test(check.http) || !URL.canParse(check.http, base))
       return `check.http: expected a path such as '/healthz' or a URL such as 'http://localhost:8080/healthz', got ${JSON.stringify(check.http)}`;
-    return plan((signal) => checkHttp(new URL(check.http, base), signal));
+    return plan(checkHttp.bind(undefined, new URL(check.http, base)));
   }
-  if ('tcp' in check && isIntegerWithin(check.tcp, 1, 65_535))
-    return plan((signal) => checkTcp(host, check.tcp, signal));
+  if ('tcp' in check && isIntegerWithin(check.tcp, 1, 65_535)) return plan(checkTcp.bind(undefined, host, check.tcp));
   return EXPECTED;
 }
 

@@ -237,7 +237,8 @@ function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number,
   if (!isIntegerWithin(weight, 1, WEIGHT_MAX))
     problems.push(`weight: expected a whole number from 1 to ${WEIGHT_MAX}, got ${String(weight)}`);
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', problems.join('; '));
-  return { ...record, status: 'passing', since };
+  // Copies, because the record is encoded again at each change of its status.
+  return { ...record, tags: [...tags], meta: JSON.parse(JSON.stringify(meta)), status: 'passing', since };
 }
 
 /** Throws ERR_ARGUMENT_INVALID. */

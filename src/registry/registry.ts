@@ -217,11 +217,19 @@ export class Registry<S extends ServicesOf<S> = Services> {
    * Iterates over the changes, beginning with the present instances. Changes that happen while the program is
    * busy are combined, and an unchanged list is never reported. Ends with the cluster and with `signal`.
    */
-  async *watch<N extends keyof S & string>(
+  watch<N extends keyof S & string>(
     name: N,
     options: InstanceFilter & { readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<InstanceChange<S[N]>, void, undefined> {
     const { signal, ...filter } = readOptions('watch()', options, { ...FILTER, signal: AS_IS });
+    return this.#watch(name, filter, signal);
+  }
+
+  async *#watch<N extends keyof S & string>(
+    name: N,
+    filter: InstanceFilter,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<InstanceChange<S[N]>, void, undefined> {
     checkName(name);
     let seen: ReadonlyMap<string, Instance<S[N]>> = new Map();
     while (!signal?.aborted && !this.#isEnded) {

@@ -140,9 +140,10 @@ export function resolveMapOptions(given: MapOptions): ResolvedMapOptions {
       retentionMs: number('retentionMs'),
     },
     isLocal,
-    secret: typeof secret === 'string' ? bytesOf(secret) : secret,
-    ...(distance ? { distance } : {}),
+    secret: typeof secret === 'string' ? bytesOf(secret) : new Uint8Array(secret),
   };
   if (problems.length > 0) throw new HearsayError('ERR_ARGUMENT_INVALID', problems.join('; '));
-  return resolved;
+  return distance
+    ? { ...resolved, distance: { exponent: distance.exponent, of: distance.of.bind(distance) } }
+    : resolved;
 }

@@ -154,8 +154,12 @@ export class ReplicatedMap {
    * Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order.
    * Changes during the iteration may be missing.
    */
-  *entries(options: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
+  entries(options: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
+    return this.#entries(prefix);
+  }
+
+  *#entries(prefix: string): IterableIterator<[key: string, value: Uint8Array]> {
     const store = this.#store;
     for (const slot of store.all()) {
       const key = store.table.read(slot).key;
@@ -182,9 +186,13 @@ export class ReplicatedMap {
     }
   }
 
-  *keys(options: { readonly prefix?: string } = {}): IterableIterator<string> {
+  keys(options: { readonly prefix?: string } = {}): IterableIterator<string> {
     const { prefix = '' } = readOptions('map.keys()', options, { prefix: AS_IS });
-    for (const [key] of this.entries({ prefix })) yield key;
+    return this.#keys(prefix);
+  }
+
+  *#keys(prefix: string): IterableIterator<string> {
+    for (const [key] of this.#entries(prefix)) yield key;
   }
 
   /** Number of keys. They are counted at each call. */

@@ -95,7 +95,7 @@ export interface AddressParts {
 export function parseAddressParts(value: unknown): AddressParts | undefined {
   const text = typeof value === 'boolean' ? '' : (parseText(value)?.trim() ?? '');
   if (parseIp(text)) return { host: text, port: undefined };
-  const match = /^(?:(\d+)|(?:\[([^\]]+)\]|([^:/\s[\]]*))(?::(\d+))?)$/.exec(text);
+  const match = /^(?:(\d+)|(?:\[([^\]]+)\]|([^:/\s[\],;|="'{}]*))(?::(\d+))?)$/.exec(text);
   if (!match || text === '') return undefined;
   const [, alone, bracketed, plain, digits = alone] = match;
   const port = digits === undefined ? undefined : Number(digits);

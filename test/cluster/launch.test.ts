@@ -5,6 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
+import { silentLogger } from '../../src/cluster/events/logger.ts';
+import { noteStart } from '../../src/cluster/host/repeated-start.ts';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { startNode } from '../helpers/clusters.ts';
 
@@ -53,6 +56,38 @@ it("modules that the application loads with --import do not run in the engine's 
   writeFileSync(hook, "process.stderr.write('loaded\\n');");
   const output = await run(['--import', pathToFileURL(hook).href, '--input-type=module', '-e', MODULE]);
   expect(output.split('\n')).toEqual(['loaded', '1 js']);
+});
+
+it.each(['--require "FILE"', '-r "FILE" --no-warnings', '--require="FILE"', '"--import=URL"'])(
+  'a preload that cannot run in a thread does not break the start: NODE_OPTIONS=%s',
+  async (options) => {
+    const file = join(scratch, 'a preload.cjs');
+    writeFileSync(file, "process.chdir('.'); console.log('loaded');");
+    const NODE_OPTIONS = options.replace('FILE', file).replace('URL', pathToFileURL(file).href);
+    expect(await run(['--input-type=module', '-e', MODULE], { NODE_OPTIONS })).toBe('loaded\n1 js');
+  },
+);
+
+it("the hook of Yarn Plug'n'Play also runs in the engine's thread", async () => {
+  const file = join(scratch, '.pnp.cjs');
+  writeFileSync(file, "require('node:fs').writeSync(1, 'loaded ');");
+  expect(await run(['-e', COMMONJS], { NODE_OPTIONS: `--require ${file}` })).toBe('loaded loaded 1 js');
+});
+
+it('a start that a hot reload repeats causes a warning, unless the earlier member has left', () => {
+  const codes: unknown[] = [];
+  const logger = { ...silentLogger, warn: ({ code }: { code?: string }) => codes.push(code) };
+  const start = (options = {}) => {
+    const cluster = { name: 'a', isStopped: false };
+    noteStart(cluster, resolveOptions({ seeds: ['127.0.0.1'], ...options }).settings, logger);
+    return cluster;
+  };
+  start().isStopped = true;
+  start();
+  start({ name: 'other' });
+  expect(codes).toEqual([]);
+  start();
+  expect(codes).toEqual(['HEARSAY_REPEATED_START']);
 });
 
 it('a copied worker file starts a node and loads the native code that was copied beside it', async () => {

@@ -29,8 +29,7 @@ const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ l
 describe('the messages of a program', () => {
   it('reach the engine 32 at a time, in order, while other commands pass them', async () => {
     const { link, named, turn } = paced();
-    const reused = new Uint8Array(1);
-    for (let i = 0; i < 100; i++) void link.call('send', 'b', reused.fill(i), false);
+    for (let i = 0; i < 100; i++) void link.call('send', 'b', Uint8Array.of(i), false);
     void link.call('ping', 'b');
     expect([named('send').length, named('ping').length]).toEqual([32, 1]);
     for (let i = 0; i < 3; i++) await turn();

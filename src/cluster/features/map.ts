@@ -313,12 +313,14 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * changed in the meantime. Resolves with the number of bytes. Rejects with ERR_SNAPSHOT_FAILED, also when
    * the file is a snapshot from a newer version.
    */
-  snapshot(file: string, options?: SnapshotOptions): Promise<number> {
+  async snapshot(file: string, options: SnapshotOptions = {}): Promise<number> {
+    const { keys } = readOptions('map.snapshot()', options, { keys: AS_IS });
+    const chosen = keys ? { keys: Array.from(keys) } : {};
     return this.#queue(async () => {
       try {
         const problem = newerVersionProblem(await readStart(file, MAGIC_BYTES_MAX));
         if (problem !== undefined) throw new Error(problem);
-        return await writeWhole(file, this.#map.snapshot(options));
+        return await writeWhole(file, this.#map.snapshot(chosen));
       } catch (cause) {
         throw failed('write', file, cause);
       }

@@ -118,7 +118,7 @@ function startedMs(member: Member): number {
 
 /** The bytes of new metadata. Throws ERR_ARGUMENT_INVALID when they would replace the zone of this node. */
 export function metaArgument(meta: unknown, self: Member): Uint8Array {
-  if (zoneOf(self.meta) === undefined) return dataArgument('meta', meta);
+  if (zoneOf(self.meta) === undefined) return new Uint8Array(dataArgument('meta', meta));
   throw new HearsayError('ERR_ARGUMENT_INVALID', 'meta: this node has a zone, which is a tag; use setTags()');
 }
 

@@ -3,6 +3,7 @@ import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
+import { workerOptions } from '../../util/node-options.ts';
 import { stopped } from '../link/abort.ts';
 import type { HostEvent } from '../link/change-log.ts';
 import type {
@@ -76,13 +77,12 @@ export class WorkerLink implements HostLink {
     const runs = new SharedArrayBuffer(SHARED_RUNS_BYTES);
     const rows = new RowCache();
     const answers = new Int32Array(stallWatch);
+    // A layer in TypeScript may depend on a loader in NODE_OPTIONS.
+    const needsLoader = settings.layers.some(({ module }) => !/\.[cm]?js$/.test(module));
     const worker = new Worker(engineFile(settings.workerFile), {
       workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts, runs } satisfies WorkerInput,
       name: `hearsay ${settings.name}`.slice(0, 15),
-      // Do not use the application's arguments: its --input-type would prevent loading a file, and its
-      // loaders are not meant for us.
-      execArgv: [],
-      env: workerEnv(),
+      ...workerOptions(process.env, needsLoader),
     });
     const report = reportsTo(sink, worker, new Receipts(receipts), new SharedRuns(runs), rows);
     return new Promise((resolve, reject) => {
@@ -194,17 +194,6 @@ async function terminate(worker: Worker): Promise<void> {
   });
   await Promise.race([worker.terminate(), late]);
   clearTimeout(timer);
-}
-
-/**
- * The environment of the engine's thread. NODE_OPTIONS stays, because package managers use it for the hook
- * that finds modules. But --input-type is removed: it is for code from --eval or stdin, and a thread that
- * starts from a file refuses it.
- */
-function workerEnv(): NodeJS.ProcessEnv {
-  const options = process.env['NODE_OPTIONS'];
-  if (!options?.includes('--input-type')) return process.env;
-  return { ...process.env, NODE_OPTIONS: options.replace(/(^|\s)--input-type[=\s]\S+/g, '') };
 }
 
 /** Returns the handler of reports. They may arrive before the link exists (events of the first join). */

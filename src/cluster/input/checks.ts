@@ -80,7 +80,8 @@ export function parseTags(tags: unknown): Uint8Array | string {
 
 /** The bytes of an encryption key, or the problem. The text never contains the key. */
 export function parseKey(key: unknown): Uint8Array | string {
-  if (isUint8Array(key)) return isKeyLength(key) ? key : `expected ${KEY_FORMS}, got ${key.length} bytes`;
+  if (isUint8Array(key))
+    return isKeyLength(key) ? new Uint8Array(key) : `expected ${KEY_FORMS}, got ${key.length} bytes`;
   if (typeof key !== 'string') return `expected ${KEY_FORMS}, got ${describe(key)}`;
   const text = key.trim();
   // The hex text of a key is also valid base64, but of other bytes.

@@ -56,6 +56,8 @@ export interface ResolvedOptions {
   readonly hooks: HostHooks;
   readonly thread: 'worker' | 'inline';
   readonly requireJoin: boolean;
+  readonly signal: ClusterOptions['signal'];
+  readonly logger: ClusterOptions['logger'];
 }
 
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
@@ -129,7 +131,8 @@ class OptionReader {
     };
     this.#askTheEngine(settings);
     if (this.#problems.length > 0) throw invalid(this.#problems);
-    return { settings, hooks, thread, requireJoin };
+    const { signal, logger } = this.#given as ClusterOptions;
+    return { settings, hooks, thread, requireJoin, signal, logger };
   }
 
   #refuse(field: string, value: unknown, expected: string): void {
@@ -282,7 +285,7 @@ class OptionReader {
     }
     return keys.flatMap((key: unknown, i) => {
       const parsed = parseKey(key);
-      if (typeof parsed !== 'string') return [new Uint8Array(parsed)];
+      if (typeof parsed !== 'string') return [parsed];
       this.#problems.push(`keys[${i}]: ${parsed}`);
       return [];
     });

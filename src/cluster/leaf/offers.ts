@@ -38,7 +38,8 @@ export class LeafRegistration implements AsyncDisposable {
   constructor(service: LeafService, ask: AskHome, renewAll: () => void, forget: () => void) {
     this.name = service.name;
     this.port = service.port;
-    this.#service = service;
+    // A copy, because each later core member is sent it too.
+    this.#service = JSON.parse(JSON.stringify(service));
     this.#ask = ask;
     this.#renewAll = renewAll;
     this.#forget = forget;

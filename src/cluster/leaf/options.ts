@@ -89,7 +89,7 @@ export function leafSettings(options: LeafOptions): LeafSettings {
     throw new HearsayError('ERR_CONFIG_INVALID', `Cluster options of a leaf: ${problems.join('; ')}`);
   return {
     name: (name as string | undefined) ?? `leaf-${crypto.randomUUID().slice(0, 8)}`,
-    seeds: seeds as string[],
+    seeds: [...(seeds as string[])],
     port: port as number,
     keys: parsed as Uint8Array[],
     label: label as string,

@@ -31,7 +31,8 @@ export function broadcastArguments(data: unknown, options: BroadcastOptions): [U
     throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('order', order, 'none, sender'));
   const wantsReport = booleanArgument('ack', ack, true);
   return [
-    framedArgument('data', data, topic),
+    // The program may reuse its buffer as soon as the call returns.
+    new Uint8Array(framedArgument('data', data, topic)),
     { wantsReport, isOrdered: order === 'sender', hasTopic: topic !== undefined },
   ];
 }

@@ -94,22 +94,16 @@ export class PacedLink implements HostLink {
 
   #send(to: string, data: Uint8Array, isReliable: boolean, hasTopic = false): Promise<unknown> {
     const [key, openMax] = isReliable ? [`stream ${to}`, STREAMS_PER_MEMBER] : ['datagram', Number.POSITIVE_INFINITY];
-    return this.#queue('send', key, openMax, data, (copy) => [to, copy, isReliable, hasTopic]);
+    return this.#queue('send', key, openMax, data, [to, data, isReliable, hasTopic]);
   }
 
   #broadcast(data: Uint8Array, options: HostCommands['broadcast']['args'][1]): Promise<unknown> {
-    return this.#queue('broadcast', 'broadcast', Number.POSITIVE_INFINITY, data, (copy) => [copy, options]);
+    return this.#queue('broadcast', 'broadcast', Number.POSITIVE_INFINITY, data, [data, options]);
   }
 
-  async #queue(
-    name: Outgoing,
-    key: string,
-    openMax: number,
-    data: Uint8Array,
-    argsWith: (data: Uint8Array) => Call['args'],
-  ): Promise<unknown> {
+  async #queue(name: Outgoing, key: string, openMax: number, data: Uint8Array, args: Call['args']): Promise<unknown> {
     // The engine refuses it, and names the limit.
-    if (data.length > STREAM_LIMITS.userBytes) return this.#link.call(name, ...argsWith(data));
+    if (data.length > STREAM_LIMITS.userBytes) return this.#link.call(name, ...args);
     const bytes = CALL_BYTES + data.length;
     if (this.#bytes + bytes > this.#bytesMax) {
       const text = `${name}: ${this.#bytes} bytes of messages wait to be sent; await earlier calls before making more`;
@@ -120,8 +114,7 @@ export class PacedLink implements HostLink {
     this.#bytes += bytes;
     try {
       return await new Promise((resolve, reject) => {
-        // The program may reuse its buffer as soon as the call returns.
-        lane.waiting.push({ name, args: argsWith(new Uint8Array(data)), resolve, reject });
+        lane.waiting.push({ name, args, resolve, reject });
         this.#proceed(lane);
       });
     } finally {

@@ -21,9 +21,9 @@ import {
 import { afterBody, asRedirected, checkIntegrity } from './response.ts';
 
 /** How often one request is sent. More would multiply the load during an outage. */
-const TRIES_MAX = 3;
+export const TRIES_MAX = 3;
 /** The limit of the Fetch standard. */
-const REDIRECTS_MAX = 20;
+export const REDIRECTS_MAX = 20;
 
 /** The instance that has answered for a service. */
 interface Responder {
