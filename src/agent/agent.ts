@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { whenAborted } from '../cluster/link/abort.ts';
 import { systemClock } from '../cluster/link/system-clock.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
-import { profileFor } from '../protocol/base/tuning.ts';
 import { routesOf } from './api/routes.ts';
 import type { AgentContext, MetricSource } from './context.ts';
 import { listen, refuseTaken } from './http/listen.ts';
@@ -13,13 +12,13 @@ import { Catalog } from './services/catalog.ts';
 import { KvStore } from './services/kv-store.ts';
 import { LocalServices } from './services/local-services.ts';
 import { httpOptions, readTokens } from './settings/http-settings.ts';
-import { keepKeys } from './settings/key-file.ts';
+import { joinWithNewKeys, keepKeys } from './settings/key-file.ts';
 import { LiveSettings } from './settings/live-settings.ts';
 import { clusterOptions, readKeys } from './settings/options.ts';
 import type { ReadSettings } from './settings/read.ts';
 import { ShardHealth } from './shard-health.ts';
 import { Operations } from './system/operations.ts';
-import { answers, makeRuntimeFolder, removeStale, restrict, socketPath } from './system/places.ts';
+import { answers, checkSocketPath, makeRuntimeFolder, removeStale, restrict, socketPath } from './system/places.ts';
 import { SavedFiles } from './system/saved-files.ts';
 import { View } from './view/view.ts';
 
@@ -100,11 +99,14 @@ export class Agent implements AgentContext {
     await refuseTaken(http.addresses);
     if (values.name !== undefined) await refuseTwin(values.name);
     const first = await findFirstMembers(values);
-    const cluster = await startCluster(clusterOptions(values, first.seeds, log.ofCluster()), cancel);
+    const options = clusterOptions(values, first.seeds, log.ofCluster());
+    const start = (chosen: ClusterOptions): Promise<Cluster> => startCluster(chosen, cancel);
+    const cluster = (await joinWithNewKeys(values, options, start, log)) ?? (await start(options));
     const agent = new Agent(cluster, log, setup, first);
     try {
       const { keysFile } = values;
-      if (keysFile !== undefined) await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], agent);
+      if (keysFile !== undefined)
+        await keepKeys(keysFile, existsSync(keysFile) ? readKeys(values) : [], values.keys ?? [], agent);
       await agent.#operations.restore(values);
       await agent.#listen(http);
       await agent.#operations.start(values);
@@ -141,6 +143,7 @@ export class Agent implements AgentContext {
     const { name } = this.cluster;
     const socket = socketPath(name);
     try {
+      checkSocketPath(socket);
       makeRuntimeFolder();
       await removeStale(socket);
     } catch (err) {
@@ -160,7 +163,8 @@ export class Agent implements AgentContext {
     const { through } = this.#first;
     const { kind, reason, addresses } = this.#server as HttpServer;
     const { address } = cluster.self;
-    const { tuning, profile = profileFor(tuning), keys, keysFile } = this.#settings.values;
+    const { keys, keysFile } = this.#settings.values;
+    const profile = this.settings['profile']?.value;
     log.info({ address, profile, encrypted: Boolean(keys ?? keysFile) }, `${cluster.name} is ready`);
     const forConsul = addresses.find((one) => one.endsWith(':8500'));
     if (forConsul) log.info({}, `programs that were written for Consul find this agent at ${forConsul}`);

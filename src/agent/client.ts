@@ -1,5 +1,6 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
-import { fileName, findAgents, HTTP_PORT } from './system/places.ts';
+import { dirname } from 'node:path';
+import { findAgents, HTTP_PORT, socketPath as socketOf } from './system/places.ts';
 
 /** How long an agent may take to begin its answer, ms. */
 const ANSWER_MS = 15_000;
@@ -62,7 +63,9 @@ export class AgentClient {
     const found =
       agent === undefined
         ? agents[0]
-        : agents.find(({ name, socket }) => [name, socket].includes(agent) || name === fileName(agent));
+        : agents.find(
+            ({ name, socket }) => [name, socket].includes(agent) || socket === socketOf(agent, dirname(socket)),
+          );
     if (found) return AgentClient.ofSocket(found.socket);
     if (agent === undefined || agents.length === 0) {
       throw new AgentUnreachable(

@@ -101,7 +101,9 @@ async function definitionsIn(file: string): Promise<Definition[]> {
       try {
         const warnHere = (message: string): void => warn(`${input.name}:${line}: ${message}`);
         const { name, id } = readService(service, { allowsScripts: false, isFile: true, warn: warnHere });
-        return { service, name, id };
+        // A file may have `connect`, but the agent refuses it over HTTP.
+        const fields = Object.entries(service as object).filter(([field]) => field.toLowerCase() !== 'connect');
+        return { service: Object.fromEntries(fields), name, id };
       } catch (error) {
         throw error instanceof HearsayError ? mistake(input, line, error.message) : error;
       }

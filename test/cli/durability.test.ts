@@ -171,3 +171,21 @@ it('a key rotation is complete only when every agent has the new key on disk', a
   await second.end('SIGKILL');
   expect([a, b].map((file) => JSON.parse(readFileSync(file, 'utf8')))).toEqual([[NEXT], [NEXT]]);
 });
+
+it('an agent that has missed a rotation joins with the new key of its settings, and never with a retired one', async () => {
+  const keysFile = machine.write('b.json', `["${OLD}"]`);
+  const [stale, rotated] = await Promise.all(
+    [OLD, NEXT].map((key, i) => start(`seed${i}`, '--keys-file', machine.write(`seed${i}.json`, `["${key}"]`))),
+  );
+  const restart = async (key: string, seed: string) => {
+    const settings = machine.write('settings.json', `{ "keys": ["${key}"] }`);
+    const agent = await start('b', '--keys-file', keysFile, '--config', settings, '--join', seed);
+    const { length } = JSON.parse(await agent.get('/v1/agent/members'));
+    await agent.end('SIGTERM');
+    return [length, ...JSON.parse(readFileSync(keysFile, 'utf8'))];
+  };
+  expect(await restart(OLD, stale.address)).toEqual([2, OLD]);
+  expect(await restart(NEXT, stale.address), 'settings that are ahead of the rotation').toEqual([2, OLD]);
+  expect(await restart(NEXT, rotated.address)).toEqual([2, NEXT]);
+  expect(await restart(OLD, stale.address), 'settings with the retired key').toEqual([1, NEXT]);
+});

@@ -63,7 +63,10 @@ test('empty variables are unset, a token may have a line end, and choices may ha
 
 test('register --file reads what --config reads', async () => {
   expect((await run('register', '--file', sample('service-with-comment.json'))).output).toMatch(/^web is registered/);
-  const file = machine.write('two.hcl', 'service { name = "a" }\nservice { name = "b" }\nserver = true\n');
+  const file = machine.write(
+    'two.hcl',
+    'service { name = "a" }\nservice { name = "b" connect { native = true } }\nserver = true\n',
+  );
   const { output } = await run('register', '--file', file);
   expect(output).toMatch(/two\.hcl:3: server is not a service/);
   expect(output).toMatch(/a is registered.*\nb is registered/);

@@ -146,8 +146,8 @@ export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/state/replication/packing.ts': ['node:zlib'],
   // It warns of a misspelt option, which changes no result.
   'src/util/options.ts': ['node:process'],
-  // Logs which profile its Cluster has chosen.
-  'src/agent/agent.ts': ['../protocol/base/tuning.ts'],
+  // Shows which profile its Cluster chooses.
+  'src/agent/settings/show.ts': ['../../protocol/base/tuning.ts'],
   // Sends datagrams to a unix socket. Node cannot do this.
   'src/agent/system/systemd.ts': ['../../kernels/native.ts'],
 };

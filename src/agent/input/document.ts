@@ -81,9 +81,9 @@ class DocumentReader {
     for (const member of node.members) {
       const key = this.keyOf(member);
       const before = values.get(key);
-      if (before && !member.isBlock)
+      if (before && !member.appends)
         this.#warn(`${this.#input.name}:${this.lineOf(member)}: ${key} is given twice; the last one counts`);
-      if (before && member.isBlock) before.push(this.valueOf(member.value));
+      if (before && member.appends) before.push(this.valueOf(member.value));
       else values.set(key, [this.valueOf(member.value)]);
     }
     return Object.fromEntries([...values].map(([key, all]) => [key, all.length === 1 ? all[0] : all.flat()]));

@@ -47,11 +47,14 @@ class HclParser {
     const offset = this.#at;
     const key = this.#peek() === '"' ? this.#string() : this.#match(WORD)?.[0];
     if (key === undefined) throw this.#fault(isLabel ? 'expected = or { after the name' : 'expected a name');
-    if (!isLabel && this.#takes('=')) return { key, offset, value: this.#value(depth + 1), isBlock: false };
-    if (this.#peek() === '{') return { key, offset, value: this.#value(depth + 1), isBlock: true };
+    if (!isLabel && this.#takes('=')) {
+      const value = this.#value(depth + 1);
+      return { key, offset, value, appends: value.type !== 'scalar' };
+    }
+    if (this.#peek() === '{') return { key, offset, value: this.#value(depth + 1), appends: true };
     if (isLabel && this.#peek() === '=') throw new SyntaxFault(offset, 'expected = or { before this name');
     const members = [this.#member(depth + 1, true)];
-    return { key, offset, value: { type: 'object', offset, members }, isBlock: true };
+    return { key, offset, value: { type: 'object', offset, members }, appends: true };
   }
 
   #value(depth: number): Syntax {
@@ -87,19 +90,20 @@ class HclParser {
   #string(): string {
     const offset = this.#at++;
     let value = '';
+    let from = this.#at;
     let braces = 0;
     for (;;) {
       const char = this.#text[this.#at];
       if (char === undefined || (char === '\n' && braces === 0)) throw new SyntaxFault(offset, 'unterminated string');
       if (braces === 0 && char === '\\') {
-        value += this.#escape();
+        value += this.#text.slice(from, this.#at) + this.#escape();
+        from = this.#at;
         continue;
       }
       this.#at++;
-      if (braces === 0 && char === '"') return value;
+      if (braces === 0 && char === '"') return value + this.#text.slice(from, this.#at - 1);
       if (char === '{' && (braces > 0 || this.#text[this.#at - 2] === '$')) braces++;
       if (char === '}' && braces > 0) braces--;
-      value += char;
     }
   }
 

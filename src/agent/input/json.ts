@@ -40,7 +40,7 @@ function toSyntax({ type, offset, length, value, children = [] }: Node, text: st
   if (type !== 'object') return { type: 'scalar', offset, value: value as string | boolean | null };
   const members = children.map((property) => {
     const [key, one] = property.children as [Node, Node];
-    return { key: key.value as string, offset: key.offset, value: toSyntax(one, text), isBlock: false };
+    return { key: key.value as string, offset: key.offset, value: toSyntax(one, text), appends: false };
   });
   return { type, offset, members };
 }

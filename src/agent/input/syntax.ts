@@ -1,3 +1,5 @@
+import { isRecord } from '../../cluster/input/checks.ts';
+
 /** A value of a JSON or HCL document. `offset` is where it begins in the text. */
 export type Syntax =
   | { readonly type: 'scalar'; readonly offset: number; readonly value: string | number | boolean | null }
@@ -8,12 +10,17 @@ export interface SyntaxMember {
   readonly key: string;
   readonly offset: number;
   readonly value: Syntax;
-  /** An HCL block. Unlike attributes, several blocks of one name form a list. */
-  readonly isBlock: boolean;
+  /** A block, object or list of HCL. Several of one name form a list; otherwise the last one counts. */
+  readonly appends: boolean;
 }
 
 /** Levels of lists and objects. Definitions need five; the bound keeps recursion off the end of the stack. */
 export const DEPTH_MAX = 32;
+
+/** HCL, and JSON that was converted from it, may write one object as a list of its parts. */
+export function joinedObject(value: unknown): unknown {
+  return Array.isArray(value) && value.every(isRecord) ? Object.fromEntries(value.flatMap(Object.entries)) : value;
+}
 
 export class SyntaxFault extends Error {
   readonly offset: number;

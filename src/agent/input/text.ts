@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
+import { closeSync, openSync, readSync } from 'node:fs';
 
 /** Decoded input. */
 export interface Text {
@@ -19,10 +19,15 @@ export class InputError extends Error {
   readonly exitCode = 2;
 }
 
+/** Largest file of settings, services, keys or tokens. It has room for an agent's 10,000 checks. */
+export const FILE_BYTES_MAX = 4 * 1024 * 1024;
+
 export const NOT_UTF8 = 'this is not UTF-8; save the file as UTF-8';
 
-/** Decodes UTF-8 or UTF-16, with or without a byte order mark. Line ends become `\n`. */
+/** Decodes UTF-8 or UTF-16, with or without a BOM. Line ends become `\n`. Throws an InputError. */
 export function decodeText(name: string, bytes: Uint8Array): Text {
+  if (bytes.length > FILE_BYTES_MAX)
+    throw new InputError(`${name} is larger than ${FILE_BYTES_MAX / 2 ** 20} MiB; split it into several files`);
   const [first, second] = bytes;
   // Without a mark, the zero byte of the first ASCII character gives UTF-16 away.
   const isLittle = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
@@ -39,24 +44,43 @@ function tidy(text: string): string {
 
 /** Reads a text file. Throws an InputError, whose cause is the error of the file system. */
 export function readText(path: string): Text {
+  return decodeText(path, readStart(path));
+}
+
+/** At most one byte above the limit. A pipe or a device does not tell its size. */
+function readStart(path: string): Buffer {
+  const bytes = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);
+  let file: number | undefined;
   try {
-    return decodeText(path, readFileSync(path));
+    file = openSync(path, 'r');
+    for (let length = 0; ; ) {
+      const count = readSync(file, bytes, length, bytes.length - length, null);
+      if (count === 0) return bytes.subarray(0, length);
+      length += count;
+    }
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     throw new InputError(code === 'EISDIR' ? `${path} is a folder` : message, { cause });
+  } finally {
+    if (file !== undefined) closeSync(file);
   }
 }
 
-/** Waits for all of standard input, whether it is a file, a slow pipe or a terminal. */
-export async function readStandardInput(): Promise<Buffer> {
+/** Reads standard input to its end, be it a file, a slow pipe or a terminal, or beyond `bytesMax`. */
+export async function readStandardInput(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
   const pieces: Buffer[] = [];
-  for await (const piece of process.stdin) pieces.push(piece as Buffer);
+  let length = 0;
+  for await (const piece of process.stdin as AsyncIterable<Buffer>) {
+    pieces.push(piece);
+    length += piece.length;
+    if (length > bytesMax) break;
+  }
   return Buffer.concat(pieces);
 }
 
 /** Reads a text file, or standard input when the path is "-". */
 export async function readTextOrInput(path: string): Promise<Text> {
-  return path === '-' ? decodeText('standard input', await readStandardInput()) : readText(path);
+  return path === '-' ? decodeText('standard input', await readStandardInput(FILE_BYTES_MAX)) : readText(path);
 }
 
 /** A flag or variable without the byte order mark and line ends that come with a value from a file. */

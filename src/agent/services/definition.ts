@@ -1,9 +1,9 @@
-import { isRecord } from '../../cluster/input/checks.ts';
 import { encodeRecord } from '../../registry/record.ts';
 import { toAnnounced } from '../../registry/registration.ts';
 import { parseAddressParts } from '../../util/address.ts';
 import { parseChoice } from '../../util/parse.ts';
-import { type Author, Fields } from './fields.ts';
+import { joinedObject } from '../input/syntax.ts';
+import { type Author, Fields, isBlank } from './fields.ts';
 
 interface Connection {
   readonly address: string;
@@ -86,7 +86,7 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
   const name = fields.text('Name');
   const id = fields.text('ID') || name;
   const [check, checks] = [fields.value('Check'), fields.value('Checks')];
-  const weights = new Fields(fields.value('Weights') ?? {}, author);
+  const weights = new Fields(fields.object('Weights'), author);
   const service = {
     id,
     name,
@@ -99,6 +99,9 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
     ...(fields.isTrue('EnableTagOverride') ? { enableTagOverride: true } : {}),
   };
   if (name === '') fields.complain('Name: a service needs one');
+  if (author.isFile && !isBlank(fields.value('Connect')))
+    author.warn?.(`connect is skipped: ${NO_MESH}, so ${name} gets no sidecar, no mutual TLS and no upstreams`);
+  fields.refuse(['Ports'], 'a service has one Port here; define a service for each');
   fields.refuse(['Kind', 'Connect', 'Proxy'], NO_MESH);
   fields.refuse(['SocketPath'], 'other members cannot reach a socket of this machine; give a Port');
   fields.ignore('Namespace', 'Partition', 'Locality', 'Token');
@@ -118,19 +121,13 @@ export function readService(value: unknown, author: Author): ServiceDefinition {
 }
 
 function taggedAddressesOf(service: Fields, author: Author): Pick<ServiceDefinition, 'taggedAddresses'> {
-  const given = service.value('TaggedAddresses');
-  const pairs = Object.entries(isRecord(given) ? given : {}).map(([name, value]) => {
-    const fields = new Fields(value, author);
+  const pairs = Object.entries(service.object('TaggedAddresses')).map(([name, value]) => {
+    const fields = new Fields(joinedObject(value), author);
     const address = { Address: fields.text('Address'), Port: fields.number('Port', 0) };
     fields.finish('tagged address');
     return [name, address] as const;
   });
   return pairs.length === 0 ? {} : { taggedAddresses: Object.fromEntries(pairs) };
-}
-
-/** Go clients send an empty struct where a service has no check. */
-function isBlank(check: unknown): boolean {
-  return !check || (typeof check === 'object' && Object.values(check).every((value) => !value));
 }
 
 /** Reads one check. `of`: its service, whose name and id it has when it says nothing. */

@@ -11,6 +11,7 @@ import {
   parseText,
   plainName,
 } from '../../util/parse.ts';
+import { joinedObject } from '../input/syntax.ts';
 import type { Warn } from '../input/text.ts';
 import { withoutUnit } from '../settings/kinds.ts';
 
@@ -82,6 +83,11 @@ export class Fields {
     return this.#take(name, {}, 'an object of string lists', (value) => recordOf(value, textsOf));
   }
 
+  /** Names with a value of any kind each. */
+  object(name: string): Readonly<Record<string, unknown>> {
+    return this.#take(name, {}, 'an object', (value) => recordOf(value, (one) => one));
+  }
+
   /** A duration such as 1m30s, or a number of nanoseconds as Go writes it. In ms; 0 when there is none. */
   time(name: string): number {
     return this.#take(name, 0, 'a duration with a unit, such as "10s"', (value) => {
@@ -105,11 +111,7 @@ export class Fields {
 
   /** These would change what the object means, so they are refused when they say something. */
   refuse(names: readonly string[], why: string): void {
-    for (const name of names) {
-      const value = this.value(name);
-      const isEmpty = !value || (typeof value === 'object' && Object.values(value).every((one) => !one));
-      if (!isEmpty) this.#problems.push(`${name}: ${why}`);
-    }
+    for (const name of names) if (!isBlank(this.value(name))) this.#problems.push(`${name}: ${why}`);
   }
 
   complain(problem: string): void {
@@ -138,12 +140,18 @@ export class Fields {
   }
 }
 
+/** Go clients send an empty struct for what is not there. */
+export function isBlank(value: unknown): boolean {
+  return !value || (typeof value === 'object' && Object.values(value).every((one) => !one));
+}
+
 function textsOf(value: unknown): string[] | undefined {
   const texts = [value].flat().map(parseText);
   return texts.includes(undefined) ? undefined : (texts as string[]);
 }
 
-function recordOf<T>(value: unknown, read: (one: unknown) => T | undefined): Record<string, T> | undefined {
+function recordOf<T>(given: unknown, read: (one: unknown) => T | undefined): Record<string, T> | undefined {
+  const value = joinedObject(given);
   if (!isRecord(value)) return undefined;
   const pairs = Object.entries(value).map(([name, one]) => [name, read(one)] as const);
   return pairs.some(([, one]) => one === undefined) ? undefined : (Object.fromEntries(pairs) as Record<string, T>);

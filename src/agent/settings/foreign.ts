@@ -11,6 +11,11 @@ export const TRANSLATED: Readonly<Record<string, readonly [SettingName, (value: 
   log_json: ['logFormat', (isJson) => (parseBoolean(isJson) ? 'json' : 'auto')],
 };
 
+/** Generated files have null for what is not set. In two keys, Consul reads an empty text so too. */
+export function isUnset(key: string, value: unknown): boolean {
+  return value === null || (value === '' && /^(advertise_addr|node_name)$/i.test(key));
+}
+
 const NO_SERVERS = 'there are no servers: all members are equal';
 const NO_MESH = 'hearsay has no service mesh';
 const NO_ACLS = 'hearsay has no ACLs, and enforces none; see "httpTokens"';
@@ -47,7 +52,8 @@ const CONSUL: Reasons = [
   [
     NO_SERVERS,
     `server server_* bootstrap bootstrap_expect autopilot performance raft_* non_voting_server read_replica rpc
-    session_ttl_min auto_config discovery_max_stale use_streaming_backend cache`,
+    session_ttl_min auto_config discovery_max_stale use_streaming_backend cache snapshot_agent consul ae_interval
+    sync_coordinate_*`,
   ],
   ['HTTP and DNS listen at "http" and "dns"; see also "consulCompat"', 'client_addr addresses ports unix_sockets'],
   [NO_ACLS, 'acl acl_* enable_acl_replication'],
@@ -56,13 +62,16 @@ const CONSUL: Reasons = [
     `tls tls_* ca_file ca_path cert_file key_file auto_encrypt verify_incoming verify_incoming_* verify_outgoing
     verify_server_hostname enable_agent_tls_for_checks`,
   ],
-  [NO_MESH, 'connect config_entries enable_central_service_config peering xds'],
+  [NO_MESH, 'connect config_entries enable_central_service_config peering xds default_intention_policy'],
   [
     NO_WAN,
     `primary_* retry_join_wan start_join_wan retry_interval_wan retry_max_wan reconnect_timeout_wan gossip_wan
     advertise_addr_wan* serf_wan* translate_wan_addrs segment* partition locality`,
   ],
-  ['see "bind", "advertise" and "allowedCidrs"', 'serf_lan* advertise_addr_* advertise_reconnect_timeout'],
+  [
+    'see "bind", "advertise" and "allowedCidrs"',
+    'serf_lan* advertise_addr_* advertise_reconnect_timeout tagged_addresses',
+  ],
   ['see "profile" and "tuning"', 'gossip_lan'],
   ['DNS has "dnsTtl", the domains hearsay and consul, and no recursion', 'dns_config domain alt_domain recursors'],
   ['the dashboard is always on', 'ui ui_*'],
@@ -77,8 +86,9 @@ const CONSUL: Reasons = [
   [
     'hearsay has nothing like it',
     `disable_update_check disable_anonymous_signature disable_remote_exec disable_http_unprintable_char_filter
-    discard_check_output check_update_interval enable_debug http_config pid_file license_path cloud reporting
-    experiments`,
+    discard_check_output check_update_interval enable_debug http_config pid_file license_* cloud reporting
+    experiments check_deregister_interval_min check_reap_interval disable_kv_key_validation build_date revision
+    version version_*`,
   ],
 ];
 

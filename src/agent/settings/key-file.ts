@@ -1,30 +1,80 @@
 import { writeWhole } from '../../cluster/features/whole-file.ts';
-import type { Cluster } from '../../index.ts';
+import type { Cluster, ClusterOptions, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../log.ts';
+import { parseSource } from '../seeds/sources.ts';
 import type { SavedFiles } from '../system/saved-files.ts';
+import { historyPath, recordKeys, unseenKeys } from './key-history.ts';
+import type { Settings } from './table.ts';
 
 /** With these errors the file is the operator's to change, as a mounted secret is. */
 const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
 
 /**
+ * For an agent that has missed a rotation: joins with the keys of the settings that its keys file has never
+ * held. undefined when there are none, or no seed accepts them.
+ */
+export async function joinWithNewKeys(
+  { keysFile, keys: configured = [], join = [] }: Settings,
+  options: ClusterOptions,
+  start: (options: ClusterOptions) => Promise<Cluster>,
+  log: AgentLog,
+): Promise<Cluster | undefined> {
+  const unused = configured.filter((key) => !options.keys?.includes(key));
+  if (keysFile === undefined || unused.length === 0) return undefined;
+  const keys = unseenKeys(keysFile, unused);
+  if (keys.length === 0) {
+    log.info({ file: keysFile }, 'the keys file counts; other keys of the settings are taken as retired');
+    return undefined;
+  }
+  const found = await Promise.all(
+    join.map(
+      (way) =>
+        parseSource(way)
+          ?.find()
+          .catch(() => []) ?? [],
+    ),
+  );
+  const seeds = [...(options.seeds ?? []), ...found.flat()];
+  try {
+    const cluster = seeds.length > 0 ? await start({ ...options, keys, seeds, requireJoin: true }) : undefined;
+    if (cluster && cluster.members().length > 1) return cluster;
+    await cluster?.stop();
+  } catch (error) {
+    if ((error as HearsayError).code !== 'ERR_JOIN_FAILED') throw error;
+  }
+  log.warn(
+    { file: keysFile },
+    'no seed accepts the new keys of the settings, so the keys file counts; to use them anyway, delete it',
+  );
+  return undefined;
+}
+
+/**
  * Keeps the cluster's keys in a file for the next start. A step of a rotation is confirmed only when it is on
- * disk. `saved`: the keys that the file has now, in base64.
+ * disk. `saved`: the keys that the file has now, and `configured` those of the settings, in base64.
  */
 export async function keepKeys(
   path: string,
   saved: readonly string[],
+  configured: readonly string[],
   { cluster, files, log }: { readonly cluster: Cluster; readonly files: SavedFiles; readonly log: AgentLog },
 ): Promise<void> {
   let keys = saved;
   const file = files.add(path, () => writeWhole(path, [Buffer.from(`${JSON.stringify(keys, undefined, 2)}\n`)]));
-  const save = (next: readonly Uint8Array[]): Promise<boolean> => {
+  const save = async (next: readonly Uint8Array[]): Promise<boolean> => {
     const texts = next.map((key) => Buffer.from(key).toString('base64'));
     if (texts.join() !== keys.join()) {
       if (keys.length > 0) log.info({ file: path, keys: texts.length }, 'the keys have changed');
       keys = texts;
       file.changed();
     }
-    return file.save();
+    const isSaved = await file.save();
+    // A read-only file never gets a key, so the history must not say that it had one.
+    if (isSaved)
+      await recordKeys(path, [...saved, ...texts], configured).catch((err: NodeJS.ErrnoException) => {
+        if (!READ_ONLY.includes(err.code ?? '')) log.warn({ err, file: historyPath(path) }, 'the file cannot be saved');
+      });
+    return isSaved;
   };
   await cluster.keys.onChange(async (next) => {
     if (!(await save(next)) && !READ_ONLY.includes(file.problem ?? '')) throw new Error(`keysFile: ${file.problem}`);

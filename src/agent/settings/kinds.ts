@@ -11,6 +11,7 @@ import {
   parsePairs,
   parseText,
 } from '../../util/parse.ts';
+import { joinedObject } from '../input/syntax.ts';
 import type { Warn } from '../input/text.ts';
 
 /** Where a value was written. */
@@ -145,7 +146,8 @@ type Pairs = Readonly<Record<string, string>>;
 
 /** Names with a text each. */
 export const PAIRS: Kind<Pairs> = {
-  ...simple('name=value pairs, such as role=web', (given) => {
+  ...simple('name=value pairs, such as role=web', (written) => {
+    const given = joinedObject(written);
     const pairs = typeof given === 'string' ? parsePairs(given) : isRecord(given) ? Object.entries(given) : undefined;
     const texts = pairs?.map(([name, value]) => [name, parseText(value)] as const);
     const isWrong = texts?.some(([name, value]) => value === undefined || (name === '' && typeof given === 'string'));

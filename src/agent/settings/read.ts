@@ -3,7 +3,8 @@ import { join, resolve } from 'node:path';
 import { closest } from '../../util/misspelling.ts';
 import { type Entry, readEntries } from '../input/document.ts';
 import { InputError, readText, variable, withoutLineEnds } from '../input/text.ts';
-import { TRANSLATED, whyUnused } from './foreign.ts';
+import { isUnset, TRANSLATED, whyUnused } from './foreign.ts';
+import { historyPath } from './key-history.ts';
 import { type Place, Refusal } from './kinds.ts';
 import {
   allSettings,
@@ -114,7 +115,10 @@ class SettingsReader {
 
   /** A file that a setting names is in use, although it holds no settings. */
   #nameSkipped({ keysFile, httpTokens, httpCertificate, httpKey, dataDir }: Settings): void {
-    const used = [keysFile, httpTokens, httpCertificate, httpKey, dataDir].map((path) => path && resolve(path));
+    const history = keysFile && historyPath(keysFile);
+    const used = [keysFile, history, httpTokens, httpCertificate, httpKey, dataDir].map(
+      (path) => path && resolve(path),
+    );
     for (const file of this.#skipped) {
       if (used.includes(resolve(file))) continue;
       this.#warnings.push(`${file} is not read: of a folder, only the files *.json, *.jsonc and *.hcl are`);
@@ -138,8 +142,7 @@ class SettingsReader {
     const name = translated?.[0] ?? settingNamed(key);
     if (why !== undefined) this.#warnings.push(`${from}: ${why}`);
     else if (name === undefined) this.#problems.push(`${from}: ${key} is not a setting${suggestion(key)}`);
-    // Generated files have null for what is not set.
-    else if (value !== null) this.#add(name, translated ? translated[1](value) : value, from, key);
+    else if (!isUnset(key, value)) this.#add(name, translated ? translated[1](value) : value, from, key);
   }
 
   #add(name: SettingName, given: unknown, from: string, key: string): void {

@@ -4,7 +4,21 @@ import { HANDLER_MEANING, parseHandler } from '../handlers/handler.ts';
 import { COMPAT_NAMES } from '../metrics/compat.ts';
 import { parseSource } from '../seeds/sources.ts';
 import { CHECKS, SERVICES } from '../services/kinds.ts';
-import { choice, KEY, type Kind, list, listenAddress, PAIRS, parsed, SWITCH, text, time, VALUES } from './kinds.ts';
+import { expandAddresses } from './address-template.ts';
+import {
+  choice,
+  KEY,
+  type Kind,
+  list,
+  listenAddress,
+  PAIRS,
+  parsed,
+  Refusal,
+  SWITCH,
+  text,
+  time,
+  VALUES,
+} from './kinds.ts';
 
 /** Headings of --help and of the documents, in this order. */
 export const GROUPS = {
@@ -39,7 +53,11 @@ export interface Setting<T = unknown> {
 
 /** The longest a stop may take, below the 10 s after which containers are killed. */
 const LEAVE_MS = 8000;
-const ADDRESS = parsed('"host:port" or "host"', (value) => parseHostPort(value.replace(/^:/, '0.0.0.0:'), 0, ''));
+const HOST_PORT = parsed('"host:port" or "host"', (value) => parseHostPort(value.replace(/^:/, '0.0.0.0:'), 0, ''));
+const ADDRESS: Kind<string> = {
+  ...HOST_PORT,
+  read: (given, place) => HOST_PORT.read(typeof given === 'string' ? expandAddresses(given) : given, place),
+};
 
 const LISTEN = listenAddress();
 
@@ -63,7 +81,7 @@ export const SETTINGS = {
         (way) => parseSource(way) ?? parseHostPort(way, DEFAULT_PORT, ''),
       ),
       // A command may contain commas. A variable cannot be repeated, so there they always separate.
-      (ways, { source }) => (source !== 'variable' && /^\s*exec=/.test(ways) ? [ways] : parseList(ways)),
+      (ways, { source }) => (source !== 'variable' && /^\s*exec=/.test(ways) ? [ways] : seedsIn(ways)),
     ),
     group: 'cluster',
     help: 'seed to join through: an address, dns+host, dnssrv+name, exec=command or k8s=service',
@@ -343,6 +361,17 @@ export const SETTINGS = {
     aliases: ['broadcast_timeout'],
   },
 } as const satisfies Readonly<Record<string, Setting<never> | Setting>>;
+
+/** The message does not repeat a cloud's parameters, which may include credentials. */
+function seedsIn(ways: string): string[] {
+  const commandAt = ways.search(/(^|[,\n])\s*exec=|$/);
+  const plain = ways.slice(0, commandAt);
+  if (/(^|[\s,])provider\s*=/.test(plain))
+    throw new Refusal(
+      'cloud auto-join is not supported; use dns+host, k8s=service, or exec= with a command that prints the addresses, such as "exec=discover -q addrs provider=..."',
+    );
+  return parseList(expandAddresses(plain) + ways.slice(commandAt));
+}
 
 export type SettingName = keyof typeof SETTINGS;
 

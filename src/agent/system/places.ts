@@ -14,8 +14,11 @@ export const HTTP_PORT = 7380;
 /** Where the socket of a system service is (RuntimeDirectory=hearsay in its systemd unit). */
 const SERVICE_FOLDER = '/run/hearsay';
 const SUFFIX = '.sock';
-/** A socket's whole path has at most about 100 characters. */
+/** Longest path of a unix socket, bytes. The system cuts off a longer one. */
+const PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
+/** A longer name is shortened, and gets a hash of so many characters. */
 const NAME_CHARACTERS = 32;
+const HASH_CHARACTERS = 8;
 const CONNECT_MS = 1000;
 
 export interface LocalAgent {
@@ -34,14 +37,25 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
 /** Path of the socket of the agent with this name. */
 export function socketPath(name: string, folder: string = runtimeFolder()): string {
   if (process.platform === 'win32') return `\\\\.\\pipe\\hearsay-${fileName(name)}`;
-  return join(folder, `${fileName(name)}${SUFFIX}`);
+  return join(folder, `${fileName(name, roomIn(folder))}${SUFFIX}`);
+}
+
+/** Bytes that a folder leaves for the name of a socket. */
+function roomIn(folder: string): number {
+  return PATH_BYTES_MAX - Buffer.byteLength(join(folder, SUFFIX));
 }
 
 /** A member's name as far as a file can have it. */
-export function fileName(name: string): string {
+function fileName(name: string, room = Number.POSITIVE_INFINITY): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
-  if (plain === name) return name;
-  return `${plain}-${createHash('sha256').update(name).digest('hex').slice(0, 8)}`;
+  if (plain === name && name.length <= room) return name;
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, HASH_CHARACTERS);
+  return `${plain.slice(0, Math.max(0, room - HASH_CHARACTERS - 1))}-${hash}`;
+}
+
+/** Throws when the folder of a socket has left no room even for a shortened name. */
+export function checkSocketPath(socket: string): void {
+  if (Buffer.byteLength(socket) > PATH_BYTES_MAX) throw new Error(`${socket} has more than ${PATH_BYTES_MAX} bytes`);
 }
 
 /**

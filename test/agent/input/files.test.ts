@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, test } from 'vitest';
 import { httpOptions, readTokens } from '../../../src/agent/settings/http-settings.ts';
 import { clusterOptions, readKeys } from '../../../src/agent/settings/options.ts';
+import { shownSettings } from '../../../src/agent/settings/show.ts';
 import { verifiedSettings } from '../../../src/agent/settings/verify.ts';
 import { silentLogger } from '../../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../../src/cluster/input/resolve-options.ts';
@@ -240,4 +241,73 @@ describe('nothing is skipped in silence', () => {
   ])('what would stop the start is a problem beforehand (%#)', (flags, problem) => {
     expect(read({ flags }).problems).toEqual([expect.stringContaining(problem)]);
   });
+});
+
+describe("Consul's files", () => {
+  const readHcl = (text: string) => read({ files: [file('consul.hcl', text)] });
+
+  test('repeated lists are appended', () => {
+    const lists = 'checks = [{ ttl = "1s" }] checks = [{ ttl = "2s" }] tags = ["a"] tags = ["b"]';
+    const services = [{ tags: ['a', 'b'], checks: [{ way: { ttlMs: 1000 } }, { way: { ttlMs: 2000 } }] }];
+    expect(readHcl(`service { name = "web" ${lists} }`)).toMatchObject({ values: { services }, warnings: [] });
+  });
+
+  test('an object may be written as a list of one', () => {
+    const { values } = readHcl(`node_meta = [{ rack = "7" }]
+      service {
+        name = "web" meta = [{ a = "1" }] weights = [{ passing = 3 }]
+        tagged_addresses = [{ wan = [{ address = "192.0.2.1", port = 80 }] }]
+      }`);
+    const taggedAddresses = { wan: { Address: '192.0.2.1', Port: 80 } };
+    expect(values).toMatchObject({ tags: { rack: '7' }, services: [{ meta: { a: '1' }, weight: 3, taggedAddresses }] });
+    expect(readHcl('service { name = "web" tagged_addresses = "a" }').problems.join()).toContain('expected an object');
+  });
+
+  test('addresses may be templates, and advertise_addr may be empty', () => {
+    const template = '{{ GetAllInterfaces | include `flags` `loopback` | sort `type,size` | attr `address` }}';
+    expect(readHcl(`bind_addr = "${template}" retry_join = ["${template}:1"] advertise_addr = ""`)).toMatchObject({
+      values: { bind: '127.0.0.1', join: ['127.0.0.1:1'], advertise: undefined },
+      problems: [],
+    });
+  });
+
+  test('no top-level key of Consul 1.7.3 or 1.22.0 is "not a setting"', () => {
+    const keys = readFileSync(sample('consul-keys.txt'), 'utf8').trim().split(/\s+/);
+    const all = file('keys.json', JSON.stringify(Object.fromEntries(keys.map((key) => [key, null]))));
+    expect([keys.length, read({ files: [all] }).problems]).toEqual([171, []]);
+  });
+
+  test('connect is skipped with a warning', () => {
+    expect(readHcl('service { name = "web" connect { sidecar_service {} } }')).toMatchObject({
+      values: { services: [{ name: 'web' }] },
+      warnings: [expect.stringContaining('no service mesh, so web gets no sidecar')],
+    });
+  });
+
+  test('cloud auto-join is refused by name, without its credentials', () => {
+    const { problems } = readHcl('retry_join = ["provider=aws tag_key=a secret_access_key=hush"]');
+    expect(problems).toEqual([expect.stringMatching(/cloud auto-join is not supported; use .*exec=/)]);
+    expect(problems[0]).not.toContain('hush');
+  });
+
+  test('tags that are too long are named as the cause', () => {
+    const { problems } = readHcl(`service { name = "web" tags = ["${'a'.repeat(1300)}"] }`);
+    expect(problems.join()).toContain('of which 1304 are tags and 0 are meta');
+  });
+
+  test('a file of 4 MiB is read, and a larger or endless one is refused', () => {
+    const ofSize = (bytes: number) => readHcl(`${'pid_file = "'.padEnd(bytes - 1, 'a')}"`).problems;
+    expect(ofSize(4 * 2 ** 20)).toEqual([]);
+    for (const problems of [ofSize(4 * 2 ** 20 + 1), read({ files: ['/dev/zero'] }).problems])
+      expect(problems).toEqual([expect.stringContaining('is larger than 4 MiB')]);
+  });
+});
+
+test('seeds with a semicolon between them are no host name', () => {
+  expect(read({ env: { HEARSAY_JOIN: '10.0.0.5;10.0.0.6' } }).problems.join()).toContain('expected an address');
+});
+
+test('the default profile is shown, also when the tuning selects it', () => {
+  const tuned = file('tuned.json', '{ "tuning": { "probeIntervalMs": 2000 } }');
+  expect([[], [tuned]].map((files) => shownSettings(read({ files }))['profile']?.value)).toEqual(['fast', 'lan']);
 });

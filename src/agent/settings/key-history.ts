@@ -1,0 +1,44 @@
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { writeWhole } from '../../cluster/features/whole-file.ts';
+
+// The SHA-256 of every key that a keys file has held, one on each line. It tells a key of the settings that a
+// rotation has retired from one that a rotation has brought while the agent was away. The keys file itself
+// stays the plain list that Serf reads.
+
+const HEADER = 'hearsay key history 1';
+
+export function historyPath(keysFile: string): string {
+  return `${keysFile}.history`;
+}
+
+/** Those of `keys` that the keys file has never held. None when there is no history that could tell. */
+export function unseenKeys(keysFile: string, keys: readonly string[]): string[] {
+  const history = readHistory(keysFile);
+  return history ? keys.filter((key) => !history.includes(digestOf(key))) : [];
+}
+
+/** Adds keys to the history. A new history also gets `mayBeRetired`. */
+export async function recordKeys(
+  keysFile: string,
+  keys: readonly string[],
+  mayBeRetired: readonly string[],
+): Promise<void> {
+  const history = readHistory(keysFile);
+  const digests = new Set([...(history ?? mayBeRetired.map(digestOf)), ...keys.map(digestOf)]);
+  if (digests.size !== history?.length)
+    await writeWhole(historyPath(keysFile), [Buffer.from(`${[HEADER, ...digests].join('\n')}\n`)]);
+}
+
+function readHistory(keysFile: string): string[] | undefined {
+  try {
+    const [header, ...digests] = readFileSync(historyPath(keysFile), 'utf8').trimEnd().split('\n');
+    return header === HEADER ? digests : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function digestOf(key: string): string {
+  return createHash('sha256').update(key, 'base64').digest('hex');
+}
