@@ -1,9 +1,9 @@
 import { Cluster } from '../cluster/cluster.ts';
 import type { ClusterOptions } from '../cluster/options.ts';
+import { hasOneLoopbackAddress } from '../loadtest/loopback.ts';
 import { FaultyNetwork, FaultyTransport } from '../transport/faulty.ts';
 import { NetTransport } from '../transport/net-transport.ts';
 import { formatAddress } from '../util/address.ts';
-import { HearsayError } from '../util/errors.ts';
 
 /** Number of nodes that start at the same time. */
 const START_AT_ONCE = 16;
@@ -190,15 +190,6 @@ export class Fleet {
 
   /** Finds out whether each node can have its own address here. Call it before start(). */
   async probeAddresses(): Promise<void> {
-    const silent = { packet: () => undefined, turn: () => undefined, stream: () => undefined, error: () => undefined };
-    const probe = new NetTransport({ bind: { ip: Uint8Array.of(127, 1, 0, 1), port: 0 }, udp: 'dgram' });
-    try {
-      await probe.start(silent);
-    } catch (error) {
-      if (!(error instanceof HearsayError) || error.code !== 'ERR_BIND_FAILED') throw error;
-      this.#oneAddress = true;
-    } finally {
-      await probe.close();
-    }
+    this.#oneAddress = await hasOneLoopbackAddress();
   }
 }

@@ -39,7 +39,7 @@ export function loadTestCommand(): Command {
     .addHelpText(
       'after',
       `
-Every node has an address of its own in 127.0.0.0/8 and an engine of its own, and
+Every node has its own engine and its own loopback address (on macOS: port), and
 they talk through the kernel. Scenarios:
 ${SCENARIOS.map(({ name, what }) => `  ${name.padEnd(16)} ${what}`).join('\n')}
 Exit code 0: done, and no live node was declared dead; 1: one was, or not all

@@ -1,8 +1,8 @@
 import type { Address } from '../util/address.ts';
 
 /**
- * Node i has the address 127.(64 + upper bits).x.y and the port of its shard. All of 127.0.0.0/8 is this
- * machine.
+ * Node i has the address 127.(64 + upper bits).x.y and the port of its shard. On Linux all of
+ * 127.0.0.0/8 is this machine; loopback.ts serves other systems.
  */
 const FIRST = 64;
 const ZERO = '0'.charCodeAt(0);
@@ -37,6 +37,7 @@ function shardOf(index: number, shards: number): number {
   return index % shards;
 }
 
+/** `ports` has one for each shard, or one for each node. */
 export function addressOf(index: number, ports: readonly number[]): Address {
   return { ip: ipOf(index), port: ports[shardOf(index, ports.length)] as number };
 }

@@ -1,13 +1,15 @@
-import { freemem } from 'node:os';
+import { freemem, totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import type { BackendName } from '../kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
+import { workerOptions } from '../util/node-options.ts';
 import { Prng } from '../util/prng.ts';
 import { Casualties } from './casualties.ts';
 import { differencesOf } from './differences.ts';
+import { hasOneLoopbackAddress } from './loopback.ts';
 import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import type { Fault, FromShard, Sample, ShardInput, ToShard } from './types.ts';
@@ -59,6 +61,8 @@ const YOUNG_MB = 128;
  * which all join.
  */
 const JOINS_AT_ONCE = 32;
+/** The share of the memory that counts as available on macOS. */
+const DARWIN_SHARE = 0.75;
 const REHEARSAL_NODES = 10;
 const REHEARSAL_SETTLES = 3;
 const REHEARSAL_MS_MAX = 30_000;
@@ -82,14 +86,16 @@ export function scenarioOf(name: string): Scenario {
 }
 
 /** Throws ERR_ARGUMENT_INVALID with the estimate when this machine does not have enough memory. */
-export function checkMemory(nodes: number): void {
+export function checkMemory(nodes: number, platform = process.platform): void {
+  // macOS keeps hardly any page free, and does not report those that it could reclaim.
+  const available = platform === 'darwin' ? DARWIN_SHARE * totalmem() : freemem();
   const needed = estimateBytes(nodes);
   const gib = (bytes: number): string => (bytes / 2 ** 30).toFixed(1);
-  if (needed > freemem()) {
-    const fits = Math.floor(Math.sqrt(Math.max(0, freemem() - 200 * 2 ** 20) / (BYTES_PER_ROW + 4)));
+  if (needed > available) {
+    const fits = Math.floor(Math.sqrt(Math.max(0, available - 200 * 2 ** 20) / (BYTES_PER_ROW + 4)));
     throw new HearsayError(
       'ERR_ARGUMENT_INVALID',
-      `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(freemem())} GiB are free here; about ${fits} would fit`,
+      `nodes: ${nodes} take about ${gib(needed)} GiB, and ${gib(available)} GiB are free here; about ${fits} would fit`,
     );
   }
 }
@@ -294,13 +300,26 @@ class LoadFleet implements Stage {
 
   async #start(): Promise<void> {
     const { nodes, shards, profile, tuning, backend, udp, seed } = this.#options;
+    const hasOneAddress = await hasOneLoopbackAddress();
     const ports: number[] = [];
     this.#waiting = shards;
     const bound = this.#ready();
     for (let index = 0; index < shards; index++) {
       const rejoinIntervalMs = this.#options.rejoinIntervalMs ?? 30_000;
-      const input: ShardInput = { index, shards, nodes, profile, tuning, backend, udp, seed, rejoinIntervalMs };
+      const input: ShardInput = {
+        index,
+        shards,
+        nodes,
+        profile,
+        tuning,
+        backend,
+        udp,
+        seed,
+        rejoinIntervalMs,
+        hasOneAddress,
+      };
       const worker = new Worker(new URL('../../dist/cli/loadtest-worker.js', import.meta.url), {
+        ...workerOptions(process.env),
         workerData: input,
         // Tables are outside of the heap, and most other objects are short-lived. With more room for young
         // objects, fewer of them are copied.
@@ -308,7 +327,7 @@ class LoadFleet implements Stage {
       });
       worker.on('message', (message: FromShard) => {
         if (message.kind === 'bound') {
-          ports[index] = message.port;
+          for (const [i, port] of message.ports.entries()) ports[index + i * shards] = port;
           this.#packets = message.packets;
           this.#countReady();
         } else this.#hear(message);

@@ -25,6 +25,7 @@ import { Faults } from './faults.ts';
 import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
+import { PortPerNode } from './loopback.ts';
 import { type ShardWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
@@ -52,11 +53,12 @@ export class Shard {
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
   readonly #streams = new TcpEndpoint(
-    { stream: (connection) => this.#accept(connection) },
+    { stream: (connection) => this.#accept(connection, connection.localIp ? indexOf(connection.localIp) : -1) },
     { streamsAcceptedMax: STREAMS_MAX },
   );
   readonly #clock = clockOf(this.#time);
   readonly #delay = monitorEventLoopDelay({ resolution: 5 });
+  readonly #translation: PortPerNode | undefined;
   #sockets: PacketSocket[] = [];
   #ports: readonly number[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -79,6 +81,7 @@ export class Shard {
 
   constructor(input: ShardInput) {
     this.#input = input;
+    this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.shards), this.#now());
@@ -89,20 +92,21 @@ export class Shard {
     this.#rejoiner = setInterval(() => this.#rejoin(), REJOIN_LOOK_MS);
   }
 
-  /** Binds the socket and returns its port. */
-  async bind(): Promise<{ readonly port: number; readonly packets: 'dgram' | 'batched' }> {
+  /** Binds the sockets. Returns the port of the shard, or that of each of its nodes. */
+  async bind(): Promise<{ readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }> {
     const wildcard = { ip: new Uint8Array(4), port: 0 };
-    const native = this.#input.udp === 'dgram' ? undefined : nativeUdp();
+    const native = this.#input.udp === 'dgram' || this.#translation ? undefined : nativeUdp();
     if (this.#input.udp === 'batched' && native === undefined) {
       throw new HearsayError(
         'ERR_BACKEND_UNAVAILABLE',
         "udp: 'batched' needs the addon, Linux, and a HEARSAY_BACKEND other than js; use 'auto' or 'dgram'",
       );
     }
+    if (this.#translation) return { ports: await this.#bindPorts(this.#translation), packets: 'dgram' };
     const { port } = await this.#streams.listen(wildcard);
     if (native === undefined) {
       await this.#bindEach(port);
-      return { port, packets: 'dgram' };
+      return { ports: [port], packets: 'dgram' };
     }
     const socket = new BatchedSocket({ ip: wildcard.ip, port }, this.#handlers(undefined), native, {
       bufferBytes: BUFFER_BYTES,
@@ -110,7 +114,7 @@ export class Shard {
     });
     await socket.open();
     this.#sockets = [socket];
-    return { port, packets: 'batched' };
+    return { ports: [port], packets: 'batched' };
   }
 
   async #bindEach(port: number): Promise<void> {
@@ -121,9 +125,20 @@ export class Shard {
     }
   }
 
+  async #bindPorts(translation: PortPerNode): Promise<number[]> {
+    const ports: number[] = [];
+    for (let index = this.#input.index; index < this.#input.nodes; index += this.#input.shards) {
+      const { socket, port } = await translation.bind(this.#handlers(index), (stream) => this.#accept(stream, index));
+      this.#sockets.push(socket);
+      ports.push(port);
+    }
+    return ports;
+  }
+
   /** Creates the nodes and starts them. They do not know each other. */
   start(ports: readonly number[]): void {
     this.#ports = ports;
+    if (this.#translation) this.#translation.ports = ports;
     const { index: first, nodes, shards } = this.#input;
     let shared: EngineKernels | undefined;
     for (let index = first; index < nodes; index += shards) {
@@ -178,7 +193,7 @@ export class Shard {
       // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
       // in the names that they share.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
-      beats: this.#sockets.length === 1 ? this.#beats.keeper(index) : undefined,
+      beats: this.#sockets[0] instanceof BatchedSocket ? this.#beats.keeper(index) : undefined,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
       startedMs: Date.now(),
@@ -336,7 +351,11 @@ export class Shard {
     clearTimeout(this.#timer);
     clearInterval(this.#rejoiner);
     for (const { driver } of this.#nodes) driver.stop();
-    await Promise.all([this.#streams.close(), ...this.#sockets.map((socket) => socket.close())]);
+    await Promise.all([
+      this.#streams.close(),
+      this.#translation?.close(),
+      ...this.#sockets.map((socket) => socket.close()),
+    ]);
   }
 
   /** Integer ms since the start of the shard. */
@@ -410,17 +429,20 @@ export class Shard {
       soon: this.#clock.soon,
       after: this.#clock.after,
       jobs: localJobs(this.#clock, codec),
-      send: (index, to, bytes) => nodeAt(index).socket.send(to, bytes, ipOf(index, SOURCE_IP)),
+      send: (index, to, bytes) =>
+        nodeAt(index).socket.send(this.#translation?.translate(to) ?? to, bytes, ipOf(index, SOURCE_IP)),
       flush: (index) => {
         if (this.#sockets.length > 1) nodeAt(index).socket.flush();
       },
       connect: (index, to, timeoutMs, done) => {
         // The system of a killed node would refuse connections, but the shard's listener would accept them.
-        // So refuse here.
-        if (this.#tally.isKilled(indexOf(to.ip))) setImmediate(done, new Error('connection refused'));
+        // So refuse here, and apply faults here too: a translated stream does not show its sender.
+        const target = indexOf(to.ip);
+        if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
+          setImmediate(done, new Error('connection refused'));
         else
           void this.#streams
-            .connect(to, timeoutMs, ipOf(index))
+            .connect(this.#translation?.translate(to) ?? to, timeoutMs, this.#translation ? undefined : ipOf(index))
             .catch((error: Error) => error)
             .then(done);
       },
@@ -436,14 +458,9 @@ export class Shard {
     };
   }
 
-  #accept(connection: StreamConnection): void {
-    const index = connection.localIp ? indexOf(connection.localIp) : -1;
+  #accept(connection: StreamConnection, index: number): void {
     const node = this.#byIndex[index];
-    const isHeard =
-      node?.isUp &&
-      node.pausedUntilMs <= this.#now() &&
-      !this.#faults.isLost(this.#now(), indexOf(connection.remote.ip), index, this.#luck);
-    if (isHeard) node.driver.accept(connection);
+    if (node?.isUp && node.pausedUntilMs <= this.#now()) node.driver.accept(connection);
     else connection.destroy();
   }
 

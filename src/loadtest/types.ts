@@ -6,6 +6,8 @@ export const LATENCY_BUCKETS = 60_001;
 
 /** Input for the thread of a shard. */
 export interface ShardInput {
+  /** The system has no loopback address but 127.0.0.1. */
+  readonly hasOneAddress: boolean;
   readonly index: number;
   readonly shards: number;
   readonly nodes: number;
@@ -57,7 +59,7 @@ export type ToShard =
 
 /** Messages from a shard to the coordinator. */
 export type FromShard =
-  | { readonly kind: 'bound'; readonly port: number; readonly packets: 'dgram' | 'batched' }
+  | { readonly kind: 'bound'; readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }
   | { readonly kind: 'ready' }
   | { readonly kind: 'sample'; readonly id: number; readonly sample: Sample }
   | { readonly kind: 'failed'; readonly message: string };

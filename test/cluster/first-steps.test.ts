@@ -4,6 +4,7 @@ import { Cluster } from 'hearsay';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Folder, freePort } from '../../scripts/programs.mjs';
 import { programsOf } from '../helpers/documents.ts';
+import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 
 // Other processes on this machine may run the same example, so the names contain this process's id.
 const [a, b, c] = ['a', 'b', 'c'].map((name) => `${name}-${process.pid}`) as [string, string, string];
@@ -16,7 +17,7 @@ beforeEach(() => {
 afterEach(() => folder.end());
 
 // Other systems have no second loopback address.
-it.runIf(process.platform === 'linux')('two machines with the same host name get different node names', async () => {
+it.runIf(HAS_LOOPBACK_RANGE)('two machines with the same host name get different node names', async () => {
   const first = await Cluster.start({ bind: '127.0.0.1:0' });
   const { address, name } = first.self;
   const port = address.slice(address.indexOf(':') + 1);

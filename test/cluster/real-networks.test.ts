@@ -3,9 +3,10 @@ import { createServer } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, PATIENCE_MS, startNode, untilMembers } from '../helpers/clusters.ts';
+import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 
 // Only Linux has all of 127.0.0.0/8. It sends from 127.0.0.1 unless a socket is bound to another address.
-it.runIf(process.platform === 'linux').each([
+it.runIf(HAS_LOOPBACK_RANGE).each([
   ['bound to it', [], (ip) => ({ bind: `${ip}:0` })],
   ['bound to all', [], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],
   ['bound to all, with keys', [Buffer.alloc(16, 1)], (ip) => ({ bind: '0.0.0.0:0', advertise: ip })],

@@ -1,5 +1,6 @@
 // @module-tag slow
 // The load test on real sockets, with few nodes.
+import { totalmem } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { addressOf, indexOf, ipOf } from '../../src/loadtest/addresses.ts';
 import { htmlReport } from '../../src/loadtest/html.ts';
@@ -83,6 +84,8 @@ describe('a load test', () => {
   it('a load test heals a partition', async () => {
     const report = await test({
       nodes: 20,
+      // On a busy machine, the nodes of one thread would declare those of a waiting thread dead.
+      shards: 1,
       scenario: scenarioOf('partition'),
       durationMs: 3000,
       rejoinIntervalMs: 1000,
@@ -96,6 +99,11 @@ describe('a load test', () => {
     expect(() => checkMemory(10_000_000)).toThrow(
       /nodes: 10000000 take about \d+\.\d GiB, and \d+\.\d GiB are free here; about \d+ would fit/,
     );
+  });
+
+  it('on macOS the memory check does not depend on the free pages', () => {
+    const available = ((0.75 * totalmem()) / 2 ** 30).toFixed(1);
+    expect(() => checkMemory(10_000_000, 'darwin')).toThrow(`and ${available} GiB are free`);
   });
 
   it('each node of a load test has its own address', () => {

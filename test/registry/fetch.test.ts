@@ -6,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
+import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 
 const WEB = 'http://web.service.hearsay';
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
@@ -27,7 +28,7 @@ const answers: Handler = (_, response) => response.end('ok');
 const resets: Handler = (request) => request.socket.destroy();
 
 /** On a loopback address of its own where there is one, so that no other test can take the port. */
-const CLOSED_HOST = process.platform === 'linux' ? '127.0.0.77' : '127.0.0.1';
+const CLOSED_HOST = HAS_LOOPBACK_RANGE ? '127.0.0.77' : '127.0.0.1';
 async function closedAddress(): Promise<{ host: string; port: number }> {
   const server = createServer().listen(0, CLOSED_HOST);
   await once(server, 'listening');

@@ -7,6 +7,7 @@ import { STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
 import type { StreamConnection, TransportHandlers } from '../../src/transport/transport.ts';
 import type { Address } from '../../src/util/address.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
+import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 import { ip } from './packet-socket.contract.ts';
 
 const loopback: Address = { ip: ip('127.0.0.1'), port: 0 };
@@ -234,15 +235,18 @@ describe('streams', () => {
     expect(server.transport.stats).toMatchObject({ streamsAccepted: 3, streamsRefused: 1 });
   });
 
-  it('streams above the limit of one address are refused, and other addresses are still accepted', async () => {
-    const server = await start({ streamsPerHostMax: 1 });
-    const { client } = await talkative(server);
-    await closed(await rawClient(server.address));
-    const other = await rawClient(server.address, '127.0.0.2');
-    expect((await server.streams.next()).remote.ip).toEqual(ip('127.0.0.2'));
-    expect(server.transport.stats).toMatchObject({ streamsAccepted: 2, streamsRefused: 1 });
-    expect([client.destroyed, other.destroyed]).toEqual([false, false]);
-  });
+  it.runIf(HAS_LOOPBACK_RANGE)(
+    'streams above the limit of one address are refused, and other addresses are still accepted',
+    async () => {
+      const server = await start({ streamsPerHostMax: 1 });
+      const { client } = await talkative(server);
+      await closed(await rawClient(server.address));
+      const other = await rawClient(server.address, '127.0.0.2');
+      expect((await server.streams.next()).remote.ip).toEqual(ip('127.0.0.2'));
+      expect(server.transport.stats).toMatchObject({ streamsAccepted: 2, streamsRefused: 1 });
+      expect([client.destroyed, other.destroyed]).toEqual([false, false]);
+    },
+  );
 
   it('streams from loopback have no limit of their own by default, because whole clusters run there', async () => {
     const server = await start();
