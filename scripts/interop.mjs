@@ -6,7 +6,7 @@
 //
 //   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
 //                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul, bursts, postgres, ecosystem, adapters
+//                                           consul, bursts, postgres, ecosystem, adapters, macos
 //     --except        all suites but those named
 //     --prepare       only install and build what the suites need
 //     --write         dns, consul: write their part of test/interop/recorded.md
@@ -48,14 +48,18 @@ const SUITES = [
   'postgres',
   'ecosystem',
   'adapters',
+  'macos',
 ];
-/** The commit that settled the wire, and the last release. The suite `upgrade` starts from each. */
+/** The commit that settled the wire, the release without links and topics, and the last release. */
 const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
-const RELEASED = '2382bf0';
+const EARLIER = '2382bf0';
+const RELEASED = '8f92703';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
 const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
+const REDIS = 'redis-server=8.8.0';
+const LIKE_MACOS = [process.execPath, '--import', './test/helpers/typescript.mjs', 'scripts/like-macos.ts'];
 const CONDAS = ['micromamba', 'mamba', 'conda'];
 /** Most characters of a failure that are repeated at the end. */
 const FAILURE_LENGTH_MAX = 1500;
@@ -72,7 +76,8 @@ const consulGo = wants('consul') && !options.baseline ? buildGo('consul', ['cons
 const consulNpm = wants('consul') && !options.baseline ? installPackages('consul', ['consul']) : '';
 const serf = wants('serf') ? findProgram('serf', 'serf') : '';
 const settled = wants('upgrade') && !options.baseline ? buildVersion(SETTLED) : '';
-const released = settled && buildVersion(RELEASED);
+const earlier = settled && buildVersion(EARLIER);
+const released = earlier || (wants('adapters') && !options.baseline) ? buildVersion(RELEASED) : '';
 const discovery = wants('consul') && !options.baseline ? installPrometheusWithConsul() : '';
 const prometheus = wants('prometheus') && !options.baseline ? findPrometheus() : '';
 const dns = wants('dns') && !options.baseline ? findDnsPrograms() : '';
@@ -89,6 +94,8 @@ const hashicorp = isolated.length > 0 ? installFromConda('hashicorp', ECOSYSTEM)
 if (isolated.length > 0 && !hashicorp) miss(['ecosystem'], `${ECOSYSTEM.join(', ')}: ${whyNoConda()}`, CI);
 const haproxy = hashicorp ? unpackHaproxy() : '';
 const adapters = wants('adapters') && !options.baseline ? installPackages('adapters', ['adapters']) : '';
+const redis = adapters && findRedis();
+const isLikeMacos = wants('macos') && !options.baseline && canImitateMacos();
 process.exitCode = options.prepare ? Number(absent.some(({ failed }) => failed)) : summarize(runSuites());
 
 function parseArguments(args) {
@@ -297,6 +304,20 @@ function installFromConda(name, packages) {
   return isThere() ? programs : '';
 }
 
+/** Returns '' when there is none; the other tests of the suite run without it. */
+function findRedis() {
+  const found = which('redis-server');
+  const programs = found ? dirname(found) : installFromConda('redis', [REDIS]);
+  return programs ? join(programs, 'redis-server') : miss(['adapters'], `${REDIS}: ${whyNoConda()}`, CI);
+}
+
+function canImitateMacos() {
+  if (process.platform === 'linux' && !findProgram('macos', 'ip', 'iproute2')) return false;
+  const { status } = spawnSync(LIKE_MACOS[0], [...LIKE_MACOS.slice(1), 'true']);
+  if (status !== 0) miss(['macos'], 'no network namespace can be made here', CI);
+  return status === 0;
+}
+
 function whyNoConda() {
   const conda = CONDAS.find(which);
   return conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
@@ -386,7 +407,7 @@ function runSuites() {
     memberlist: goPeer,
     mixed: goPeer,
     serf,
-    upgrade: released,
+    upgrade: earlier && released,
     tools,
     installs: tools,
     attack: !options.baseline,
@@ -400,6 +421,7 @@ function runSuites() {
     postgres,
     ecosystem: haproxy,
     adapters,
+    macos: isLikeMacos,
   };
   for (const suite of options.suites) {
     if (!ready[suite]) continue;
@@ -412,6 +434,8 @@ function runSuites() {
       INTEROP_TOOLS: tools,
       INTEROP_PROMETHEUS: prometheus,
       INTEROP_SETTLED: settled,
+      INTEROP_EARLIER: earlier,
+      INTEROP_REDIS: redis,
       INTEROP_RELEASED: released,
       INTEROP_UWS: uws,
       INTEROP_KUBERNETES: kubernetes,
@@ -431,7 +455,7 @@ function runSuites() {
     const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
     const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
-    const [command, ...before] = [...(suite === 'ecosystem' ? isolated : []), process.execPath];
+    const [command, ...before] = [...({ ecosystem: isolated, macos: LIKE_MACOS }[suite] ?? []), process.execPath];
     const { status } = run(command, [...before, vitest, ...args, ...reporters], { env });
     const tests = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).testResults : [];
     for (const { name, assertionResults, message } of tests) {

@@ -3,6 +3,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { buildCommit, ROOT } from './build.ts';
+import { jsonFieldsOf } from './json-fields.ts';
 import { namesOf } from './names.ts';
 import { readAgent, writeAgent } from './stored-agent.ts';
 import { readMap, writeMap } from './stored-map.ts';
@@ -22,6 +23,7 @@ const write = (file: string, text: string): void => writeFileSync(join(folder, f
 
 const names = await namesOf(build);
 write('names.txt', names.join('\n'));
+write('json.txt', (await jsonFieldsOf(build, names)).join('\n'));
 write('types.txt', new PublicTypes(build).list().join('\n'));
 writeMap(build, join(folder, 'map.snapshot'));
 write('map.expected.json', JSON.stringify(await readMap(build, join(folder, 'map.snapshot')), undefined, 1));

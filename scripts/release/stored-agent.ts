@@ -11,7 +11,7 @@ type Ask = (method: string, path: string, body?: string | Uint8Array) => Promise
 type Row = Readonly<Record<string, unknown>>;
 
 /** Keys of these samples only. */
-const KEYS = [16, 32].map((length) => Buffer.alloc(length, length).toString('base64'));
+export const KEYS = [16, 32].map((length) => Buffer.alloc(length, length).toString('base64'));
 
 export function writeAgent(root: string, folder: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
@@ -69,8 +69,13 @@ export async function readAgent(root: string, folder: string): Promise<object> {
   }
 }
 
-/** Runs an agent that keeps its files in `folder`, and stops it cleanly. */
-async function withAgent<T>(root: string, folder: string, env: object, use: (ask: Ask) => Promise<T>): Promise<T> {
+/** Runs an agent that keeps its files in `folder`, and stops it cleanly. `runtime` has its socket. */
+export async function withAgent<T>(
+  root: string,
+  folder: string,
+  env: object,
+  use: (ask: Ask, runtime: string) => Promise<T>,
+): Promise<T> {
   const runtime = mkdtempSync(join(tmpdir(), 'hearsay-run-'));
   const token = 'a-token-for-these-samples';
   writeFileSync(join(runtime, 'tokens'), token, { mode: 0o600 });
@@ -94,11 +99,12 @@ async function withAgent<T>(root: string, folder: string, env: object, use: (ask
       });
       ended.then(() => reject(new Error(`the agent did not start:\n${lines.join('\n')}`)), reject);
     });
-    return await use(async (method, path, body) => {
+    const ask: Ask = async (method, path, body) => {
       const answer = await fetch(url + path, { method, body: body ?? null, headers: { 'x-consul-token': token } });
       if (!answer.ok) throw new Error(`${method} ${path}: ${answer.status} ${await answer.text()}`);
       return answer.text();
-    });
+    };
+    return await use(ask, runtime);
   } finally {
     agent.kill('SIGTERM');
     await ended;

@@ -1,4 +1,4 @@
-// Members of the last release have no links and no shards.
+// Members of release 2382bf0 have no links and no shards.
 import { once } from 'node:events';
 import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
@@ -8,8 +8,8 @@ import { bench } from './harness.ts';
 const { cleanup } = bench();
 const textOf = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
-test('questions, reliable messages and shards work beside a member of the last release', async () => {
-  const released = await import(pathToFileURL(`${process.env['INTEROP_RELEASED']}/dist/esm/index.js`).href);
+test('questions, reliable messages and shards work beside a member of release 2382bf0', async () => {
+  const released = await import(pathToFileURL(`${process.env['INTEROP_EARLIER']}/dist/esm/index.js`).href);
   const options = { bind: '127.0.0.1:0', keys: [new Uint8Array(32).fill(1)] };
   const old: Cluster = await released.Cluster.start({ name: 'old', ...options });
   const a = await Cluster.start({ name: 'a', seeds: [old.self.address], ...options });
@@ -35,3 +35,26 @@ test('questions, reliable messages and shards work beside a member of the last r
   expect(textOf(await b.singleton('one').ask('', { timeoutMs: 30_000 }))).toBe('here');
   expect((await old.stats()).engine.streamsRejected).toBe(0);
 });
+
+test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
+  'members and leaves of %s and ours reach each other',
+  async (variable) => {
+    const released = await import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
+    const old = await released.Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
+    const seeds = [old.self.address];
+    const nodes = [old, await Cluster.start({ name: 'new', bind: '127.0.0.1:0', seeds })];
+    cleanup.add(() => Promise.all(nodes.map((node) => node.stop())));
+    await vi.waitUntil(() => old.members().length === 2, { timeout: 20_000 });
+    // Each leaf sends through its seed, so both versions forward to the other.
+    for (const [i, { self }] of [...nodes].entries())
+      for (const [j, From] of [released.Cluster, Cluster].entries())
+        nodes.push(await From.start({ role: 'leaf', name: `leaf${i}${j}`, seeds: [self.address] }));
+    await vi.waitUntil(() => nodes.slice(2).every(({ cores }) => cores.length === 2), { timeout: 20_000 });
+    for (const to of nodes) {
+      for (const from of nodes.filter((node) => node !== to)) {
+        const [[message]] = await Promise.all([once(to, 'message'), from.send(to.name, 'hello')]);
+        expect([message.from, textOf(message.data)]).toEqual([from.name, 'hello']);
+      }
+    }
+  },
+);

@@ -1,5 +1,5 @@
-// A cluster of the last release, with programs and agents, is upgraded member by member while all of them
-// write maps and KV, offer services and broadcast.
+// A cluster of the last two releases, with programs and agents, is upgraded member by member while all of
+// them write maps and KV, offer services and broadcast.
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from './children.ts';
 
 const PRESENT = fileURLToPath(new URL('../..', import.meta.url));
-const RELEASED = process.env['INTEROP_RELEASED'] ?? '';
+const { INTEROP_EARLIER: EARLIER = '', INTEROP_RELEASED: RELEASED = '' } = process.env;
 const PROGRAM = fileURLToPath(new URL('upgrade/loaded-member.mjs', import.meta.url));
 const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */
@@ -159,7 +159,7 @@ class Agent {
   }
 }
 
-it('an upgrade from the last release under load loses no member, write, instance or broadcast', async () => {
+it('an upgrade from the last two releases under load loses no member, write, instance or broadcast', async () => {
   const programs: Program[] = [];
   const agents: Agent[] = [];
   for (const name of ['p0', 'p1', 'p2']) programs.push(new Program(name, await freePort()));
@@ -187,7 +187,7 @@ it('an upgrade from the last release under load loses no member, write, instance
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  for (const [i, member] of all.entries()) await member.start(RELEASED, seedsOf(all.slice(0, i)));
+  for (const [i, member] of all.entries()) await member.start(i < 3 ? RELEASED : EARLIER, seedsOf(all.slice(0, i)));
   await untilWhole();
   for (const member of all) {
     await member.leave();

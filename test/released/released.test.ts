@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/release/build.ts';
+import { jsonFieldsOf } from '../../scripts/release/json-fields.ts';
 import { namesOf } from '../../scripts/release/names.ts';
 import { readAgent } from '../../scripts/release/stored-agent.ts';
 import { readMap } from '../../scripts/release/stored-map.ts';
@@ -14,13 +15,17 @@ const RELEASES = readdirSync(FOLDER).filter((name) => /^[0-9a-f]{7,40}$/.test(na
 
 let types: PublicTypes;
 let names: ReadonlySet<string>;
+let jsonFields: ReadonlySet<string>;
 beforeAll(async () => {
   types = new PublicTypes(ROOT);
   names = new Set(await namesOf(ROOT));
 });
+beforeAll(async () => {
+  jsonFields = new Set(await jsonFieldsOf(ROOT, [...names]));
+});
 
-it('both releases are recorded, and a name that does not exist is missed', () => {
-  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0']));
+it('all releases are recorded, and a name that does not exist is missed', () => {
+  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0', '8f92703']));
   const stats = 'hearsay Cluster # stats ()';
   expect(
     [`${stats} engine inboxFull`, `${stats} engine absent`, 'hearsay Absent'].map((path) => types.has(path)),
@@ -45,6 +50,10 @@ describe.each(RELEASES)('release %s', (commit) => {
   });
 
   if (existsSync(pathOf('agent'))) {
+    it('every JSON field of its commands is still there', () => {
+      expect(linesOf('json.txt').filter((field) => !jsonFields.has(field))).toEqual([]);
+    });
+
     it('the files of its agent open whole', async () => {
       expect(await readAgent(ROOT, pathOf('agent'))).toEqual(JSON.parse(read('agent.expected.json')));
     });

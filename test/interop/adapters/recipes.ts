@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import type { Cluster } from 'hearsay';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { freePort } from '../children.ts';
@@ -31,6 +33,17 @@ export function describeRecipes(project: Project): void {
       expect(await endings(servers)).toEqual(MAJORS.map(() => [0, expect.stringMatching(/^\S+ offers web\n$/)]));
       for (const { output } of servers)
         await expect.poll(() => seed.member(output.split(' ')[0] as string)?.status, POLL).toBe('left');
+    });
+
+    it('web.ts exits with 0 on SIGTERM although a request never ends', async () => {
+      const server = start(0, ['web.js']);
+      const [{ host, port }] = await seed.registry().ready('web');
+      await until([server], 'offers web');
+      const client = connect(port, host).on('error', () => undefined);
+      await once(client, 'connect');
+      client.write('GET / HTTP/1.1\r\n');
+      server.child.kill('SIGTERM');
+      expect(await endings([server])).toEqual([[0, expect.stringContaining('has not finished')]]);
     });
 
     it('on Node 20, 22 and 24: the clients of three chat.ts share a room, and SIGTERM ends each with 0', async () => {

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { stopChild } from '../children.ts';
 import { POLL, type Project, type Untyped } from './project.ts';
 
@@ -49,7 +49,7 @@ const STEPS_WITHOUT_REDIS: Record<string, Step> = {
 
 /** The same scripts with real clients: one server with the default adapter, two with the others. */
 export function describeSocketIoDifferential(project: Project): void {
-  describe('Socket.IO beside other adapters', () => {
+  describe.runIf(process.env['INTEROP_REDIS'])('Socket.IO beside other adapters', () => {
     const cleanups: (() => unknown)[] = [];
     const warnings: string[] = [];
     let redis: ChildProcess;
@@ -61,7 +61,7 @@ export function describeSocketIoDifferential(project: Project): void {
       redis = spawn(process.env['INTEROP_REDIS'] as string, ['--port', '0', '--unixsocket', 's'], { cwd: folder });
       let output = '';
       redis.stdout?.on('data', (chunk) => (output += chunk));
-      await expect.poll(() => output, POLL).toMatch(/ready to accept/i);
+      await vi.waitUntil(() => /ready to accept/i.test(output), POLL);
     });
     afterEach(async () => {
       for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
@@ -187,17 +187,20 @@ export function describeSocketIoDifferential(project: Project): void {
       expect(warnings.at(-1)).toMatch(/connectionStateRecovery/);
     });
 
-    it('works in both directions with a server of the last release', async () => {
-      const released = createRequire(join(process.env['INTEROP_RELEASED'] as string, 'package.json'));
-      const seeds: string[] = [];
-      const pair = [await serve({ adapter: await hearsayAdapter(seeds, released) })];
-      pair.push(await serve({ adapter: await hearsayAdapter(seeds) }));
-      for (const [i, io] of pair.entries()) {
-        const { received } = await play([io, pair[1 - i]], [STEPS['room']]);
-        expect(received).toEqual(Array(2).fill([[0], 'end']));
-        expect(await io.of(`/doc-${namespaces - 1}`).fetchSockets()).toHaveLength(2);
-        expect(await io.of(`/only-${i}`).fetchSockets()).toEqual([]);
-      }
-    });
+    it.runIf(process.env['INTEROP_RELEASED'])(
+      'works in both directions with a server of the last release',
+      async () => {
+        const released = createRequire(join(process.env['INTEROP_RELEASED'] as string, 'package.json'));
+        const seeds: string[] = [];
+        const pair = [await serve({ adapter: await hearsayAdapter(seeds, released) })];
+        pair.push(await serve({ adapter: await hearsayAdapter(seeds) }));
+        for (const [i, io] of pair.entries()) {
+          const { received } = await play([io, pair[1 - i]], [STEPS['room']]);
+          expect(received).toEqual(Array(2).fill([[0], 'end']));
+          expect(await io.of(`/doc-${namespaces - 1}`).fetchSockets()).toHaveLength(2);
+          expect(await io.of(`/only-${i}`).fetchSockets()).toEqual([]);
+        }
+      },
+    );
   });
 }
