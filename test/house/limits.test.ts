@@ -7,6 +7,7 @@ import { DATAGRAM_BYTES, QUERY_BYTES_MAX } from '../../src/agent/dns/format.ts';
 import { DNS_LIMITS } from '../../src/agent/dns/limits.ts';
 import { USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { HEADER_BYTES, HTTP_LIMITS, VIEWER_MESSAGE_BYTES } from '../../src/agent/http/limits.ts';
+import { FILE_BYTES_MAX } from '../../src/agent/input/text.ts';
 import { CHECKS_MAX } from '../../src/agent/services/local-services.ts';
 import { INBOUND_BYTES_MAX, LINK_IDLE_MS, REQUEST_QUEUE_BYTES } from '../../src/calls/calls.ts';
 import { BUSY_BYTES, REQUESTS_RUNNING_MAX } from '../../src/calls/inbound.ts';
@@ -33,6 +34,8 @@ import {
   BROADCASTS_MAX,
 } from '../../src/layers/broadcast/index.ts';
 import { ORDER_MS, ORDERED_BYTES_MAX, ORDERED_MAX } from '../../src/layers/broadcast/order.ts';
+import { MESSAGE_BYTES_MAX as BROADCAST_MESSAGE_BYTES } from '../../src/layers/broadcast/part.ts';
+import { REQUEST_IDS_MAX } from '../../src/layers/broadcast/receiver.ts';
 import { COORDINATES_MAX } from '../../src/layers/coordinates/coordinates.ts';
 import { OWN_LAYERS } from '../../src/layers/index.ts';
 import {
@@ -42,8 +45,14 @@ import {
   WANTED_MAX,
 } from '../../src/layers/leaves/attached-leaves.ts';
 import { RECORDS_MAX } from '../../src/layers/leaves/directory.ts';
+import { MAIL_IDS_MAX } from '../../src/layers/leaves/message.ts';
 import { UPDATE_BYTES_MAX, UPDATE_MS, UPDATES_MAX } from '../../src/layers/leaves/update-log.ts';
-import { QUESTIONS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
+import {
+  QUESTIONS_OPEN_MAX,
+  REPLIES_MAX,
+  REPLY_BYTES_MAX,
+  REQUESTS_RESERVED,
+} from '../../src/layers/messages/answers.ts';
 import { ENVELOPE_IDS_MAX } from '../../src/layers/messages/envelope-ids.ts';
 import { ASKS_MAX, QUESTION_BYTES_MAX, QUESTIONS_PER_STEP, STEP_MS } from '../../src/layers/messages/questions.ts';
 import { HELD_BYTES_MAX, HELD_ENVELOPES_MAX, HELD_MS } from '../../src/layers/messages/senders.ts';
@@ -75,6 +84,7 @@ import { STATE_BYTES_MAX } from '../../src/protocol/sync/state-draft.ts';
 import { ZONES_MAX } from '../../src/protocol/table/scope.ts';
 import { SUSPICIONS_KEPT } from '../../src/protocol/table/suspicion-log.ts';
 import { UPDATES_KEPT } from '../../src/protocol/table/update-memory.ts';
+import { REDIRECTS_MAX, TRIES_MAX } from '../../src/registry/fetch/service-fetch.ts';
 import { INSTANCES_MAX, RECORD_BYTES_MAX } from '../../src/registry/record.ts';
 import { WAITING_CALLS_BYTES } from '../../src/shards/caller.ts';
 import { CALLBACK_MS, RUNNING_CALLS_MS } from '../../src/shards/copies.ts';
@@ -82,6 +92,7 @@ import { SHARD_NAMES_MAX } from '../../src/shards/groups.ts';
 import { HANDOFFS_MAX } from '../../src/shards/handoff-window.ts';
 import { SHARD_COUNT_MAX } from '../../src/shards/hosts.ts';
 import { KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX, SHARD_STATE_BYTES_MAX } from '../../src/shards/messages.ts';
+import { SERVERS_MAX } from '../../src/socket-io/adapter.ts';
 import { MESSAGE_BYTES_MAX } from '../../src/state/reconcile/codec.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { READ_MS } from '../../src/transport/read-pace.ts';
@@ -193,6 +204,16 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   HELD_MS,
   ENVELOPE_IDS_MAX,
   QUESTIONS_OPEN_MAX,
+  REQUESTS_RESERVED,
+  REPLIES_MAX,
+  REPLY_BYTES_MAX,
+  REQUEST_IDS_MAX,
+  MAIL_IDS_MAX,
+  'broadcast.MESSAGE_BYTES_MAX': BROADCAST_MESSAGE_BYTES,
+  SERVERS_MAX,
+  REDIRECTS_MAX,
+  TRIES_MAX,
+  FILE_BYTES_MAX,
   QUESTION_BYTES_MAX,
   QUESTIONS_PER_STEP,
   STEP_MS,
