@@ -82,15 +82,25 @@ describe('a load test', () => {
   });
 
   it('a load test heals a partition', async () => {
+    const partition = scenarioOf('partition');
+    let isSplit = false;
+    // The partition lasts until each node sees exactly its half, however busy the machine is.
+    const run: Scenario['run'] = (stage) => {
+      const wait = async (ms: number): Promise<void> => {
+        while (!isSplit) await stage.wait(ms);
+      };
+      const [fault, untilViews] = [stage.fault.bind(stage), stage.untilViews.bind(stage)];
+      return partition.run({ ...stage, fault, untilViews, wait }, 250);
+    };
     const report = await test({
       nodes: 20,
-      // On a busy machine, the nodes of one thread would declare those of a waiting thread dead.
-      shards: 1,
-      scenario: scenarioOf('partition'),
-      durationMs: 3000,
+      scenario: { ...partition, run },
       rejoinIntervalMs: 1000,
+      progress: ({ phase, view }) => {
+        isSplit ||= phase === 'partition' && view.min === 10 && view.max === 10;
+      },
     });
-    expect(Math.min(...report.trace.map(([, least]) => least))).toBe(10);
+    expect(isSplit).toBe(true);
     expect(report).toMatchObject({ live: 20, areAllAgreed: true });
   });
 
