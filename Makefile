@@ -18,7 +18,7 @@ $(INSTALLED): package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error
 	@touch $@
 
-gossip: build ## Run a cluster on this machine: joining, a rumor, a crash, recovery (ARGS="--nodes 50")
+gossip: build ## Run a cluster on this machine: joining, a rumor, a silent failure, a crash (ARGS="--nodes 50")
 	@node dist/cli/main.js gossip $(ARGS)
 
 membership: build ## Watch membership through the API: join, metadata, leave, crash, false suspicion, partition

@@ -17,7 +17,7 @@ import { commit, writeBetween } from './markers.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** Each bug has a name, a description and the change. `isChaos`: it needs the trials of `--chaos`. */
+/** Each bug has a name, a description and the change. `isChaos`, `isCut`: it needs the trials of `--chaos`, `--cuts`. */
 export const BUGS = [
   {
     name: 'old-news',
@@ -32,6 +32,14 @@ export const BUGS = [
     file: 'src/protocol/membership/suspicions.ts',
     from: '    this.#context.timers.cancel(suspicion.token);\n    this.#context.timers.cancel(suspicion.remindToken);\n    this.#running[slot] = undefined;',
     to: '',
+  },
+  {
+    name: 'believed-accusations',
+    what: 'a dead declaration is believed without a check, whoever makes it',
+    file: 'src/protocol/membership/accusations.ts',
+    from: '    record.refuse();\n',
+    to: '',
+    isCut: true,
   },
   {
     name: 'queue-bound',
@@ -161,9 +169,10 @@ export async function firstSeed(bug, seeds, likely = 1) {
       logLevel: 'error',
       plugins: bug ? [planted(bug)] : [],
     });
-    const { runTrial, runChaosTrial } = await import(pathToFileURL(outfile).href);
+    const { runTrial, runChaosTrial, runCutTrial } = await import(pathToFileURL(outfile).href);
+    const run = bug?.isCut ? runCutTrial : bug?.isChaos ? runChaosTrial : runTrial;
     for (const seed of new Set([likely, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
-      const { problem } = await (bug?.isChaos ? runChaosTrial : runTrial)(seed, { backend: 'js' });
+      const { problem } = await run(seed, { backend: 'js' });
       if (problem !== undefined) return { seed, problem };
     }
     return undefined;

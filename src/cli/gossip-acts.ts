@@ -1,4 +1,5 @@
 import type { EngineConfig } from '../protocol/base/config.ts';
+import { formatAddress } from '../util/address.ts';
 import type { Prng } from '../util/prng.ts';
 import type { Fleet, FleetNode } from './fleet.ts';
 import { padLeft, seconds, type Terminal } from './terminal.ts';
@@ -25,6 +26,7 @@ export interface Measured {
   rumorReached?: number;
   broadcastAllMs?: number;
   broadcastReached?: number;
+  crashMs?: number;
   firstSuspicionMs?: number;
   firstDeadMs?: number;
   allKnowMs?: number;
@@ -198,17 +200,40 @@ export async function broadcast(show: Show, measured: Measured): Promise<void> {
     throw new DidNotHappen(`${delivered} of ${fleet.size - 1} members have the broadcast, without ${silentNames}`);
 }
 
-/** One member stops without telling the others. */
-export async function crash(show: Show, measured: Measured): Promise<FleetNode> {
+/** The process of one member ends on a host that lives on, which closes its sockets. */
+export async function crash({ fleet, terminal, signal, random }: Show, measured: Measured): Promise<void> {
+  const victim = fleet.nodes[1 + random.below(fleet.size - 1)] as FleetNode;
+  const others = fleet.size - 1;
+  terminal.heading('One crash', `the process of ${victim.name} ends, and its sockets close`);
+  const knowing = new Set<string>();
+  const fromMs = performance.now();
+  const known = waitUntil(fleet, () => knowing.size === others, {
+    timeoutMs: 2 * SLACK_MS,
+    signal,
+    what: `all members knowing that ${victim.name} is dead`,
+    listener: (node, event, subject) => {
+      if (event !== 'dead' || subject !== victim.name || knowing.add(node.name).size > 1) return;
+      const failure = node.cluster.member(subject)?.failure;
+      terminal.at(performance.now() - fromMs, terminal.color.red(`${node.name} declares it dead: ${failure}`));
+    },
+  });
+  await Promise.all([fleet.kill(victim), known]);
+  measured.crashMs = performance.now() - fromMs;
+  terminal.at(measured.crashMs, terminal.color.green(`all ${others} members know`));
+}
+
+/** The host of one member stops answering, as after a loss of power. */
+export async function silentFailure(show: Show, measured: Measured): Promise<FleetNode> {
   const { fleet, terminal, signal, config, theory, random } = show;
   const { red, yellow, dim } = terminal.color;
   const victim = fleet.nodes[1 + random.below(fleet.size - 1)] as FleetNode;
   const others = fleet.size - 1;
-  terminal.heading('One crash', `${victim.name} crashes; its sockets are closed`);
+  terminal.heading('One silent failure', `the host of ${victim.name} stops answering`);
   const suspecting = new Set<string>();
   const knowing = new Set<string>();
   const fromMs = performance.now();
   const elapsed = (): number => performance.now() - fromMs;
+  const reconnect = fleet.network.add(({ to }) => (formatAddress(to) === victim.address ? 'drop' : undefined));
   await fleet.kill(victim);
   terminal.at(0, `${victim.name} is gone; ${others} members list it as alive`);
   await waitUntil(fleet, () => knowing.size === others, {
@@ -244,12 +269,13 @@ export async function crash(show: Show, measured: Measured): Promise<FleetNode> 
       terminal.live(`  ${dim(padLeft(seconds(elapsed()), 9))}  ${what}`);
     },
   });
+  reconnect();
   measured.allKnowMs = elapsed();
   terminal.at(elapsed(), terminal.color.green(`all ${others} members know`));
   return victim;
 }
 
-/** The crashed member starts again with its old name and address. */
+/** The failed member starts again with its old name and address. */
 export async function recover(show: Show, measured: Measured, victim: FleetNode): Promise<void> {
   const { fleet, terminal, signal, theory } = show;
   const { dim, green } = terminal.color;

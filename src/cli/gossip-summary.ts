@@ -96,10 +96,11 @@ function agrees({ measured, predicted, unit }: Row): boolean {
   return measured <= predicted * AGREES_RATIO && measured >= predicted / AGREES_RATIO;
 }
 
-function summaryRows({ fleet, theory }: Show, measured: Measured): Row[] {
+function summaryRows({ config, fleet, theory }: Show, measured: Measured): Row[] {
   const { firstSuspicionMs, firstDeadMs, allKnowMs } = measured;
   const between = (from: number | undefined, to: number | undefined): number | undefined =>
     from === undefined || to === undefined ? undefined : to - from;
+  const crash: Row = { key: 'crashMs', text: 'crash: until all know', measured: measured.crashMs, predicted: config.ringTimeoutMs / 2 + theory.membershipMs(), unit: 'ms' };
   return [
     {
       key: 'joinMs',
@@ -138,21 +139,21 @@ function summaryRows({ fleet, theory }: Show, measured: Measured): Row[] {
     },
     {
       key: 'firstSuspicionMs',
-      text: 'crash: until the first suspicion',
+      text: 'silence: until the first suspicion',
       measured: firstSuspicionMs,
       predicted: theory.firstSuspicionMs(),
       unit: 'ms',
     },
     {
       key: 'suspicionMs',
-      text: 'crash: from suspicion to the first declaration',
+      text: 'silence: from suspicion to first declaration',
       measured: between(firstSuspicionMs, firstDeadMs),
       predicted: theory.suspicionMs(),
       unit: 'ms',
     },
     {
       key: 'verdictSpreadMs',
-      text: 'crash: from there until all know',
+      text: 'silence: from there until all know',
       measured: between(firstDeadMs, allKnowMs),
       predicted: theory.membershipMs(),
       unit: 'ms',
@@ -164,6 +165,7 @@ function summaryRows({ fleet, theory }: Show, measured: Measured): Row[] {
       predicted: theory.membershipMs(),
       unit: 'ms',
     },
+    ...(config.ringIntervalMs > 0 ? [crash] : []),
     {
       key: 'wronglyDead',
       text: 'live members that were declared dead',

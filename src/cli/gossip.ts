@@ -7,12 +7,12 @@ import { DEFAULT_PROFILE } from '../protocol/base/tuning.ts';
 import { loss } from '../transport/faulty.ts';
 import { Prng } from '../util/prng.ts';
 import { Fleet } from './fleet.ts';
-import { broadcast, crash, join, type Measured, recover, rumor, type Show, waitUntilQuiet } from './gossip-acts.ts';
+import { broadcast, crash, join, type Measured, recover, rumor, type Show, silentFailure, waitUntilQuiet } from './gossip-acts.ts';
 import { printSummary } from './gossip-summary.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { Terminal } from './terminal.ts';
 import { Theory } from './theory.ts';
-import { DidNotHappen, Interrupted } from './wait.ts';
+import { DidNotHappen, Interrupted, pause } from './wait.ts';
 
 interface GossipOptions {
   readonly nodes: number;
@@ -40,8 +40,8 @@ export function gossipCommand(): Command {
       'after',
       `
 What happens: all nodes start and find each other; one tells a rumor, which
-spreads by gossip; one sends a broadcast over a tree; one crashes and is found
-out; it comes back. Real sockets, one loopback address per
+spreads by gossip; one sends a broadcast over a tree; one falls silent, is found
+out and comes back; one crashes. Real sockets, one loopback address per
 node, all nodes in this process. Exit code 0: all of it happened; 1: something
 did not; 2: wrong arguments. From some 300 nodes on, this one process and its
 one core are the limit and not the protocol: acts may then time out.
@@ -103,8 +103,13 @@ export async function runGossip(options: GossipOptions): Promise<number> {
     delay.reset();
     await rumor(show, measured);
     await broadcast(show, measured);
-    const victim = await crash(show, measured);
+    const victim = await silentFailure(show, measured);
     await recover(show, measured, victim);
+    // Only the ring observes a crash. The recovered member's neighbours connect to it within an interval.
+    if (config.ringIntervalMs > 0) {
+      await pause(fleet, 2 * config.ringIntervalMs, signal);
+      await crash(show, measured);
+    }
   } catch (error) {
     if (error instanceof Interrupted) interrupted = true;
     else problem = explain(error);

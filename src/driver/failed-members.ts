@@ -10,7 +10,7 @@ export const REMEMBER_COUNT_MAX = 1024;
  */
 const SEEKERS = 3;
 /** About this many members take part in a quick round. */
-export const QUICK_SEEKERS = 4;
+const QUICK_SEEKERS = 4;
 /** Values of an event: the member, and when it failed. NEVER: it is back or has left. */
 const STRIDE = 2;
 const NEVER = -1;
@@ -30,7 +30,7 @@ export class FailedMembers {
   readonly #known: Known = new Map();
   /**
    * What has happened since somebody last asked: STRIDE values for each event. Many members may fail at once,
-   * and we try to reach one of them half a minute later.
+   * and few members look for them.
    */
   #heard: (FailedMember | number)[] = [];
   #heardEnd = 0;
@@ -95,6 +95,11 @@ export class FailedMembers {
       else due.push(member);
     }
     return due.reverse();
+  }
+
+  /** Those that have failed since then, the latest last. */
+  since(ms: number): FailedMember[] {
+    return [...this.#failed.values()].filter(({ atMs }) => atMs >= ms);
   }
 
   /** Our share of a quick round, as one of `alive` members: the latest failure, and a random one. */

@@ -31,6 +31,8 @@ export class Rejoiner {
   #cancelQuick: (() => void) | undefined;
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
+  /** A failed member is back since the last quick round. We may have missed that others came with it. */
+  #hasReturn = false;
   #isStopped = false;
 
   constructor(port: RejoinPort, seeds?: Seeds) {
@@ -48,7 +50,10 @@ export class Rejoiner {
   onEvent(event: GossipEvent): void {
     if (this.#isStopped) return;
     this.seeds?.onEvent(event);
-    if (event.type === 'join' && this.#failed.has(event.member)) this.#notices.add(event.member.name);
+    if (event.type === 'join' && this.#failed.has(event.member)) {
+ this.#notices.add(event.member.name);
+ this.#hasReturn = true;
+}
     this.#failed.onEvent(event, this.#port.clock.now());
     if (this.#cancelRound === undefined && this.#failed.mayHaveSome) this.#planRound();
     if (event.type === 'dead') this.#onFailure();
@@ -85,7 +90,9 @@ export class Rejoiner {
     if (pauseMs >= intervalMs || !this.#failed.mayHaveSome) return;
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
-      this.#ping(this.#failed.some(prng, engine.aliveCount));
+      const recent = this.#hasReturn ? this.#failed.since(clock.now() - QUICK_MS * QUICK_ROUNDS) : [];
+      this.#hasReturn = false;
+      this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });
   }
 

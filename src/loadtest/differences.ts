@@ -9,6 +9,7 @@ export function differencesOf(run: Pick<LoadTestReport, 'packets' | 'start'>, wa
     isBatched && 'heartbeats: sent and compared outside the engines; silence is reported later under load',
     'layers: only broadcast',
     'events: only suspect, alive, dead and leave',
+    'crashes: no watch connections, so every failure is silent',
     'pauses: not announced',
     'scheduling: slice leaders and awaited timers run first',
     'compression: off',

@@ -218,7 +218,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     onHeartbeat,
   );
   const pings = new Pings(context, outbox, sequences);
-  const reconnect = new Reconnect(context, membership, pings, pushPull);
+  const reconnect = new Reconnect(context, membership, direct, pings, pushPull);
   responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
   const pace = new ProbePace(context);
   const polls = new MajorityPolls(context, direct, sequences);

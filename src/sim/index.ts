@@ -29,6 +29,7 @@ export type { SimNode } from './node/sim-node.ts';
 export type { NodeOptions, SimulationOptions } from './options.ts';
 export { type Checker, Simulation } from './simulation.ts';
 export { runChaosTrial } from './trial/chaos-trial.ts';
+export { type Cut, runCutTrial } from './trial/cut-trial.ts';
 export { type MapTrialOptions, runMapTrial } from './trial/map-trial.ts';
 export { describeTrial, drawTrial, type Fault, type FaultKind, type TrialParameters } from './trial/parameters.ts';
 export type { TrialOptions, TrialReport } from './trial/play.ts';

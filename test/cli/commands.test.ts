@@ -92,7 +92,7 @@ describe('hearsay gossip', () => {
   });
 
   it('hearsay gossip prints plain lines without a terminal, and ends cleanly on Ctrl-C', async () => {
-    const { code, out, err } = await run(['gossip', '--nodes', '12'], interruptAt('One crash'));
+    const { code, out, err } = await run(['gossip', '--nodes', '12'], interruptAt('One silent failure'));
     expect({ code, err }).toEqual({ code: 130, err: '' });
     expect(out).toContain('Joining');
     expect(out.trimEnd().endsWith('interrupted')).toBe(true);

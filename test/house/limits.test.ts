@@ -16,8 +16,9 @@ import { ALL_LEAVES_SERVICES_MAX, LEAF_SERVICES_MAX } from '../../src/cluster/fe
 import { CONFLICT_CHECKS_MAX } from '../../src/cluster/host/command-runner.ts';
 import { EVENT_LIMITS } from '../../src/cluster/link/event-outbox.ts';
 import { CALL_BYTES, SEND_QUEUE_BYTES } from '../../src/cluster/link/paced-link.ts';
-import { STREAM_MESSAGES_MAX } from '../../src/driver/accepted-stream.ts';
+import { STREAM_MESSAGES_MAX, WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { REMEMBER_COUNT_MAX } from '../../src/driver/failed-members.ts';
+import { ACCUSATIONS_MAX, CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { SOUGHT_AT_ONCE } from '../../src/driver/rejoiner.ts';
 import { JOINS_AT_A_TIME, SEED_ASKERS, SEED_WATCH_MS, SEED_WATCHERS } from '../../src/driver/seed-watch.ts';
 import { STREAM_BYTES_MAX } from '../../src/driver/stream-budget.ts';
@@ -76,7 +77,7 @@ import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
 import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
 import { VALIDATION_PINGS, VALIDATIONS_MAX } from '../../src/protocol/probe/address-validation.ts';
-import { RELAYS_MAX } from '../../src/protocol/probe/responder.ts';
+import { RELAYS_MAX, WITNESS_STREAMS_MAX } from '../../src/protocol/probe/responder.ts';
 import { WAITING_BYTES_MAX } from '../../src/protocol/sync/merger.ts';
 import { MOVE_CHECKS_MAX } from '../../src/protocol/sync/moves.ts';
 import { RECALL_MS } from '../../src/protocol/sync/reconnect.ts';
@@ -117,6 +118,10 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   SEED_WATCH_MS,
   SEED_WATCHERS,
   SEED_ASKERS,
+  WATCHERS_MAX,
+  WITNESS_STREAMS_MAX,
+  ACCUSATIONS_MAX,
+  CHECKS_MAX,
   REMEMBER_COUNT_MAX,
   SOUGHT_AT_ONCE,
   RECALL_MS,

@@ -5,7 +5,7 @@ import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { TableView } from '../../src/protocol/table/table-view.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
-import { EXT, MESSAGE } from '../../src/wire/constants.ts';
+import { EVIDENCE, EXT, MESSAGE } from '../../src/wire/constants.ts';
 import { Group, pair, type TestNode } from '../helpers/pair.ts';
 import { compound, compressed, message, type Value } from '../kernels/packet-codec.fixtures.ts';
 import { encodePing } from '../wire/encode.ts';

@@ -196,7 +196,8 @@ export class View implements Channel {
         this.#add({ at, kind: 'conflict', name: event.conflict.member.name, text: event.conflict.other });
       } else {
         this.#since.set(event.member.name, at);
-        this.#add({ at, kind: EVENT_KINDS[event.type], name: event.member.name });
+        const { name, failure } = event.member;
+        this.#add({ at, kind: EVENT_KINDS[event.type], name, ...(failure && { text: failure }) });
       }
     }
     this.#cancelTimer?.();

@@ -46,7 +46,7 @@ interface Neighbour {
  * interval. SWIM's random order needs 4.6 intervals for 99 %, and twice as many packets. The Prober continues
  * in parallel and keeps SWIM's guarantees. It alone watches members without EXT.fast.
  *
- * A probe sends a ping. Without an ack after a timeout, which depends on measured round trips, it asks other
+ * A probe sends a ping. Without an ack after a timeout, which allows for the farthest member, it asks other
  * members and pings again. Without an ack after 1.5 more timeouts the successor is suspected. But if no other
  * member answered either, the fault is probably our own (Lifeguard). When the successor is no longer alive,
  * the next one is probed at once. If two members disagree about who is whose neighbour, this only costs some

@@ -9,7 +9,7 @@ import type { Context } from '../table/context.ts';
  */
 const LEAD = 16;
 /** The sample doubles with each attempt, from LEAD members up to this many. */
-export const POLLED_MAX = 64;
+const POLLED_MAX = 64;
 /** Failed members count as part of the cluster for this long, ms: they may be the other side of a partition. */
 const SIZE_KEPT_MS = 3_600_000;
 

@@ -109,9 +109,9 @@ export class Suspicions {
     if (suspicion === undefined) return undefined;
     this.#context.timers.cancel(suspicion.token);
     this.#context.timers.cancel(suspicion.remindToken);
+    this.#running[slot] = undefined;
     this.#polls.get(slot)?.close();
     this.#polls.delete(slot);
-    this.#running[slot] = undefined;
     return suspicion;
   }
 

@@ -23,7 +23,7 @@ const NO_BYTES = new Uint8Array(0);
 /** Replaces the protocol period when there are no probes. */
 const EARLY_PERIOD_MS = 1000;
 /**
- * Number of additional exchanges after a join burst or mass failure: about 2, 6 and 14 periods later, if none
+ * Number of additional exchanges after a join burst: about 2, 6 and 14 periods later, if none
  * of them brings updates.
  */
 const REPAIR_EXCHANGES = 3;
@@ -118,7 +118,7 @@ export class PushPull {
     if (this.#context.joinBurst.phase(nowMs) < BURST.listExpected || this.#earlyToken === 0) this.#scheduleEarly(nowMs);
   }
 
-  /** An exchange after a join, a join burst or a mass failure. `lateMs` is how late the timer fired. */
+  /** An exchange after a join or a join burst. `lateMs` is how late the timer fired. */
   earlyTick(nowMs: number, lateMs: number): void {
     if (this.#context.joinBurst.phase(nowMs) === BURST.listAwaited) {
       this.#exchangeIn(nowMs, AWAITED_MS + this.#context.prng.below(AWAITED_MS));
@@ -175,7 +175,7 @@ export class PushPull {
   }
 
   /**
-   * Plans exchanges after a join burst or mass failure. The first comes after one to two times `delayMs`, so
+   * Plans exchanges after a join burst. The first comes after one to two times `delayMs`, so
    * that not all members begin at once. Some more follow at growing distances.
    */
   planRepairExchanges(nowMs: number, delayMs: number, count = REPAIR_EXCHANGES): void {

@@ -2,6 +2,7 @@ import type { Address } from '../../util/address.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { LONG_AGO_MS } from '../base/timers.ts';
 import type { Membership } from '../membership/membership.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
@@ -18,15 +19,17 @@ const JOIN_MS = 1000;
 export class Reconnect {
   readonly #context: Context;
   readonly #membership: Membership;
+  readonly #direct: DirectUpdates;
   readonly #pings: Pings;
   readonly #pushPull: PushPull;
   /** When the running join began. After a partition hundreds answer, and one join connects us with all of them. */
   #joiningMs = LONG_AGO_MS;
   #recalledMs = LONG_AGO_MS;
 
-  constructor(context: Context, membership: Membership, pings: Pings, pushPull: PushPull) {
+  constructor(context: Context, membership: Membership, direct: DirectUpdates, pings: Pings, pushPull: PushPull) {
     this.#context = context;
     this.#membership = membership;
+    this.#direct = direct;
     this.#pings = pings;
     this.#pushPull = pushPull;
   }
@@ -34,7 +37,15 @@ export class Reconnect {
   /** Looks for the member of this name at this address. */
   seek(nowMs: number, name: Uint8Array, to: Address): void {
     this.#pings.send(nowMs, name, to, 0, (atMs, payload) => {
-      if (payload !== undefined && atMs - this.#joiningMs >= JOIN_MS) this.#join(atMs, name, to, true);
+      if (payload === undefined) return;
+      const { members } = this.#context;
+      const slot = members.find(name);
+      // Only its refutation brings it back, and a state leaves out members that look invented.
+      if (slot >= 0 && members.status(slot) === STATUS.dead) {
+        this.#membership.onHeard(slot);
+        this.#direct.warn(slot);
+      }
+      if (atMs - this.#joiningMs >= JOIN_MS) this.#join(atMs, name, to, true);
     });
   }
 

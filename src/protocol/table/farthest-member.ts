@@ -2,7 +2,7 @@ import { STATUS } from '../../wire/constants.ts';
 import type { TableView } from './table-view.ts';
 
 /** Longer round trips count as this long, ms. So a member that delays its acks cannot stop detection. */
-export const ROUND_TRIP_MAX_MS = 1000;
+const ROUND_TRIP_MAX_MS = 1000;
 /** After this many long round trips in a row, distance is the cause, and not a busy moment. */
 const LASTING_SAMPLES = 8;
 

@@ -1,0 +1,94 @@
+// What the failure detector says when racks return, processes crash and TCP is disturbed.
+import assert from 'node:assert/strict';
+import type { Cluster } from 'hearsay';
+import { splitOff } from '../../../src/sim/chaos/testbed.ts';
+import { PORT } from '../lan.ts';
+import type { Scope } from '../member.ts';
+import { eventsOf, form, type Scenario, within } from '../scenario.ts';
+
+/** Members by host. Each host runs its members in one process, so that two cores carry 60. */
+const RACKS = { a: 10, b: 10, c: 10, d: 10, one: 1, five: 5, fourteen: 14 } as const;
+const MEMBERS = 60;
+/** The hosts that are cut off, and for how long each time, ms. Each set contains those before it. */
+const CUTS = [
+  [['one'], [3000]],
+  [['one', 'five'], [9000]],
+  [['one', 'five', 'fourteen'], [1000, 1000, 4000]],
+] as const;
+const HEAL_MS = 5000;
+
+/** `losses` names the members that were declared dead, or whose instances were dropped. */
+type RackScope = Scope & { rack?: { readonly clusters: Cluster[]; readonly losses: string[] } };
+
+async function startRack(scope: RackScope, size: number): Promise<void> {
+  const { cluster: first, hearsay } = scope;
+  const { name, host, port, address } = first.self;
+  scope.rack = { clusters: [first], losses: [] };
+  for (let i = 1; i < size; i++) {
+    const cluster = await hearsay.Cluster.start({ name: `${name}-${i}`, bind: `${host}:${port + i}`, seeds: [address] });
+    await cluster.registry().register({ name: 'web', port: i });
+    scope.rack.clusters.push(cluster);
+  }
+}
+
+function watchRack({ rack }: RackScope): void {
+  rack?.clusters.forEach(async (cluster) => {
+    cluster.on('dead', ({ name }) => rack.losses.push(name));
+    for await (const { removed } of cluster.registry().watch('web')) rack.losses.push(...removed.map(({ member }) => member));
+  });
+}
+
+export const DETECTOR: readonly Scenario[] = [
+  {
+    name: 'racks-return',
+    claim: 'of 60 members, the majority loses none of its own when others return, and all see all within 5 s',
+    isExclusive: true,
+    async play(run, testbed) {
+      const hosts = Object.keys(RACKS);
+      const onAll = <R>(step: (scope: RackScope) => R, some = hosts) => Promise.all(some.map((host) => testbed.member(host).evaluate(step)));
+      const isWhole = async (count: (scope: RackScope) => number[] | undefined): Promise<boolean> =>
+        (await onAll(count)).flat().every((seen) => seen === MEMBERS);
+      for (const [name, size] of Object.entries(RACKS)) {
+        await run.start({ name, seeds: name === 'a' ? [] : ['a'] });
+        await testbed.member(name).evaluate(startRack, size);
+      }
+      await within(testbed, 60_000, 'all list all instances', () => isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.registry().instances('web').length)));
+      await onAll(watchRack);
+      for (const [cut, durations] of CUTS) {
+        for (const ms of durations) {
+          await testbed.wait(1000);
+          await testbed.setNetwork({ isCut: splitOff(...cut) });
+          await testbed.wait(ms);
+          await testbed.setNetwork({});
+        }
+        await within(testbed, HEAL_MS, 'all see all', () => isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.members().length)));
+        await testbed.wait(2000);
+        const majority = hosts.filter((host) => !cut.some((other) => other === host));
+        const losses = (await onAll(({ rack }) => rack?.losses ?? [], majority)).flat();
+        assert.ok(losses.length > 0, 'the cut had no effect');
+        assert.deepEqual(losses.filter((name) => majority.includes(name.split('-')[0] as string)), []);
+      }
+    },
+  },
+  {
+    name: 'crash-or-silence',
+    claim: 'reset and rejected connections cause no death; kill -9 is a crash, and a frozen process is silent',
+    isExclusive: true,
+    async play(run, testbed) {
+      await form(run, 'seed', 'a', 'b', 'c', 'd');
+      const failureOf = (name: string) => testbed.member('a').evaluate(({ cluster }, member) => cluster.member(member)?.failure, name);
+      const { edge } = await testbed.host('d');
+      await edge.setTable('reject', `chain incoming {\ntype filter hook input priority 0\ntcp dport ${PORT} reject with tcp reset\n}`);
+      // Not every kernel lets `ss` close sockets.
+      await edge.run(`ss --kill state established sport = :${PORT} >/dev/null 2>&1 || true`);
+      await testbed.wait(2000);
+      assert.deepEqual(eventsOf(run, 'dead'), []);
+      await run.stop('seed', 'kill');
+      await within(testbed, 5000, 'seed is dead', async () => (await failureOf('seed')) !== undefined);
+      assert.equal(await failureOf('seed'), 'crashed');
+      run.pause('b', 5000);
+      await within(testbed, 4000, 'b is dead', async () => (await failureOf('b')) !== undefined);
+      assert.equal(await failureOf('b'), 'silent');
+    },
+  },
+];

@@ -1,0 +1,151 @@
+// @module-tag slow
+import { describe, expect, it } from 'vitest';
+import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
+import { CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
+import { Simulation } from '../../src/sim/index.ts';
+import { bytesOf } from '../../src/util/bytes.ts';
+import { atOnce } from '../../src/util/turns.ts';
+import { EVIDENCE } from '../../src/wire/constants.ts';
+import { encodeDead } from '../../src/wire/messages.ts';
+
+function cluster(count, options = {}) {
+  const sim = new Simulation({ seed: 5, history: 0, ...options });
+  sim.addNodes(count);
+  sim.acquaint();
+  sim.run(10_000);
+  return sim;
+}
+
+const sum = (sim, read) => sim.up.reduce((total, { engine }) => total + read(engine.stats), 0);
+const deaths = (sim) => sum(sim, (stats) => stats.memberEvents.dead);
+const watcherOf = (sim, name) => sim.up.find(({ engine }) => engine.watchTarget?.name === name);
+
+/** n0 hears that n1 has declared a member dead. */
+function accuse(sim, name, evidence = 0, from = sim.node('n1').address) {
+  const out = new Uint8Array(100);
+  const end = encodeDead(out, 0, { incarnation: 1, node: bytesOf(name), from: bytesOf('n1'), evidence });
+  sim.act('n0', (engine, nowMs) => engine.handlePacket(nowMs, from, out.subarray(0, end)));
+}
+
+describe.each(['fast', 'lan'])('a dead declaration in %s', (profile) => {
+  it.each([
+    ['that no majority has confirmed', 0, undefined],
+    ['from an unknown address', EVIDENCE.confirmed, { ip: Uint8Array.of(10, 9, 9, 9), port: 1 }],
+  ])('%s only makes a living member refute it', (_, evidence, from) => {
+    const sim = cluster(5, { profile });
+    accuse(sim, 'n2', evidence, from);
+    sim.run(3000);
+    expect(deaths(sim)).toBe(0);
+    expect(sim.node('n0').member('n2').incarnation).toBe(2);
+  });
+
+  it('counts when the accused does not answer us either', () => {
+    const sim = cluster(5, { profile, tuning: { probeIntervalMs: 0, ringIntervalMs: profile === 'fast' ? 60_000 : 0 } });
+    sim.crash('n2');
+    accuse(sim, 'n2');
+    expect(sim.until(() => deaths(sim) > 0, 600)).toBeGreaterThan(300);
+  });
+});
+
+it('a flood of accusations causes a bounded number of pings at a time', () => {
+  const sim = cluster(100);
+  const before = sim.packetsSent;
+  for (let i = 2; i < 100; i++) accuse(sim, `n${i}`);
+  expect(sim.packetsSent - before).toBe(CHECKS_MAX);
+  sim.run(2000);
+  expect(deaths(sim)).toBe(0);
+});
+
+describe('repair', () => {
+  it('one death costs each member fewer than four packets', () => {
+    const sim = cluster(200);
+    const sentIn = (ms) => {
+      const before = sim.packetsSent;
+      sim.run(ms);
+      return (sim.packetsSent - before) / sim.up.length;
+    };
+    const idle = sentIn(16_000);
+    sim.crash('n7');
+    expect(sentIn(16_000) - idle).toBeLessThan(4);
+    expect(sim.isConverged()).toBe(true);
+  });
+
+  it('deaths reach all members within 1.5 s at 5 % loss, without gossip', () => {
+    const sim = cluster(200, { network: { loss: 0.05 }, tuning: { gossipIntervalMs: 0 } });
+    for (const name of ['n1', 'n2', 'n3']) {
+      sim.crash(name);
+      expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(1500);
+    }
+    expect(sum(sim, (stats) => stats.repairs)).toBeGreaterThan(10);
+  });
+
+  it('half of the members are known to be dead within 3 s, also where TCP is blocked', () => {
+    const sim = cluster(100);
+    sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
+    for (let i = 0; i < 50; i++) sim.crash(`n${i}`);
+    expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(3000);
+  });
+});
+
+describe('a crash', () => {
+  it.each([2, 3, 5, 100])('is known to all of %i members within 50 ms, and told from a silence', async (count) => {
+    for (const [closeSockets, failure, limitMs] of [[true, 'crashed', 50], [false, 'silent', 1100]]) {
+      const sim = cluster(count);
+      const events = [];
+      sim.cluster('n0').on('dead', (member) => events.push(member.failure));
+      sim.crash('n1', { closeSockets });
+      await sim.runAsync(limitMs);
+      expect(events).toEqual([failure]);
+      expect(sim.cluster('n0').member('n1').failure).toBe(failure);
+      expect(deaths(sim)).toBe(count - 1);
+      expect(sum(sim, (stats) => stats.membersCrashed)).toBe(closeSockets ? count - 1 : 0);
+      sim.restart('n1');
+      sim.joinAll();
+      expect(sim.cluster('n0').member('n1')).not.toHaveProperty('failure');
+    }
+  });
+
+  it.each(['a proxy closes the connection', 'the accept queue is full', 'only the watcher is refused'])('is not assumed of a busy member when %s', (fault) => {
+    const sim = cluster(5);
+    sim.pause('n1', 200);
+    if (fault === 'the accept queue is full') sim.rule(({ kind, to }) => (kind === 'stream' && to === 'n1' ? 'drop' : undefined));
+    if (fault === 'only the watcher is refused') sim.act(watcherOf(sim, 'n1').name, (engine, nowMs) => engine.handleWatchRefused(nowMs, 'n1'));
+    for (const stream of [...sim.node('n1').streams]) stream.end();
+    sim.run(15_000);
+    expect(deaths(sim)).toBe(0);
+    sim.network.clear();
+    sim.run(15_000);
+    sim.crash('n1', { closeSockets: true });
+    expect(sim.until(() => sim.isConverged(), 1000)).toBeLessThan(50);
+  });
+
+  it('is watched for on a bounded number of connections, which may carry nothing', () => {
+    const sim = cluster(3);
+    const { engine, address } = watcherOf(sim, 'n1');
+    const open = new Set();
+    for (let i = 0; i < 3 * WATCHERS_MAX; i++) {
+      const connection = { remote: address, onEnd() {}, write() {}, destroy: () => open.delete(connection), onData: (read) => Object.assign(connection, { read }) };
+      open.add(connection);
+      sim.node('n1').driver.accept(connection);
+      connection.read(atOnce(engine.sealStream(engine.watchTarget.hello, true)));
+    }
+    expect(open.size).toBe(WATCHERS_MAX);
+    for (const connection of open) connection.read(Uint8Array.of(0));
+    expect(open.size).toBe(0);
+    expect(sim.node('n1').engine.stats.streamsRejected).toBe(WATCHERS_MAX);
+  });
+});
+
+it.each([1, 2, 3])('two sites 300 ms apart without a zone do not flap, and know of the distance (seed %i)', (seed) => {
+  const sim = new Simulation({ seed });
+  sim.rule(({ from, to }, random) => (from.at(-1) % 2 === to.at(-1) % 2 ? undefined : { delayMs: 140 + 20 * random.unit() }));
+  sim.addNodes(6, `h${seed}-`, { seeds: [`h${seed}-0`] });
+  sim.run(10_000);
+  const before = deaths(sim);
+  sim.run(110_000);
+  expect(deaths(sim)).toBe(before);
+  for (const { engine } of sim.up) expect(engine.distantMember.roundTripMs).toBeGreaterThan(270);
+  sim.network.clear();
+  sim.run(10_000);
+  for (const { engine } of sim.up) expect(engine.distantMember).toBeUndefined();
+});
