@@ -17,7 +17,10 @@ import { commit, writeBetween } from './markers.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** Each bug has a name, a description and the change. `isChaos`, `isCut`: it needs the trials of `--chaos`, `--cuts`. */
+/**
+ * Each bug has a name, a description and the change. `isChaos`, `isCut`: it needs the trials of `--chaos`,
+ * `--cuts`.
+ */
 export const BUGS = [
   {
     name: 'old-news',

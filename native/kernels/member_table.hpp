@@ -133,7 +133,8 @@ class MemberTable {
       if (!records.is_inside(record.from_offset, record.from_length)) return 0;
       if (kFixedBytes + name.size() + uint64_t{record.from_length} > room) return 0;
       const uint32_t type = change.kind == change_kind::dead ? message::dead : message::suspect;
-      writer.write_accusation(type, records.bytes(record.from_offset, record.from_length), record.ext & row_flag::evidence, change.incarnation, name);
+      writer.write_accusation(type, records.bytes(record.from_offset, record.from_length),
+                              record.ext & row_flag::evidence, change.incarnation, name);
     }
     return static_cast<uint32_t>(sink.end() - out);
   }

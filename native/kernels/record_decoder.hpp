@@ -111,8 +111,8 @@ class RecordDecoder {
   static const Order& order_of(uint32_t kind) {
     constexpr uint32_t kExt = bit(Field::ext);
     constexpr uint32_t kMember = kExt | bit(Field::layers) | bit(Field::start);
-    static constexpr Order kPing =
-        make_order(kExt | bit(Field::digest), Field::seq_no, Field::node, Field::source_addr, Field::source_port, Field::source_node);
+    static constexpr Order kPing = make_order(kExt | bit(Field::digest), Field::seq_no, Field::node, Field::source_addr,
+                                              Field::source_port, Field::source_node);
     static constexpr Order kIndirectPing =
         make_order(kExt, Field::seq_no, Field::target, Field::port, Field::node, Field::nack, Field::source_addr,
                    Field::source_port, Field::source_node);

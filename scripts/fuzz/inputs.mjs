@@ -29,6 +29,7 @@ export function loadCorpus() {
     ...messages.filter(({ type }) => type !== null).map(({ hex }) => hex),
     ...layers.filter(({ key, label }) => key === null && label === '').map(({ packet }) => packet),
     ...trace.filter(({ kind }) => kind === 'udp').map(({ hex }) => hex),
+    ...vectors('detector-messages').cases.map(({ hex }) => hex),
     ...vectors('compound').decode.map(({ hex }) => hex),
     ...vectors('compress-lzw').cases.flatMap(({ message }) => (message === undefined ? [] : [message])),
   ];

@@ -100,7 +100,13 @@ function summaryRows({ config, fleet, theory }: Show, measured: Measured): Row[]
   const { firstSuspicionMs, firstDeadMs, allKnowMs } = measured;
   const between = (from: number | undefined, to: number | undefined): number | undefined =>
     from === undefined || to === undefined ? undefined : to - from;
-  const crash: Row = { key: 'crashMs', text: 'crash: until all know', measured: measured.crashMs, predicted: config.ringTimeoutMs / 2 + theory.membershipMs(), unit: 'ms' };
+  const crash: Row = {
+    key: 'crashMs',
+    text: 'crash: until all know',
+    measured: measured.crashMs,
+    predicted: config.ringTimeoutMs / 2 + theory.membershipMs(),
+    unit: 'ms',
+  };
   return [
     {
       key: 'joinMs',

@@ -7,7 +7,17 @@ import { DEFAULT_PROFILE } from '../protocol/base/tuning.ts';
 import { loss } from '../transport/faulty.ts';
 import { Prng } from '../util/prng.ts';
 import { Fleet } from './fleet.ts';
-import { broadcast, crash, join, type Measured, recover, rumor, type Show, silentFailure, waitUntilQuiet } from './gossip-acts.ts';
+import {
+  broadcast,
+  crash,
+  join,
+  type Measured,
+  recover,
+  rumor,
+  type Show,
+  silentFailure,
+  waitUntilQuiet,
+} from './gossip-acts.ts';
 import { printSummary } from './gossip-summary.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { Terminal } from './terminal.ts';

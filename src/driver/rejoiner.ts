@@ -11,7 +11,9 @@ import { type Seeds, SeedWatch } from './seed-watch.ts';
 export const SOUGHT_AT_ONCE = 32;
 /** The longest list of failed members takes this share of an interval, which is the shortest pause. */
 const ROUND_SHARE = 0.75;
-/** Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure. */
+/**
+ * Pause between the first quick rounds after a failure, ms. Then it grows with the time since the failure.
+ */
 const QUICK_MS = 1000;
 const QUICK_ROUNDS = 120;
 
@@ -51,9 +53,9 @@ export class Rejoiner {
     if (this.#isStopped) return;
     this.seeds?.onEvent(event);
     if (event.type === 'join' && this.#failed.has(event.member)) {
- this.#notices.add(event.member.name);
- this.#hasReturn = true;
-}
+      this.#notices.add(event.member.name);
+      this.#hasReturn = true;
+    }
     this.#failed.onEvent(event, this.#port.clock.now());
     if (this.#cancelRound === undefined && this.#failed.mayHaveSome) this.#planRound();
     if (event.type === 'dead') this.#onFailure();

@@ -44,7 +44,10 @@ export function clusterMetrics({
       { ...queued, events: events.waiting },
     ]),
     counter('hearsay_member_events_total', 'Member events that this node saw.', ['event', engine.memberEvents]),
-    counter('hearsay_member_failures_total', 'Members that this node saw fail, by how they failed.', ['failure', { crashed: engine.membersCrashed, silent: engine.memberEvents.dead - engine.membersCrashed }]),
+    counter('hearsay_member_failures_total', 'Members that this node saw fail, by how they failed.', [
+      'failure',
+      { crashed: engine.membersCrashed, silent: engine.memberEvents.dead - engine.membersCrashed },
+    ]),
     counter('hearsay_probes_total', 'Probes of members, by outcome.', [
       'outcome',
       {

@@ -21,8 +21,8 @@ export interface StreamConnection {
    */
   write(bytes: Uint8Array, sent?: () => void): void;
   /**
-   * The stream has become a link or a watch connection, which has its own limits. It no longer counts as one of the
-   * short streams.
+   * The stream has become a link or a watch connection, which has its own limits. It no longer counts as one
+   * of the short streams.
    */
   persist?(): void;
   /** Sends everything written so far, then closes our direction. */

@@ -96,7 +96,9 @@ export const DIGEST_KEY = 'Hd';
 export const DIGEST_BYTES = 4;
 /** What the accuser has observed. In a dead message these bits take the place of the extension word. */
 export const EVIDENCE = {
-  /** The member's host refuses connections. In an indirect ping it asks for that test, which a nack answers. */
+  /**
+   * The member's host refuses connections. In an indirect ping it asks for that test, which a nack answers.
+   */
   crashed: 16,
   /** The accuser reached a majority of the cluster while it did not reach the member. */
   confirmed: 32,

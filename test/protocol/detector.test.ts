@@ -40,7 +40,10 @@ describe.each(['fast', 'lan'])('a dead declaration in %s', (profile) => {
   });
 
   it('counts when the accused does not answer us either', () => {
-    const sim = cluster(5, { profile, tuning: { probeIntervalMs: 0, ringIntervalMs: profile === 'fast' ? 60_000 : 0 } });
+    const sim = cluster(5, {
+      profile,
+      tuning: { probeIntervalMs: 0, ringIntervalMs: profile === 'fast' ? 60_000 : 0 },
+    });
     sim.crash('n2');
     accuse(sim, 'n2');
     expect(sim.until(() => deaths(sim) > 0, 600)).toBeGreaterThan(300);
@@ -89,7 +92,10 @@ describe('repair', () => {
 
 describe('a crash', () => {
   it.each([2, 3, 5, 100])('is known to all of %i members within 50 ms, and told from a silence', async (count) => {
-    for (const [closeSockets, failure, limitMs] of [[true, 'crashed', 50], [false, 'silent', 1100]]) {
+    for (const [closeSockets, failure, limitMs] of [
+      [true, 'crashed', 50],
+      [false, 'silent', 1100],
+    ]) {
       const sim = cluster(count);
       const events = [];
       sim.cluster('n0').on('dead', (member) => events.push(member.failure));
@@ -105,26 +111,37 @@ describe('a crash', () => {
     }
   });
 
-  it.each(['a proxy closes the connection', 'the accept queue is full', 'only the watcher is refused'])('is not assumed of a busy member when %s', (fault) => {
-    const sim = cluster(5);
-    sim.pause('n1', 200);
-    if (fault === 'the accept queue is full') sim.rule(({ kind, to }) => (kind === 'stream' && to === 'n1' ? 'drop' : undefined));
-    if (fault === 'only the watcher is refused') sim.act(watcherOf(sim, 'n1').name, (engine, nowMs) => engine.handleWatchRefused(nowMs, 'n1'));
-    for (const stream of [...sim.node('n1').streams]) stream.end();
-    sim.run(15_000);
-    expect(deaths(sim)).toBe(0);
-    sim.network.clear();
-    sim.run(15_000);
-    sim.crash('n1', { closeSockets: true });
-    expect(sim.until(() => sim.isConverged(), 1000)).toBeLessThan(50);
-  });
+  it.each(['a proxy closes the connection', 'the accept queue is full', 'only the watcher is refused'])(
+    'is not assumed of a busy member when %s',
+    (fault) => {
+      const sim = cluster(5);
+      sim.pause('n1', 200);
+      if (fault === 'the accept queue is full')
+        sim.rule(({ kind, to }) => (kind === 'stream' && to === 'n1' ? 'drop' : undefined));
+      if (fault === 'only the watcher is refused')
+        sim.act(watcherOf(sim, 'n1').name, (engine, nowMs) => engine.handleWatchRefused(nowMs, 'n1'));
+      for (const stream of [...sim.node('n1').streams]) stream.end();
+      sim.run(15_000);
+      expect(deaths(sim)).toBe(0);
+      sim.network.clear();
+      sim.run(15_000);
+      sim.crash('n1', { closeSockets: true });
+      expect(sim.until(() => sim.isConverged(), 1000)).toBeLessThan(50);
+    },
+  );
 
   it('is watched for on a bounded number of connections, which may carry nothing', () => {
     const sim = cluster(3);
     const { engine, address } = watcherOf(sim, 'n1');
     const open = new Set();
     for (let i = 0; i < 3 * WATCHERS_MAX; i++) {
-      const connection = { remote: address, onEnd() {}, write() {}, destroy: () => open.delete(connection), onData: (read) => Object.assign(connection, { read }) };
+      const connection = {
+        remote: address,
+        onEnd() {},
+        write() {},
+        destroy: () => open.delete(connection),
+        onData: (read) => Object.assign(connection, { read }),
+      };
       open.add(connection);
       sim.node('n1').driver.accept(connection);
       connection.read(atOnce(engine.sealStream(engine.watchTarget.hello, true)));
@@ -138,7 +155,9 @@ describe('a crash', () => {
 
 it.each([1, 2, 3])('two sites 300 ms apart without a zone do not flap, and know of the distance (seed %i)', (seed) => {
   const sim = new Simulation({ seed });
-  sim.rule(({ from, to }, random) => (from.at(-1) % 2 === to.at(-1) % 2 ? undefined : { delayMs: 140 + 20 * random.unit() }));
+  sim.rule(({ from, to }, random) =>
+    from.at(-1) % 2 === to.at(-1) % 2 ? undefined : { delayMs: 140 + 20 * random.unit() },
+  );
   sim.addNodes(6, `h${seed}-`, { seeds: [`h${seed}-0`] });
   sim.run(10_000);
   const before = deaths(sim);

@@ -13,7 +13,10 @@ const MEMBERS = 60;
 const CUTS = [
   [['one'], [3000]],
   [['one', 'five'], [9000]],
-  [['one', 'five', 'fourteen'], [1000, 1000, 4000]],
+  [
+    ['one', 'five', 'fourteen'],
+    [1000, 1000, 4000],
+  ],
 ] as const;
 const HEAL_MS = 5000;
 
@@ -25,7 +28,11 @@ async function startRack(scope: RackScope, size: number): Promise<void> {
   const { name, host, port, address } = first.self;
   scope.rack = { clusters: [first], losses: [] };
   for (let i = 1; i < size; i++) {
-    const cluster = await hearsay.Cluster.start({ name: `${name}-${i}`, bind: `${host}:${port + i}`, seeds: [address] });
+    const cluster = await hearsay.Cluster.start({
+      name: `${name}-${i}`,
+      bind: `${host}:${port + i}`,
+      seeds: [address],
+    });
     await cluster.registry().register({ name: 'web', port: i });
     scope.rack.clusters.push(cluster);
   }
@@ -34,7 +41,8 @@ async function startRack(scope: RackScope, size: number): Promise<void> {
 function watchRack({ rack }: RackScope): void {
   rack?.clusters.forEach(async (cluster) => {
     cluster.on('dead', ({ name }) => rack.losses.push(name));
-    for await (const { removed } of cluster.registry().watch('web')) rack.losses.push(...removed.map(({ member }) => member));
+    for await (const { removed } of cluster.registry().watch('web'))
+      rack.losses.push(...removed.map(({ member }) => member));
   });
 }
 
@@ -45,14 +53,17 @@ export const DETECTOR: readonly Scenario[] = [
     isExclusive: true,
     async play(run, testbed) {
       const hosts = Object.keys(RACKS);
-      const onAll = <R>(step: (scope: RackScope) => R, some = hosts) => Promise.all(some.map((host) => testbed.member(host).evaluate(step)));
+      const onAll = <R>(step: (scope: RackScope) => R, some = hosts) =>
+        Promise.all(some.map((host) => testbed.member(host).evaluate(step)));
       const isWhole = async (count: (scope: RackScope) => number[] | undefined): Promise<boolean> =>
         (await onAll(count)).flat().every((seen) => seen === MEMBERS);
       for (const [name, size] of Object.entries(RACKS)) {
         await run.start({ name, seeds: name === 'a' ? [] : ['a'] });
         await testbed.member(name).evaluate(startRack, size);
       }
-      await within(testbed, 60_000, 'all list all instances', () => isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.registry().instances('web').length)));
+      await within(testbed, 60_000, 'all list all instances', () =>
+        isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.registry().instances('web').length)),
+      );
       await onAll(watchRack);
       for (const [cut, durations] of CUTS) {
         for (const ms of durations) {
@@ -61,12 +72,17 @@ export const DETECTOR: readonly Scenario[] = [
           await testbed.wait(ms);
           await testbed.setNetwork({});
         }
-        await within(testbed, HEAL_MS, 'all see all', () => isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.members().length)));
+        await within(testbed, HEAL_MS, 'all see all', () =>
+          isWhole(({ rack }) => rack?.clusters.map((cluster) => cluster.members().length)),
+        );
         await testbed.wait(2000);
         const majority = hosts.filter((host) => !cut.some((other) => other === host));
         const losses = (await onAll(({ rack }) => rack?.losses ?? [], majority)).flat();
         assert.ok(losses.length > 0, 'the cut had no effect');
-        assert.deepEqual(losses.filter((name) => majority.includes(name.split('-')[0] as string)), []);
+        assert.deepEqual(
+          losses.filter((name) => majority.includes(name.split('-')[0] as string)),
+          [],
+        );
       }
     },
   },
@@ -76,9 +92,13 @@ export const DETECTOR: readonly Scenario[] = [
     isExclusive: true,
     async play(run, testbed) {
       await form(run, 'seed', 'a', 'b', 'c', 'd');
-      const failureOf = (name: string) => testbed.member('a').evaluate(({ cluster }, member) => cluster.member(member)?.failure, name);
+      const failureOf = (name: string) =>
+        testbed.member('a').evaluate(({ cluster }, member) => cluster.member(member)?.failure, name);
       const { edge } = await testbed.host('d');
-      await edge.setTable('reject', `chain incoming {\ntype filter hook input priority 0\ntcp dport ${PORT} reject with tcp reset\n}`);
+      await edge.setTable(
+        'reject',
+        `chain incoming {\ntype filter hook input priority 0\ntcp dport ${PORT} reject with tcp reset\n}`,
+      );
       // Not every kernel lets `ss` close sockets.
       await edge.run(`ss --kill state established sport = :${PORT} >/dev/null 2>&1 || true`);
       await testbed.wait(2000);

@@ -152,8 +152,8 @@ export class OperatorWarnings {
   }
 
   /**
-   * Checks whether nodes with other settings were rejected, whether a member is far away, and how many packets the system dropped because
-   * its receive buffer was full. May be called often.
+   * Checks whether nodes with other settings were rejected, whether a member is far away, and how many
+   * packets the system dropped because its receive buffer was full. May be called often.
    */
   checkRejected(engine: GossipEngine, overflowed: () => number): void {
     const nowMs = performance.now();

@@ -29,6 +29,7 @@ export function because(suspicion: Suspicion, now: number): string {
   if (outcome === 'answered') return `${start}, but it answered ${after} later. It was never declared dead.`;
   if (outcome === 'left') return `${start}. ${after} later it was known that it had left on purpose.`;
   // Only an observed crash ends a suspicion at its start.
-  if (end?.afterMs === 0) return `Its process has crashed: ${first} saw its connection close, and new ones were refused.`;
+  if (end?.afterMs === 0)
+    return `Its process has crashed: ${first} saw its connection close, and new ones were refused.`;
   return `${start}, and suspected this member. It then had another ${after} to refute the suspicion, and did not.`;
 }

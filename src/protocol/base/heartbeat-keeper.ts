@@ -6,7 +6,9 @@ import type { Address } from '../../util/address.ts';
  * engine.
  */
 export interface HeartbeatKeeper {
-  /** Sends this packet every `everyMs`, first at `firstMs`, or else when the packet that it replaces was due. */
+  /**
+   * Sends this packet every `everyMs`, first at `firstMs`, or else when the packet that it replaces was due.
+   */
   send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void;
   /** Sends no more packets. */
   rest(): void;

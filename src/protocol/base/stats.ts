@@ -79,7 +79,9 @@ export interface EngineStats {
   zoneNewsHeld: number;
   /** What went to the other zones and came from there, by name of the zone. */
   readonly zoneBytes: Record<string, ZoneBytes>;
-  /** Ignored accusations: the accuser is not in the zone of the accused member, or too many wait for a check. */
+  /**
+   * Ignored accusations: the accuser is not in the zone of the accused member, or too many wait for a check.
+   */
   accusationsRefused: number;
   /** Acks and nacks with a sequence number for which nobody waits. */
   acksUnknown: number;

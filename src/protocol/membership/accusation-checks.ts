@@ -11,8 +11,9 @@ export const CHECKS_MAX = 64;
 /** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
 export const ACCUSATIONS_MAX = 16_384;
 /**
- * In a mass failure nobody reaches a majority, and each hop of an update would cost a whole check. So for this
- * long after a member has failed to answer us, the check of a credible accusation lasts only `ringTimeoutMs`, ms.
+ * In a mass failure nobody reaches a majority, and each hop of an update would cost a whole check. So for
+ * this long after a member has failed to answer us, the check of a credible accusation lasts only
+ * `ringTimeoutMs`, ms.
  */
 const PLAUSIBLE_MS = 1000;
 /** But not for this long after an accused member has answered, ms. */

@@ -34,7 +34,9 @@ export class Accusations {
     this.#table = table;
   }
 
-  /** Refuses those of the records [first, first + count) that need a check. They are a datagram from `from`. */
+  /**
+   * Refuses those of the records [first, first + count) that need a check. They are a datagram from `from`.
+   */
   screenPacket(nowMs: number, from: Address, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
     const sender = members.slotAt(from);
@@ -75,7 +77,9 @@ export class Accusations {
     this.#checks.start(nowMs);
   }
 
-  /** The slot of the other living member that the record accuses; -1 when there is none, or it is outdated. */
+  /**
+   * The slot of the other living member that the record accuses; -1 when there is none, or it is outdated.
+   */
   #accused(): number {
     const { members } = this.#context;
     const slot = members.find(record.name);

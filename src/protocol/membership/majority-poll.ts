@@ -10,7 +10,9 @@ import type { Context } from '../table/context.ts';
 const LEAD = 16;
 /** The sample doubles with each attempt, from LEAD members up to this many. */
 const POLLED_MAX = 64;
-/** Failed members count as part of the cluster for this long, ms: they may be the other side of a partition. */
+/**
+ * Failed members count as part of the cluster for this long, ms: they may be the other side of a partition.
+ */
 const SIZE_KEPT_MS = 3_600_000;
 
 /** Finds out whether we reach a majority of the cluster at a time when we do not reach the accused. */

@@ -62,7 +62,7 @@ export class Suspicions {
 
   /** With `isWitnessed` only the suspect is told, again and again. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, { isWitnessed, poll }: Cause): void {
-    const { config, scope, stats, unverified, suspicionLog, timers } = this.#context;
+    const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
     const n = scope.memberCount;
     let fixedMs =
@@ -81,8 +81,8 @@ export class Suspicions {
     if (isWitnessed) this.#checks.noteSilence(nowMs);
     if (poll) this.#polls.set(slot, poll);
     if (isWitnessed) this.#remind(nowMs, slot, suspicion);
-    else if (this.#needsCheck(slot, suspicion))
-      suspicion.remindToken = timers.schedule(nowMs + Math.ceil(CHECK_SHARE * suspicion.minMs), TIMER.remind, slot);
+    else if (members.ext(slot) !== 0 && (!isOwn || suspicion.wanted > 0))
+      this.#checkIn(nowMs, isOwn ? suspicion.minMs : CHECK_SHARE * suspicion.minMs, slot, suspicion);
   }
 
   /** True when we have reached a majority during the suspicion of this member. */
@@ -115,12 +115,20 @@ export class Suspicions {
     return suspicion;
   }
 
-  /** Repeats a witnessed suspicion to the suspect, or checks one that we have only heard of. */
+  /** Repeats a witnessed suspicion to the suspect, or checks any other. */
   remind(nowMs: number, timer: Timer): void {
     const suspicion = this.#running[timer.subject];
     if (suspicion?.remindToken !== timer.token) return;
-    if (suspicion.isOwn) this.#remind(nowMs, timer.subject, suspicion);
-    else this.#check(nowMs, timer.subject, suspicion);
+    if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, timer.subject, suspicion);
+    else {
+      this.#check(nowMs, timer.subject, suspicion);
+      // A suspicion that nobody confirms lasts long enough for the suspect to return unnoticed.
+      this.#checkIn(nowMs, suspicion.minMs, timer.subject, suspicion);
+    }
+  }
+
+  #checkIn(nowMs: number, delayMs: number, slot: number, suspicion: Suspicion): void {
+    suspicion.remindToken = this.#context.timers.schedule(nowMs + Math.max(1, Math.ceil(delayMs)), TIMER.remind, slot);
   }
 
   /** The timer of a suspicion fired (protocol §9.6). Returns true when the member is to be declared dead. */
@@ -136,7 +144,8 @@ export class Suspicions {
       stats.verdictsDeferred++;
       return false;
     }
-    if (this.#needsCheck(slot, suspicion)) {
+    // A member of memberlist is treated as memberlist treats it.
+    if (!suspicion.isChecked && this.#context.members.ext(slot) !== 0) {
       this.#check(nowMs, slot, suspicion);
       suspicion.postpone(nowMs + 2 * this.#checks.durationMs(slot));
       this.#schedule(slot, suspicion);
@@ -144,11 +153,6 @@ export class Suspicions {
     }
     stats.suspicionsExpired++;
     return true;
-  }
-
-  /** A member of memberlist is treated as memberlist treats it. */
-  #needsCheck(slot: number, { isChecked }: Suspicion): boolean {
-    return !isChecked && this.#context.members.ext(slot) !== 0;
   }
 
   #check(nowMs: number, slot: number, suspicion: Suspicion): void {

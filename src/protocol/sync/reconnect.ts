@@ -22,7 +22,10 @@ export class Reconnect {
   readonly #direct: DirectUpdates;
   readonly #pings: Pings;
   readonly #pushPull: PushPull;
-  /** When the running join began. After a partition hundreds answer, and one join connects us with all of them. */
+  /**
+   * When the running join began. After a partition hundreds answer, and one join connects us with all of
+   * them.
+   */
   #joiningMs = LONG_AGO_MS;
   #recalledMs = LONG_AGO_MS;
 
