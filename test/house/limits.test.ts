@@ -72,7 +72,7 @@ import { ANSWER_BYTES_MAX } from '../../src/pool/jobs.ts';
 import { lan } from '../../src/protocol/base/config.ts';
 import { REPEAT_MS } from '../../src/protocol/fast/join-lists.ts';
 import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
-import { ACCUSATIONS_MAX, CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
+import { ACCUSATION_CHECKS_MAX, ACCUSATIONS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
 import { ANSWER_RATIO } from '../../src/protocol/packets/gate.ts';
 import { ENTRIES_MAX } from '../../src/protocol/packets/update-queue.ts';
@@ -121,7 +121,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   WATCHERS_MAX,
   WITNESS_STREAMS_MAX,
   ACCUSATIONS_MAX,
-  CHECKS_MAX,
+  ACCUSATION_CHECKS_MAX,
   REMEMBER_COUNT_MAX,
   SOUGHT_AT_ONCE,
   RECALL_MS,

@@ -1,7 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
-import { CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
+import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/turns.ts';
@@ -54,7 +54,7 @@ it('a flood of accusations causes a bounded number of pings at a time', () => {
   const sim = cluster(100);
   const before = sim.packetsSent;
   for (let i = 2; i < 100; i++) accuse(sim, `n${i}`);
-  expect(sim.packetsSent - before).toBe(CHECKS_MAX);
+  expect(sim.packetsSent - before).toBe(ACCUSATION_CHECKS_MAX);
   sim.run(2000);
   expect(deaths(sim)).toBe(0);
 });

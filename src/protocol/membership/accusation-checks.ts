@@ -7,7 +7,7 @@ import { areBothFast, type Context } from '../table/context.ts';
 import { allowanceMs } from './pauses.ts';
 
 /** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
-export const CHECKS_MAX = 64;
+export const ACCUSATION_CHECKS_MAX = 64;
 /** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
 export const ACCUSATIONS_MAX = 16_384;
 /**
@@ -124,7 +124,7 @@ export class AccusationChecks {
   }
 
   #startWaiting(nowMs: number): void {
-    while (this.#running.size < CHECKS_MAX && this.#waiting.size > 0) {
+    while (this.#running.size < ACCUSATION_CHECKS_MAX && this.#waiting.size > 0) {
       const accusations: Accusation[] = [];
       for (const accusation of this.#waiting.shift() as readonly Accusation[]) {
         if (this.#stands(accusation))
