@@ -14,6 +14,7 @@ import { randomScenario, type Scenario } from './scenario.ts';
 import { ADDRESSES } from './scenarios/addresses.ts';
 import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
+import { DETECTOR } from './scenarios/detector.ts';
 import { LOAD } from './scenarios/load.ts';
 import { SHARD_CONTENTS } from './scenarios/shard-contents.ts';
 import { SHARDS } from './scenarios/shards.ts';
@@ -27,7 +28,15 @@ interface Options {
   readonly plant?: string;
 }
 
-const FIXED: readonly Scenario[] = [...CHURN, ...AGENTS, ...ADDRESSES, ...LOAD, ...SHARD_CONTENTS, ...SHARDS];
+const FIXED: readonly Scenario[] = [
+  ...CHURN,
+  ...AGENTS,
+  ...ADDRESSES,
+  ...LOAD,
+  ...DETECTOR,
+  ...SHARD_CONTENTS,
+  ...SHARDS,
+];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */
 const SCENARIO_MS_MAX = 15 * 60_000;

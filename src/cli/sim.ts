@@ -9,23 +9,15 @@ import { seconds, Terminal } from './terminal.ts';
 
 type BackendChoice = 'native' | 'js' | 'mixed';
 
-interface SimOptions {
+interface SimOptions extends SubjectFlags {
   readonly seed: number;
-  readonly maps?: boolean;
-  readonly zones?: boolean;
-  readonly chaos?: boolean;
-  readonly shards?: boolean;
   readonly backend?: BackendChoice;
   readonly trace?: string;
   readonly quiet?: boolean;
 }
 
-interface SwarmCommandOptions {
+interface SwarmCommandOptions extends SubjectFlags {
   readonly seeds: number;
-  readonly maps?: boolean;
-  readonly zones?: boolean;
-  readonly chaos?: boolean;
-  readonly shards?: boolean;
   readonly from: number;
   readonly backend?: BackendChoice;
   readonly threads?: number;
@@ -37,34 +29,27 @@ const SEED_MAX = 2 ** 32 - 1;
 /** Most failing seeds that are printed in detail. */
 const TOLD_MAX = 20;
 
-const mapsOption = (): Option => new Option('--maps', 'a replicated map under faults, instead of membership alone');
+/** The flags that select another trial than that of membership. */
+const SUBJECTS = {
+  maps: 'a replicated map under faults, instead of membership alone',
+  zones: 'zones whose WAN links break, instead of a cluster in one place',
+  cuts: 'a minority is cut off and returns, which must not harm the majority',
+  chaos: 'up to 200 programs with default options that restart and are replaced',
+  shards: 'hosts of shards, whose contents are followed through faults',
+} as const;
+const FLAGS = Object.keys(SUBJECTS) as (keyof typeof SUBJECTS)[];
 
-const zonesOption = (): Option =>
-  new Option('--zones', 'zones whose WAN links break, instead of a cluster in one place').conflicts('maps');
+type SubjectFlags = { readonly [Flag in keyof typeof SUBJECTS]?: boolean };
 
-const chaosOption = (): Option =>
-  new Option('--chaos', 'up to 200 programs with default options that restart and are replaced').conflicts([
-    'maps',
-    'zones',
-  ]);
+function trialCommand(name: string): Command {
+  const command = new Command(name);
+  for (const [i, flag] of FLAGS.entries())
+    command.addOption(new Option(`--${flag}`, SUBJECTS[flag]).conflicts(FLAGS.slice(0, i)));
+  return command;
+}
 
-const shardsOption = (): Option =>
-  new Option('--shards', 'hosts of shards, whose contents are followed through faults').conflicts([
-    'maps',
-    'zones',
-    'chaos',
-  ]);
-
-function subjectOf({
-  maps,
-  zones,
-  chaos,
-  shards,
-}: Pick<SimOptions, 'maps' | 'zones' | 'chaos' | 'shards'>): TrialSubject {
-  if (shards) return 'shards';
-  if (chaos) return 'chaos';
-  if (maps) return 'maps';
-  return zones ? 'zones' : 'membership';
+function subjectOf(flags: SubjectFlags): TrialSubject {
+  return FLAGS.find((flag) => flags[flag]) ?? 'membership';
 }
 
 const backendOption = (): Option =>
@@ -74,7 +59,7 @@ const backendOption = (): Option =>
   ).choices(['native', 'js', 'mixed']);
 
 export function simCommand(): Command {
-  return new Command('sim')
+  return trialCommand('sim')
     .description('run one simulated cluster, all of it drawn from a seed, and check its invariants')
     .addHelpText(
       'after',
@@ -84,10 +69,6 @@ either backend; the digest at the end is that of the trace.
 Exit code 0: all invariants held; 1: one was violated; 2: wrong arguments.`,
     )
     .option('-s, --seed <number>', 'random seed', integer(0, SEED_MAX), 1)
-    .addOption(mapsOption())
-    .addOption(zonesOption())
-    .addOption(chaosOption())
-    .addOption(shardsOption())
     .addOption(backendOption())
     .option('--trace <file>', 'write every event of every node to this file ("-": standard output)', outputFile)
     .option('-q, --quiet', 'print nothing but errors')
@@ -124,7 +105,7 @@ export async function runSim({ seed, backend, trace, quiet, ...which }: SimOptio
 }
 
 export function swarmCommand(): Command {
-  return new Command('sim-swarm')
+  return trialCommand('sim-swarm')
     .description('run many simulated clusters, one per seed, on all CPU cores')
     .addHelpText(
       'after',
@@ -134,10 +115,6 @@ Exit code 0: no seed failed; 1: one did; 2: wrong arguments; 130: interrupted.`,
     )
     .option('-n, --seeds <number>', 'how many', integer(1, 10_000_000), 200)
     .option('--from <number>', 'the first seed', integer(0, SEED_MAX), 1)
-    .addOption(mapsOption())
-    .addOption(zonesOption())
-    .addOption(chaosOption())
-    .addOption(shardsOption())
     .addOption(backendOption())
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 256))
     .option('--json <file>', 'write the results to this file ("-": standard output)', outputFile)

@@ -1,4 +1,5 @@
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
+import { runCutTrial } from '../sim/trial/cut-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
@@ -12,6 +13,7 @@ export const TRIALS = {
   maps: runMapTrial,
   zones: runZoneTrial,
   chaos: runChaosTrial,
+  cuts: runCutTrial,
   shards: runShardTrial,
 } as const;
 

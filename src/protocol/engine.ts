@@ -10,7 +10,6 @@ import type { PackJob } from '../wire/stream-job.ts';
 import { type EngineConfig, inOneShape, validateConfig } from './base/config.ts';
 import { HEARTBEAT } from './base/sequences.ts';
 import { countReject, type EngineStats } from './base/stats.ts';
-import { TIMER, type Timer } from './base/timers.ts';
 import { answerOf } from './base/turns.ts';
 import type {
   GossipEvent,
@@ -21,6 +20,7 @@ import type {
   WantedState,
   WatchTarget,
 } from './base/types.ts';
+import { fireTimer } from './fire-timer.ts';
 import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
 import type { StateDraft } from './sync/state-draft.ts';
@@ -161,7 +161,7 @@ export class GossipEngine {
     this.#advance(nowMs);
     this.#parts.ring.countHeartbeats();
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
-      this.#fire(nowMs, timer);
+      fireTimer(this.#parts, nowMs, timer);
   }
 
   /** `config.beats` has not heard the successor's heartbeat, which was due at `dueMs`. */
@@ -511,108 +511,5 @@ export class GossipEngine {
     if (nowMs < timers.nowMs) assert(false, `time never goes back: ${nowMs} after ${timers.nowMs}`);
     assert(this.#hasStarted, 'start() comes first');
     timers.nowMs = nowMs;
-  }
-
-  #fire(nowMs: number, timer: Timer): void {
-    const lateMs = nowMs - timer.dueMs;
-    this.#parts.pauses.note(nowMs, lateMs);
-    switch (timer.kind) {
-      case TIMER.probeTick:
-        if (this.config.phiThreshold > 0) this.#parts.phi.tick(nowMs, lateMs);
-        else this.#parts.prober.tick(nowMs, lateMs);
-        this.#parts.ring.beginPeriod(nowMs);
-        this.#parts.fast?.beginPeriod();
-        break;
-      case TIMER.gossipTick:
-        this.#parts.ticks.tick(nowMs, lateMs);
-        break;
-      case TIMER.ringTick:
-        this.#parts.ring.tick(nowMs);
-        break;
-      case TIMER.ringWatch:
-        this.#parts.ring.checkSuccessor(nowMs, timer);
-        break;
-      case TIMER.ringTimeout:
-        this.#parts.ring.onTimeout(nowMs, timer);
-        break;
-      case TIMER.ringEnd:
-        this.#parts.ring.onEnd(nowMs, timer);
-        break;
-      case TIMER.ringWalk:
-        this.#parts.ring.probeNext(nowMs);
-        break;
-      case TIMER.urgentNews:
-        this.#parts.fast?.tick(nowMs, lateMs);
-        break;
-      case TIMER.remind:
-        this.#parts.membership.remind(nowMs, timer);
-        break;
-      case TIMER.pushPullTick:
-        this.#parts.pushPull.tick(nowMs);
-        break;
-      case TIMER.probeTimeout:
-        this.#parts.prober.onTimeout(nowMs, timer);
-        break;
-      case TIMER.probeEnd:
-        this.#parts.prober.onEnd(nowMs, timer);
-        break;
-      case TIMER.relayNack:
-        this.#parts.responder.sendNack(timer.subject);
-        break;
-      case TIMER.relayEnd:
-        this.#parts.responder.endRelay(timer.subject);
-        break;
-      case TIMER.suspicion:
-        this.#parts.membership.onSuspicionTimeout(
-          nowMs,
-          timer.subject,
-          timer.token,
-          lateMs,
-          this.config.probeTimeoutMs,
-        );
-        break;
-      case TIMER.pingEnd:
-        this.#parts.pings.end(nowMs, timer.subject);
-        break;
-      case TIMER.earlyExchange:
-        this.#parts.pushPull.earlyTick(nowMs, lateMs);
-        break;
-      case TIMER.mergeTurn:
-        this.#parts.pushPull.mergeTurn(nowMs);
-        break;
-      case TIMER.pausesForgotten:
-        this.#parts.pauses.forget();
-        break;
-      case TIMER.nameClaim:
-        this.#parts.nameClaim.onTimer(nowMs, timer.token);
-        break;
-      case TIMER.addressValidation:
-        this.#parts.validation.onTimer(nowMs, timer.subject);
-        break;
-      case TIMER.layer:
-        this.#parts.layers.onTimer(nowMs, timer.subject);
-        break;
-      case TIMER.layerGossip:
-        this.#parts.layers.gossipRound(nowMs);
-        break;
-      case TIMER.zoneUpdates:
-        this.#parts.zoneUpdates?.tick(nowMs);
-        break;
-      case TIMER.joinList:
-        this.#parts.fast?.lists.tick(nowMs);
-        break;
-      case TIMER.accusationCheck:
-        this.#parts.checks.onTimer(nowMs, timer);
-        break;
-      case TIMER.crashProbe:
-        this.#parts.crashProbe.step(nowMs, lateMs);
-        break;
-      case TIMER.repair:
-        this.#parts.repair.tick(nowMs, lateMs);
-        break;
-      case TIMER.streamEnd:
-        this.#parts.streams.finish(nowMs, timer.subject, undefined, 'timed out');
-        break;
-    }
   }
 }

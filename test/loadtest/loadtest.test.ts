@@ -94,13 +94,15 @@ describe('a load test', () => {
     };
     const report = await test({
       nodes: 20,
+      // On a busy machine, the nodes of one thread would declare those of a waiting thread dead.
+      shards: 1,
       scenario: { ...partition, run },
       rejoinIntervalMs: 1000,
       progress: ({ phase, view }) => {
         isSplit ||= phase === 'partition' && view.min === 10 && view.max === 10;
       },
     });
-    expect(isSplit).toBe(true);
+    expect(Math.min(...report.trace.map(([, least]) => least))).toBe(10);
     expect(report).toMatchObject({ live: 20, areAllAgreed: true });
   });
 

@@ -101,16 +101,17 @@ describe('a suspicion with two witnesses', () => {
 
 describe('a suspicion without witnesses', () => {
   it('a suspicion without witnesses goes to the slice leaders, who tell only the accused', () => {
-    // With some seeds two answers reach the ill member. Then it has witnesses.
     const sim = cluster(200, { seed: 210, tuning: { disableTcpPings: true } });
     const leaders = leadersOf(sim);
     const ill = sim.up.find(({ name }) => !leaders.includes(name))?.name as string;
     const around = sim.up.map(({ name }) => name).sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));
     const next = around[(around.indexOf(ill) + 1) % around.length] as string;
     // The ill member no longer receives packets of the next one on the ring. The members that it asks cannot
-    // reach that one either. Few of their answers reach the ill member.
-    const heal = sim.rule(({ from, to }, random) => {
-      if (to === ill) return from === next || random.unit() < 0.93 ? 'drop' : undefined;
+    // reach that one either. One of their answers reaches the ill member.
+    let nacks = 0;
+    const heal = sim.rule(({ from, to, lengthBytes }) => {
+      // Nacks are the shortest packets.
+      if (to === ill) return from === next || lengthBytes > 16 || ++nacks > 1 ? 'drop' : undefined;
       return to === next && from !== ill && !leaders.includes(from) ? 'drop' : undefined;
     });
     const heard = new Set<string>();

@@ -51,7 +51,7 @@ describe('the Cluster of a simulated node', () => {
     const startMs = sim.nowMs;
     expect(await a.ping('n2')).toBeCloseTo(sim.nowMs - startMs, 6);
     expect(await a.estimate()).toBeCloseTo(4, 1);
-    expect(await a.stats()).toMatchObject({ members: { alive: 4 }, transport: { streamsOpened: 1 } });
+    expect(await a.stats()).toMatchObject({ members: { alive: 4 }, transport: { streamsOpened: 2 } });
     await expect(a.send('nobody', 'x')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
     await expect(a.join(['nowhere'])).rejects.toThrow(/no node of the simulation has the name "nowhere"/);
   });

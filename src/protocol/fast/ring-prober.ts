@@ -16,6 +16,7 @@ import { askToPing, noteRoundTrip, PING_BYTES_MAX, type StreamPing } from '../pr
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { Heartbeats } from './heartbeats.ts';
+import { RingNeighbour } from './ring-neighbour.ts';
 import { RingProbe, WITNESSES } from './ring-probe.ts';
 
 /**
@@ -31,13 +32,6 @@ const STREAM_PING_MS = 500;
 const DOUBT_PINGS = 3;
 /** Time between two probes of a successor that does not know us yet. */
 const AWAITS_LIST_MS = 2000;
-
-/** One of our two neighbours on the ring. Slot -1: none is known. */
-interface Neighbour {
-  slot: number;
-  generation: number;
-  distance: number;
-}
 
 /**
  * The second failure detector of the fast profile (protocol §24). All members that announced EXT.fast form a
@@ -67,8 +61,8 @@ export class RingProber {
   readonly #probes = new Map<number, RingProbe>();
   readonly #position: number;
   /** We watch the successor; the predecessor watches us. */
-  readonly #successor: Neighbour = noNeighbour();
-  readonly #predecessor: Neighbour = noNeighbour();
+  readonly #successor = new RingNeighbour();
+  readonly #predecessor = new RingNeighbour();
   /** True when the neighbours have to be searched for among all members. */
   #isStale = true;
   #isAsleep = false;
@@ -549,8 +543,8 @@ export class RingProber {
 
   /** Forgets the neighbours, so that they are searched for again. */
   forgetNeighbours(): void {
-    Object.assign(this.#successor, noNeighbour());
-    Object.assign(this.#predecessor, noNeighbour());
+    this.#successor.forget();
+    this.#predecessor.forget();
     this.#isStale = true;
     this.#forgetHeartbeats();
   }
@@ -592,19 +586,9 @@ export class RingProber {
     const isPredecessor = behind < this.#predecessor.distance;
     const isSuccessor = ahead < this.#successor.distance;
     if (isPredecessor || isSuccessor) this.#forgetHeartbeats();
-    if (isPredecessor) setNeighbour(this.#predecessor, slot, members.generation(slot), behind);
+    if (isPredecessor) this.#predecessor.set(slot, members.generation(slot), behind);
     if (!isSuccessor) return false;
-    setNeighbour(this.#successor, slot, members.generation(slot), ahead);
+    this.#successor.set(slot, members.generation(slot), ahead);
     return true;
   }
-}
-
-function noNeighbour(): Neighbour {
-  return { slot: -1, generation: 0, distance: Number.POSITIVE_INFINITY };
-}
-
-function setNeighbour(neighbour: Neighbour, slot: number, generation: number, distance: number): void {
-  neighbour.slot = slot;
-  neighbour.generation = generation;
-  neighbour.distance = distance;
 }
