@@ -153,7 +153,8 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
-  const checks = new AccusationChecks(context, direct, sequences);
+  const polls = new MajorityPolls(context, direct, sequences);
+  const checks = new AccusationChecks(context, direct, sequences, polls);
   const membership = new Membership(context, queue, updates, direct, urgent, events, checks);
   const streams = new Streams(context, streamSeal);
   const mail = new Mail(context, outbox, streams, overheadBytes);
@@ -221,7 +222,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const reconnect = new Reconnect(context, membership, direct, pings, pushPull);
   responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
   const pace = new ProbePace(context);
-  const polls = new MajorityPolls(context, direct, sequences);
   const probing: ProbeParts = { context, membership, outbox, pace, polls, sequences, direct };
   const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
   const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));

@@ -4,6 +4,7 @@ import type { Sequences } from '../base/sequences.ts';
 import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { areBothFast, type Context } from '../table/context.ts';
+import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import { allowanceMs } from './pauses.ts';
 
 /** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
@@ -29,11 +30,12 @@ export interface Accusation {
   /** It came in a packet of a living member. The states and packets of returning members are mostly wrong. */
   isCredible: boolean;
   /** undefined when the accused only has to hear of it. */
-  onSilence: ((nowMs: number) => void) | undefined;
+  onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;
 }
 
 interface Check {
   readonly accusations: readonly Accusation[];
+  readonly poll: MajorityPoll | undefined;
   readonly seqNos: number[];
   round: number;
   token: number;
@@ -48,6 +50,7 @@ export class AccusationChecks {
   readonly #context: Context;
   readonly #direct: DirectUpdates;
   readonly #sequences: Sequences;
+  readonly #polls: MajorityPolls;
   /** Waiting and running accusations, by slot. */
   readonly #open = new Map<number, Accusation>();
   readonly #waiting = new Fifo<readonly Accusation[]>();
@@ -58,7 +61,8 @@ export class AccusationChecks {
   #silenceMs = LONG_AGO_MS;
   #answerMs = LONG_AGO_MS;
 
-  constructor(context: Context, direct: DirectUpdates, sequences: Sequences) {
+  constructor(context: Context, direct: DirectUpdates, sequences: Sequences, polls: MajorityPolls) {
+    this.#polls = polls;
     this.#context = context;
     this.#direct = direct;
     this.#sequences = sequences;
@@ -107,6 +111,13 @@ export class AccusationChecks {
 
   onTimer(nowMs: number, { subject: id, dueMs }: Timer): void {
     const check = this.#running.get(id) as Check;
+    const { members } = this.#context;
+    // A refutation proves as much as an ack, and may come from a member outside of the sample.
+    const refuted = check.accusations.find(({ slot, incarnation }) => members.incarnation(slot) > incarnation);
+    if (refuted !== undefined) {
+      this.#onAck(nowMs, id, refuted);
+      return;
+    }
     // After a late timer the acks may be unread, or their senders as busy as we are.
     const isLate = check.round === ROUNDS && nowMs - dueMs > this.#context.config.ringTimeoutMs >> 2;
     if (check.round < ROUNDS || isLate) {
@@ -118,7 +129,7 @@ export class AccusationChecks {
       this.#close(accusation);
       if (!this.#stands(accusation)) continue;
       this.noteSilence(nowMs);
-      accusation.onSilence?.(nowMs);
+      accusation.onSilence?.(nowMs, check.poll?.isWon === true);
     }
     this.#startWaiting(nowMs);
   }
@@ -132,10 +143,16 @@ export class AccusationChecks {
         else this.#close(accusation);
       }
       if (accusations.length === 0) continue;
-      const check = { accusations, seqNos: [], round: 0, token: 0 };
+      const check = { accusations, poll: this.#pollFor(nowMs, accusations), seqNos: [], round: 0, token: 0 };
       this.#running.set(++this.#lastId, check);
       this.#nextRound(nowMs, this.#lastId, check, 0);
     }
+  }
+
+  /** A relay confirms a death in its zone, or all members of the other zones would check it over the WAN. */
+  #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
+    const { scope } = this.#context;
+    return only?.isCredible && !other && scope.isRelay && scope.has(only.slot) ? this.#polls.open(nowMs, only.slot) : undefined;
   }
 
   #nextRound(nowMs: number, id: number, check: Check, lateMs: number): void {
@@ -148,6 +165,8 @@ export class AccusationChecks {
       seqNos.push(seqNo);
       this.#direct.sendPing(accusation.slot, seqNo, accusation.incarnation);
     }
+    // Most wrong accusations have ended before the second round.
+    if (check.round > 1) check.poll?.send();
     const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
     const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, this.#context.config.probeTimeoutMs);
     check.token = this.#context.timers.schedule(nowMs + waitMs, TIMER.accusationCheck, id);
@@ -163,7 +182,8 @@ export class AccusationChecks {
     this.#startWaiting(nowMs);
   }
 
-  #end(id: number, { seqNos, token }: Check): void {
+  #end(id: number, { poll, seqNos, token }: Check): void {
+    poll?.close();
     for (const seqNo of seqNos) this.#sequences.release(seqNo);
     this.#context.timers.cancel(token);
     this.#running.delete(id);

@@ -100,12 +100,13 @@ export class Accusations {
     return areBothFast(this.#context, slot) && this.#context.scope.isNear(slot);
   }
 
-  #check(slot: number, kind: number, from: Uint8Array, evidence = 0, isCredible = false): void {
+  #check(slot: number, kind: number, from: Uint8Array, crashed = 0, isCredible = false): void {
     const incarnation = record.number;
     // On the ring a check lasts as long as a suspicion, and replaces it.
     const encode = kind === MESSAGE.dead || this.#isOnRing(slot) ? encodeDead : encodeSuspect;
     record.refuse();
-    const apply = (nowMs: number): void => {
+    const apply = (nowMs: number, isConfirmed: boolean): void => {
+      const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };
       this.#table.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));
     };
