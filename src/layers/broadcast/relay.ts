@@ -331,8 +331,10 @@ export class Relay {
 
   #proceedAlone(nowMs: number, task: Task, member: MemberRef, sentMs: readonly number[]): void {
     const { port, silence } = this.#parts;
-    const graceMs = port.find(member.name) === member ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
-    if (sentMs.length < ATTEMPTS_MIN) this.#send(nowMs, task, member, ALONE);
+    const isLiving = port.find(member.name) === member;
+    const graceMs = isLiving ? silence.graceUntilMs(member, sentMs[0] ?? nowMs) : nowMs;
+    // Retransmits to a dead member would hold the sender's window, and delay the messages to all others.
+    if (sentMs.length < (isLiving ? ATTEMPTS_MIN : 1)) this.#send(nowMs, task, member, ALONE);
     else if (nowMs < graceMs && sentMs.length < WAITS_ALONE.length) {
       this.#send(nowMs, task, member, ALONE);
       this.#plan(task, Math.min(task.dueMs, graceMs));
