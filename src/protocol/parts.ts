@@ -52,7 +52,7 @@ import { DeltaSync } from './sync/delta-sync.ts';
 import { Moves } from './sync/moves.ts';
 import { PushPull } from './sync/push-pull.ts';
 import { Reconnect } from './sync/reconnect.ts';
-import type { Context } from './table/context.ts';
+import { areBothFast, type Context } from './table/context.ts';
 import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
 import { RunningDigest } from './table/member-digest.ts';
@@ -233,12 +233,14 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const phi = new PhiMonitor(probing);
   const ring = new RingProber(probing, streamPing);
   const crashProbe = new CrashProbe(probing);
-  const repair = new ListRepair(context, outbox, ring, checks, pushPull);
+  const repair = new ListRepair(context, outbox, ring, checks, pushPull, fast?.leaders);
   const forgetPlaces = (): void => {
     ring.forgetNeighbours();
     fast?.leaders.forget();
   };
   const onChange = (nowMs: number, slot: number): void => {
+    // The ring does not watch this member, so the walk must.
+    if (members.isUsed(slot) && !areBothFast(context, slot)) pace.disturb(nowMs);
     ring.onMemberChange(nowMs, slot);
     fast?.onMemberChange(nowMs, slot);
   };

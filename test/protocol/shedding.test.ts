@@ -43,7 +43,7 @@ describe('load shedding', () => {
       const isKnownToAll = (): boolean => sim.up.every(({ engine }) => (engine.member('n7')?.status ?? 0) >= 2);
       for (let round = 0; round < 40 || (round < 200 && !isKnownToAll()); round++) {
         for (const { name } of sim.up) sim.pause(name, 150);
-        sim.run(200);
+        sim.run(190);
       }
       expect(isKnownToAll()).toBe(true);
       const shed = sim.up.reduce((sum, { engine }) => sum + engine.stats.ticksShed, 0);

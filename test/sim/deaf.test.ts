@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
-import { STATUS } from '../../src/wire/constants.ts';
+import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
 import { encodeDead } from '../../src/wire/messages.ts';
 
 const DEAF_MS = 500;
@@ -20,7 +20,7 @@ test.each([
       sim.run(20_000);
       const message = new Uint8Array(64);
       const names = { node: bytesOf(victim.name), from: bytesOf(accuser.name) };
-      const end = encodeDead(message, 0, { incarnation: victim.engine.self.incarnation, ...names });
+      const end = encodeDead(message, 0, { incarnation: victim.engine.self.incarnation, ...names, evidence: EVIDENCE.confirmed });
       sim.act(deaf.name, (engine, nowMs) => engine.handlePacket(nowMs, accuser.address, message.slice(0, end)));
       expect(deaf.member(victim.name)?.status).toBe(STATUS.dead);
       const hear = sim.network.add(({ to, kind }) => (to === deaf.name && kind === 'packet' ? 'drop' : undefined));

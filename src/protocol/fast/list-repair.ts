@@ -9,6 +9,7 @@ import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { encodeHeartbeat } from './heartbeats.ts';
 import type { RingProber } from './ring-prober.ts';
+import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Time for an urgent update to reach both neighbours, ms. Until then different digests mean nothing. */
 const SETTLE_MS = 50;
@@ -36,6 +37,7 @@ export class ListRepair {
   readonly #ring: RingProber;
   readonly #checks: AccusationChecks;
   readonly #pushPull: PushPull;
+  readonly #leaders: SliceLeaders | undefined;
   readonly #shedding: Shedding;
   /** The successor that has last sent a digest, and that digest. */
   #peer = -1;
@@ -52,7 +54,8 @@ export class ListRepair {
   #pauseMs: number = EXCHANGE_PAUSE.firstMs;
   #isScheduled = false;
 
-  constructor(context: Context, outbox: Outbox, ring: RingProber, checks: AccusationChecks, pushPull: PushPull) {
+  constructor(context: Context, outbox: Outbox, ring: RingProber, checks: AccusationChecks, pushPull: PushPull, leaders: SliceLeaders | undefined) {
+    this.#leaders = leaders;
     this.#context = context;
     this.#outbox = outbox;
     this.#ring = ring;
@@ -105,8 +108,10 @@ export class ListRepair {
   }
 
   #repair(nowMs: number, differedMs: number): void {
-    const { joinBurst, stats } = this.#context;
-    const isExchangeDue =
+    const { joinBurst, stats, unverified } = this.#context;
+    this.#leaders?.update();
+    // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all.
+    const isExchangeDue = !this.#leaders?.isMixed && !unverified.isFlooded &&
       nowMs >= this.#exchangeMs &&
       this.#checks.isIdle &&
       (joinBurst.phase(nowMs) < BURST.batched || differedMs >= LIST_MS);
