@@ -129,7 +129,7 @@ const bundles = [
     plugins: [importedBuiltins, sharedClasses],
     isCompact: true,
   },
-  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins], rewrite: withStaticImports },
+  { ...cjs, entryPoints: { 'cjs/index': 'src/index.ts' }, plugins: [lazyBuiltins], rewrite: withStaticImports, isCompact: true },
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
