@@ -50,7 +50,7 @@ await ben.leave(); // ben leaves and tells the others
 await gone;
 
 const failed = next('dead', 'chloe');
-await chloe.stop(); // chloe stops silently: it is suspected, then declared dead some seconds later
+await chloe.stop(); // chloe stops without leaving: it is suspected, then declared dead
 await failed;
 
 await anna.leave();

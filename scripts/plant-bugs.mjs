@@ -97,8 +97,8 @@ export const BUGS = [
     name: 'silent-death',
     what: 'whoever finds a member dead does not tell, and the suspicion that others hold never runs out',
     file: 'src/protocol/membership/membership.ts',
-    from: '      this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot));',
-    to: '      return;',
+    from: '    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), { ...OWN, evidence });',
+    to: '',
   },
   {
     name: 'forgotten-ack',

@@ -72,7 +72,13 @@ describe('a logger', () => {
     expect(of('c')).toContain('debug suspect');
     expect(lines.find(({ fields }) => fields['event'] === 'dead')).toEqual({
       level: 'info',
-      fields: { cluster: 'a', event: 'dead', member: 'c', address: expect.stringMatching(/^127\.0\.0\.1:\d+$/) },
+      fields: {
+        cluster: 'a',
+        event: 'dead',
+        member: 'c',
+        failure: 'silent',
+        address: expect.stringMatching(/^127\.0\.0\.1:\d+$/),
+      },
       message: 'member failed',
     });
   });

@@ -71,6 +71,7 @@ import {
 import { ANSWER_BYTES_MAX } from '../../src/pool/jobs.ts';
 import { lan } from '../../src/protocol/base/config.ts';
 import { REPEAT_MS } from '../../src/protocol/fast/join-lists.ts';
+import { SETTLE_MS } from '../../src/protocol/fast/list-repair.ts';
 import { CALL_MS_MAX } from '../../src/protocol/layer-host/layers.ts';
 import { ACCUSATION_CHECKS_MAX, ACCUSATIONS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { ANSWERS_MAX } from '../../src/protocol/packets/direct-updates.ts';
@@ -121,6 +122,7 @@ const CONSTANTS: Readonly<Record<string, number>> = {
   WATCHERS_MAX,
   WITNESS_STREAMS_MAX,
   ACCUSATIONS_MAX,
+  SETTLE_MS,
   ACCUSATION_CHECKS_MAX,
   REMEMBER_COUNT_MAX,
   SOUGHT_AT_ONCE,

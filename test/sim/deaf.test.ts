@@ -20,7 +20,11 @@ test.each([
       sim.run(20_000);
       const message = new Uint8Array(64);
       const names = { node: bytesOf(victim.name), from: bytesOf(accuser.name) };
-      const end = encodeDead(message, 0, { incarnation: victim.engine.self.incarnation, ...names, evidence: EVIDENCE.confirmed });
+      const end = encodeDead(message, 0, {
+        incarnation: victim.engine.self.incarnation,
+        ...names,
+        evidence: EVIDENCE.confirmed,
+      });
       sim.act(deaf.name, (engine, nowMs) => engine.handlePacket(nowMs, accuser.address, message.slice(0, end)));
       expect(deaf.member(victim.name)?.status).toBe(STATUS.dead);
       const hear = sim.network.add(({ to, kind }) => (to === deaf.name && kind === 'packet' ? 'drop' : undefined));

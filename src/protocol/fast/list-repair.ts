@@ -12,7 +12,7 @@ import type { RingProber } from './ring-prober.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Time for an urgent update to reach both neighbours, ms. Until then different digests mean nothing. */
-const SETTLE_MS = 50;
+export const SETTLE_MS = 50;
 /** Lists that keep changing are repaired when they have not been equal for this long, ms. */
 const UNSETTLED_MS = 1000;
 /** Changes of this time are sent in packets, ms. */
@@ -54,7 +54,14 @@ export class ListRepair {
   #pauseMs: number = EXCHANGE_PAUSE.firstMs;
   #isScheduled = false;
 
-  constructor(context: Context, outbox: Outbox, ring: RingProber, checks: AccusationChecks, pushPull: PushPull, leaders: SliceLeaders | undefined) {
+  constructor(
+    context: Context,
+    outbox: Outbox,
+    ring: RingProber,
+    checks: AccusationChecks,
+    pushPull: PushPull,
+    leaders: SliceLeaders | undefined,
+  ) {
     this.#leaders = leaders;
     this.#context = context;
     this.#outbox = outbox;
@@ -111,7 +118,9 @@ export class ListRepair {
     const { joinBurst, stats, unverified } = this.#context;
     this.#leaders?.update();
     // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all.
-    const isExchangeDue = !this.#leaders?.isMixed && !unverified.isFlooded &&
+    const isExchangeDue =
+      !this.#leaders?.isMixed &&
+      !unverified.isFlooded &&
       nowMs >= this.#exchangeMs &&
       this.#checks.isIdle &&
       (joinBurst.phase(nowMs) < BURST.batched || differedMs >= LIST_MS);

@@ -152,7 +152,9 @@ export class AccusationChecks {
   /** A relay confirms a death in its zone, or all members of the other zones would check it over the WAN. */
   #pollFor(nowMs: number, [only, other]: readonly Accusation[]): MajorityPoll | undefined {
     const { scope } = this.#context;
-    return only?.isCredible && !other && scope.isRelay && scope.has(only.slot) ? this.#polls.open(nowMs, only.slot) : undefined;
+    return only?.isCredible && !other && scope.isRelay && scope.has(only.slot)
+      ? this.#polls.open(nowMs, only.slot)
+      : undefined;
   }
 
   #nextRound(nowMs: number, id: number, check: Check, lateMs: number): void {
