@@ -76,6 +76,7 @@ const URGENT_KINDS = [
   TIMER.ringWatch,
   TIMER.urgentNews,
   TIMER.crashProbe,
+  TIMER.accusationCheck,
 ].reduce<number>((bits, kind) => bits | (1 << kind), 0);
 
 export interface Timer {

@@ -381,6 +381,9 @@ export class RingProber {
       this.#scheduleTimeout(nowMs, probe);
       return;
     }
+    // A witnessed suspicion takes over the poll.
+    const poll = isSame && !asksByStream && probe.nacks >= WITNESSES ? probe.poll : undefined;
+    if (poll) probe.poll = undefined;
     this.#endProbe(probe);
     if (!isSame) {
       this.#watchAgain(nowMs, probe.slot);
@@ -401,7 +404,7 @@ export class RingProber {
       return;
     }
     if (asksByStream) this.#askByStream(nowMs, probe, () => this.#accuse(this.#context.timers.nowMs, probe));
-    else this.#accuse(nowMs, probe);
+    else this.#accuse(nowMs, probe, poll);
   }
 
   /** True when there is no third member that could confirm a silence. */
@@ -424,8 +427,8 @@ export class RingProber {
    */
   #doubt(nowMs: number, probe: RingProbe): void {
     probe.isDoubted = true;
-    // The acks of other zones need more time than the suspicion has.
-    if (this.#context.scope.isPart) probe.poll = this.#polls.open(nowMs, probe.slot);
+    // The acks of far or busy members need more time than the suspicion has.
+    probe.poll = this.#polls.open(nowMs, probe.slot);
     this.#endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);
     this.#scheduleTimeout(nowMs, probe);
     if (!this.#context.config.disableTcpPings) this.#askByStream(nowMs, probe, () => {});
@@ -471,10 +474,9 @@ export class RingProber {
     );
   }
 
-  #accuse(nowMs: number, probe: RingProbe): void {
+  #accuse(nowMs: number, probe: RingProbe, poll = probe.poll): void {
     this.#context.stats.ringProbesFailed++;
     const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
-    const poll = isWitnessed ? (probe.poll?.isWon ? probe.poll : this.#polls.open(nowMs, probe.slot)) : undefined;
     if (!isWitnessed) this.#direct.sendSuspect(probe.slot, probe.incarnation, this.#context.self.name);
     this.#membership.accuse(
       nowMs,
@@ -517,10 +519,10 @@ export class RingProber {
     const { timers } = this.#context;
     timers.cancel(probe.timeoutToken);
     timers.cancel(probe.endToken);
-    probe.poll?.close();
     this.#probes.delete(probe.seqNo);
     const released = probe.isAcked ? probe : this.#unanswered;
     if (released) this.#sequences.release(released.seqNo);
+    probe.poll?.close();
     if (!probe.isAcked) this.#unanswered = probe;
   }
 

@@ -133,12 +133,14 @@ export class Suspicions {
 
   /** The timer of a suspicion fired (protocol §9.6). Returns true when the member is to be declared dead. */
   isOver(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): boolean {
-    const { stats } = this.#context;
+    const { config, stats } = this.#context;
     const suspicion = this.#running[slot];
     if (suspicion === undefined || suspicion.token !== token) return false;
     // After a pause of this process, timers are due while refutations are still unread. So wait a little and
     // read first (protocol §12.3).
-    if (lateMs > graceMs && !suspicion.isPostponed) {
+    // So may the acks of the poll be, and without them every member would have to check the declaration.
+    const awaitsPoll = lateMs > config.ringTimeoutMs >> 2 && this.#polls.get(slot)?.isWon === false;
+    if ((lateMs > graceMs || awaitsPoll) && !suspicion.isPostponed) {
       suspicion.postpone(nowMs + graceMs);
       this.#schedule(slot, suspicion);
       stats.verdictsDeferred++;
@@ -171,7 +173,6 @@ export class Suspicions {
   #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
     const { members, self, timers } = this.#context;
     this.#direct.sendSuspect(slot, members.incarnation(slot), self.name);
-    this.#polls.get(slot)?.send();
     suspicion.remindToken = timers.schedule(nowMs + Math.ceil(this.#witnessedMs / REMINDERS), TIMER.remind, slot);
   }
 }
