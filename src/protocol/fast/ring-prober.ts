@@ -381,8 +381,8 @@ export class RingProber {
       this.#scheduleTimeout(nowMs, probe);
       return;
     }
-    // A witnessed suspicion takes over the poll.
-    const poll = isSame && !asksByStream && probe.nacks >= WITNESSES ? probe.poll : undefined;
+    // The suspicion takes over the poll.
+    const poll = isSame && !asksByStream ? probe.poll : undefined;
     if (poll) probe.poll = undefined;
     this.#endProbe(probe);
     if (!isSame) {
@@ -476,15 +476,12 @@ export class RingProber {
 
   #accuse(nowMs: number, probe: RingProbe, poll = probe.poll): void {
     this.#context.stats.ringProbesFailed++;
-    const isWitnessed = probe.nacks >= WITNESSES || (probe.isDoubted && this.#isOnlyPeer());
+    const isWitnessed = probe.nacks >= WITNESSES || poll?.isWon || (probe.isDoubted && this.#isOnlyPeer());
     if (!isWitnessed) this.#direct.sendSuspect(probe.slot, probe.incarnation, this.#context.self.name);
-    this.#membership.accuse(
-      nowMs,
-      probe.slot,
-      MESSAGE.suspect,
-      probe.incarnation,
-      isWitnessed ? { ...WITNESSED, poll } : OWN,
-    );
+    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, {
+      ...(isWitnessed ? WITNESSED : OWN),
+      poll,
+    });
   }
 
   #probeSuccessor(nowMs: number): void {

@@ -27,7 +27,7 @@ export interface Accusation {
   readonly slot: number;
   readonly generation: number;
   readonly incarnation: number;
-  /** It came in a packet of a living member. The states and packets of returning members are mostly wrong. */
+  /** A dead message from a living member. The states and packets of returning members are mostly wrong. */
   isCredible: boolean;
   /** undefined when the accused only has to hear of it. */
   onSilence: ((nowMs: number, isConfirmed: boolean) => void) | undefined;

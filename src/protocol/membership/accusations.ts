@@ -52,7 +52,7 @@ export class Accusations {
         // A leave is no accusation. One from an unknown address may be forged, so the member hears of it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
       } else if (this.#needsCheck(slot, isFromMember))
-        this.#check(slot, kind, record.from.slice(), ext & EVIDENCE.crashed, isFromMember);
+        this.#check(slot, kind, record.from.slice(), ext & EVIDENCE.crashed, isFromMember && kind === MESSAGE.dead);
     }
     this.#checks.start(nowMs);
   }

@@ -33,7 +33,7 @@ export interface Cause {
    * everybody else hears of it when the member is declared dead (protocol §24.3).
    */
   readonly isWitnessed: boolean;
-  /** Of a witnessed suspicion, which closes it. */
+  /** Of a suspicion on the ring, which closes it. */
   readonly poll?: MajorityPoll | undefined;
   /** EVIDENCE bits of a dead declaration. */
   readonly evidence?: number;

@@ -42,7 +42,7 @@ export class Suspicions {
   /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
   readonly #running: (Suspicion | undefined)[] = [];
   readonly #checks: AccusationChecks;
-  /** Of witnessed suspicions, by slot. */
+  /** Of our suspicions on the ring, by slot. */
   readonly #polls = new Map<number, MajorityPoll>();
 
   constructor(context: Context, direct: DirectUpdates, checks: AccusationChecks) {
