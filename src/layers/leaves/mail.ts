@@ -55,8 +55,8 @@ export class MailRouter {
     else if (member) this.#tryEach(port.has(member) ? [member] : [], mail, DELIVERY.absent, done);
     else
       this.#host.find(mail.to, (cores) => {
-        const members = cores?.flatMap((core) => port.find(core) ?? []);
-        this.#tryEach(members ?? [], mail, members ? DELIVERY.absent : DELIVERY.unknown, done);
+        // A lookup does not carry the message, so after its timeout the message has surely not arrived.
+        this.#tryEach(cores?.flatMap((core) => port.find(core) ?? []) ?? [], mail, DELIVERY.absent, done);
       });
   }
 
