@@ -153,7 +153,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
-  const polls = new MajorityPolls(context, direct, sequences);
+  const polls = new MajorityPolls(context, direct, outbox, sequences);
   const checks = new AccusationChecks(context, direct, sequences, polls);
   const membership = new Membership(context, queue, updates, direct, urgent, events, checks);
   const streams = new Streams(context, streamSeal);

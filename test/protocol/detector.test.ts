@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { partition, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/turns.ts';
 import { EVIDENCE } from '../../src/wire/constants.ts';
@@ -57,6 +57,17 @@ it('a flood of accusations causes a bounded number of pings at a time', () => {
   expect(sim.packetsSent - before).toBe(ACCUSATION_CHECKS_MAX);
   sim.run(2000);
   expect(deaths(sim)).toBe(0);
+});
+
+it('a rack that reaches all but one member does not get it declared dead for the others', () => {
+  for (let seed = 1; seed <= 8; seed++) {
+    const sim = cluster(12, { seed, tuning: { indirectChecks: 1 } });
+    const rack = new Set([watcherOf(sim, 'n0').name, 'n1', 'n2', 'n3', 'n4']);
+    sim.rule(partition(rack, ['n0']));
+    sim.run(5000);
+    for (const { name, engine } of sim.up)
+      if (name !== 'n0' && !rack.has(name)) expect(engine.stats.memberEvents.dead).toBe(0);
+  }
 });
 
 describe('repair', () => {

@@ -32,6 +32,7 @@ async function startRack(scope: RackScope, size: number): Promise<void> {
       name: `${name}-${i}`,
       bind: `${host}:${port + i}`,
       seeds: [address],
+      thread: 'inline',
     });
     await cluster.registry().register({ name: 'web', port: i });
     scope.rack.clusters.push(cluster);
@@ -96,7 +97,7 @@ export const DETECTOR: readonly Scenario[] = [
         testbed.member('a').evaluate(({ cluster }, member) => cluster.member(member)?.failure, name);
       const { edge } = await testbed.host('d');
       await edge.setTable(
-        'reject',
+        'firewall',
         `chain incoming {\ntype filter hook input priority 0\ntcp dport ${PORT} reject with tcp reset\n}`,
       );
       // Not every kernel lets `ss` close sockets.

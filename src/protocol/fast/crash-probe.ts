@@ -3,8 +3,8 @@ import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import { OWN, WITNESSED } from '../membership/cause.ts';
 import type { MajorityPoll } from '../membership/majority-poll.ts';
+import { askToPing } from '../packets/indirect-ping.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
-import { askToPing } from '../probe/prober.ts';
 import { WITNESSES } from './ring-probe.ts';
 
 /** Pings to the member, within half of `ringTimeoutMs`. */
@@ -51,7 +51,7 @@ export class CrashProbe {
         },
       }),
       endMs: nowMs + config.fastSuspicionMs + 2 * farthest.allowanceMs(slot),
-      poll: polls.open(nowMs, slot),
+      poll: polls.open(nowMs, slot, true),
       missing: Math.min(WITNESSES, scope.aliveCount - 2),
       steps: 0,
       token: 0,

@@ -1,6 +1,8 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { Sequences } from '../base/sequences.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
+import { askToPing } from '../packets/indirect-ping.ts';
+import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 
 /**
@@ -15,9 +17,9 @@ const POLLED_MAX = 64;
  */
 const SIZE_KEPT_MS = 3_600_000;
 
-/** Finds out whether we reach a majority of the cluster at a time when we do not reach the accused. */
+/** Finds out whether a majority of the cluster reaches us, and does not reach the accused. */
 export interface MajorityPoll {
-  /** Pings those who have not answered. Call it only together with a packet to the accused. */
+  /** Asks those who have not answered. Call it only together with a packet to the accused. */
   send(): void;
   readonly isWon: boolean;
   close(): void;
@@ -27,13 +29,15 @@ export interface MajorityPoll {
 export class MajorityPolls {
   readonly #context: Context;
   readonly #direct: DirectUpdates;
+  readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   /** The most living members lately, without those that have left since. */
   #size = 0;
   #sizeMs = 0;
   #leaves = 0;
 
-  constructor(context: Context, direct: DirectUpdates, sequences: Sequences) {
+  constructor(context: Context, direct: DirectUpdates, outbox: Outbox, sequences: Sequences) {
+    this.#outbox = outbox;
     this.#context = context;
     this.#direct = direct;
     this.#sequences = sequences;
@@ -50,8 +54,11 @@ export class MajorityPolls {
     this.#sizeMs = nowMs;
   }
 
-  /** undefined when too few members are alive to win. */
-  open(nowMs: number, accused: number): MajorityPoll | undefined {
+  /**
+   * Asks others to ping the accused, because a network heals link by link. Where witnesses confirm that it
+   * `hasCrashed`, it is enough to reach them. Returns undefined when too few members are alive to win.
+   */
+  open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#context;
     const { table } = kernels;
     this.noteSize(nowMs);
@@ -62,31 +69,38 @@ export class MajorityPolls {
     // Failed members have their share of the sample, as members that do not answer.
     const weight = Math.max(1, this.#size / members.livingCount);
     const silent = new Map<number, number>();
+    const seqNos: number[] = [];
+    let isVetoed = false;
+    const veto = (): void => {
+      isVetoed = true;
+    };
     let asked = 0;
     let sampleSize = LEAD;
     const isWon = (): boolean => {
-      const acks = asked - silent.size;
-      return acks >= half || 2 * acks - Math.round(asked * weight) >= LEAD;
+      const votes = asked - silent.size;
+      return !isVetoed && (votes >= half || 2 * votes - Math.round(asked * weight) >= LEAD);
     };
     return {
       send: () => {
-        if (isWon() || sampleSize > POLLED_MAX) return;
+        if (isVetoed || isWon() || sampleSize > POLLED_MAX) return;
         for (; asked < Math.min(picked, sampleSize); asked++) {
-          const onAck = (): void => {
-            silent.delete(seqNo);
-            this.#sequences.release(seqNo);
-          };
-          const seqNo = this.#sequences.allocate({ onAck, onNack() {} });
+          const onNack = (): void => void silent.delete(seqNo);
+          const seqNo = this.#sequences.allocate({ onAck: hasCrashed ? onNack : veto, onNack });
+          seqNos.push(seqNo);
           silent.set(seqNo, sample[asked] as number);
         }
         sampleSize *= 2;
-        for (const [seqNo, slot] of silent) if (members.hasAddress(slot)) this.#direct.sendPing(slot, seqNo);
+        for (const [seqNo, slot] of silent) {
+          if (!members.hasAddress(slot)) continue;
+          if (hasCrashed) this.#direct.sendPing(slot, seqNo);
+          else askToPing(this.#context, this.#outbox, slot, { slot: accused, seqNo }, true);
+        }
       },
       get isWon() {
         return isWon();
       },
       close: () => {
-        for (const seqNo of silent.keys()) this.#sequences.release(seqNo);
+        for (const seqNo of seqNos) this.#sequences.release(seqNo);
       },
     };
   }

@@ -3,13 +3,14 @@ import { type Address, sameEndpoint } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
 import { encodeCompound } from '../../wire/compound.ts';
 import { MESSAGE, STATUS } from '../../wire/constants.ts';
-import { encodeIndirectPing, encodeSuspect } from '../../wire/messages.ts';
+import { encodeSuspect } from '../../wire/messages.ts';
 import { Few } from '../base/few.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { countRoundTrip } from '../base/stats.ts';
 import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
 import type { Membership } from '../membership/membership.ts';
+import { askToPing } from '../packets/indirect-ping.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import { areBothFast, type Context } from '../table/context.ts';
@@ -508,21 +509,4 @@ export function noteRoundTrip(
   const { slot, startMs } = probe;
   if (ext !== 0 && areBothFast(context, slot) && context.scope.isNear(slot))
     context.farthest.note(slot, nowMs - startMs);
-}
-
-/** Asks the member in the slot `relay` to ping the member of a probe (protocol §5.5). */
-export function askToPing(
-  { members, self }: Context,
-  outbox: Outbox,
-  relay: number,
-  probe: Pick<Probe, 'slot' | 'seqNo'>,
-  nack: boolean,
-  evidence = 0,
-): void {
-  const { ip: target, port } = members.address(probe.slot);
-  const source = { sourceAddr: self.address.ip, sourcePort: self.address.port, sourceNode: self.name };
-  const ping = { seqNo: probe.seqNo, target, port, node: members.nameBytes(probe.slot), nack, evidence, ...source };
-  outbox.reserve(PING_BYTES_MAX);
-  const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
-  outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));
 }
