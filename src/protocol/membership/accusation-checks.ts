@@ -86,6 +86,11 @@ export class AccusationChecks {
     this.#silenceMs = nowMs;
   }
 
+  /** Some accusation has proved wrong. */
+  noteRefutation(nowMs: number): void {
+    this.#answerMs = nowMs;
+  }
+
   /** Adds an accusation. Call start() after the last one that came with it. */
   add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], isCredible = false): void {
     const { members, stats } = this.#context;
@@ -177,7 +182,7 @@ export class AccusationChecks {
   #onAck(nowMs: number, id: number, answered: Accusation): void {
     const check = this.#running.get(id) as Check;
     this.#context.stats.accusationsAnswered++;
-    this.#answerMs = nowMs;
+    this.noteRefutation(nowMs);
     this.#end(id, check);
     this.#close(answered);
     for (const other of check.accusations) if (other !== answered) this.#waiting.push([other]);

@@ -24,6 +24,9 @@ import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
 
+/** The other reasons for a higher incarnation. */
+const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.newLife | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self;
+
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
@@ -54,6 +57,7 @@ export class Membership {
   readonly #changes = new ChangeView();
   readonly #records = new RecordView();
   readonly #suspicions: Suspicions;
+  readonly #checks: AccusationChecks;
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
   #watcher!: TableWatcher;
@@ -73,6 +77,7 @@ export class Membership {
     this.nameConflicts = new NameConflicts(context, updates);
     this.#suspicions = new Suspicions(context, direct, checks);
     this.accusations = new Accusations(context, checks, this);
+    this.#checks = checks;
     this.#urgent = urgent;
     this.#events = events;
     this.#context = context;
@@ -428,6 +433,7 @@ export class Membership {
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isNewLife(flags) ? 'failed' : 'answered');
+        if ((flags & NO_REFUTATION) === 0) this.#checks.noteRefutation(nowMs);
         this.#events.onAlive(nowMs, change, isOneOfMany);
         break;
       case CHANGE_KIND.suspect: {
