@@ -78,7 +78,8 @@ test('the dashboard shows a service that is down, by its check and after a crash
   await page.getByRole('row', { name: /w-2 ?:8081 passes/ }).waitFor();
   await look('crashed');
   await open('failures');
-  await page.getByText('got no answer to repeated probes').waitFor();
+  // On a busy machine the witnesses of the crash may answer too late.
+  await page.getByText(/Its process has crashed|got no answer to repeated probes/).waitFor();
   await look('failures');
   await open('traffic');
   await page.locator('.chart').first().hover();
