@@ -327,7 +327,8 @@ export class RingProber {
     if (!this.#isSame(probe)) return;
     if (!probe.isDoubted) this.#allowFor(nowMs - timer.dueMs, probe);
     this.#ping(probe.slot, probe.seqNo);
-    probe.poll?.send();
+    // A member that is only busy has usually answered before the last ping.
+    if (probe.endMs - nowMs <= doubtMs(config.fastSuspicionMs) / 2) probe.poll?.send();
     if (probe.isDoubted) this.#scheduleTimeout(nowMs + Math.ceil(doubtMs(config.fastSuspicionMs) / DOUBT_PINGS), probe);
     // Behind a member in doubt there may be a whole run of failed ones.
     else if ([...this.#probes.values()].some((other) => other.isSkipped || other.isRepeated)) this.#skip(nowMs, probe);

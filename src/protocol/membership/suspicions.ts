@@ -173,6 +173,8 @@ export class Suspicions {
   #remind(nowMs: number, slot: number, suspicion: Suspicion): void {
     const { members, self, timers } = this.#context;
     this.#direct.sendSuspect(slot, members.incarnation(slot), self.name);
+    // Each attempt of the poll needs the time of two reminders.
+    if (suspicion.reminders++ % 2 === 0) this.#polls.get(slot)?.send();
     suspicion.remindToken = timers.schedule(nowMs + Math.ceil(this.#witnessedMs / REMINDERS), TIMER.remind, slot);
   }
 }

@@ -30,6 +30,7 @@ export class Suspicion {
   token = 0;
   /** Token of the timer for the next packet to the suspect. 0 = none. */
   remindToken = 0;
+  reminders = 0;
   /**
    * What the log keeps: the suspect, with its name some time after the end; the position in the log, and what
    * followed.
