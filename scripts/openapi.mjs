@@ -8,7 +8,7 @@ import { Cluster } from '../dist/esm/index.js';
 import { routesOf } from '../modules/agent/api/routes.js';
 import { Catalog } from '../modules/agent/services/catalog.js';
 import { View } from '../modules/agent/view/view.js';
-import { systemClock } from '../modules/cluster/link/system-clock.js';
+import { systemClock } from '../modules/cluster/bridge/system-clock.js';
 
 const cluster = await Cluster.start({ name: 'docs', bind: '127.0.0.1:0' });
 const agent = {

@@ -2,7 +2,7 @@
 // own modules, so that it can be copied next to an application that was bundled into one file.
 import { workerData } from 'node:worker_threads';
 // With import() esbuild would turn all constants of the engine into variables (scripts/constants.mjs).
-import { runEngineThread } from '../src/cluster/host/worker.ts';
+import { runEngineThread } from '../src/cluster/runtime/worker.ts';
 import { providePiscina } from '../src/pool/piscina.ts';
 import { runInPool } from '../src/pool/worker.ts';
 

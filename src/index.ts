@@ -3,6 +3,11 @@
  */
 
 export type { LinkStats } from './calls/calls.ts';
+export type { LeaveOptions } from './cluster/bridge/abort.ts';
+export type { BroadcastOptions, Delivery } from './cluster/bridge/delivery.ts';
+export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/bridge/key-rotation.ts';
+export type { ClusterStats } from './cluster/bridge/stats.ts';
+export type { SuspicionReport } from './cluster/bridge/suspicion-report.ts';
 export { Cluster } from './cluster/cluster.ts';
 export type {
   BroadcastProgress,
@@ -36,7 +41,7 @@ export {
 } from './cluster/features/map.ts';
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
-export type { Answers, Question, QuestionHandler } from './cluster/features/questions.ts';
+export type { Answers, Question, QuestionHandler } from './cluster/features/requests.ts';
 export type { ShardCallOptions, Shards, Singleton } from './cluster/features/shards.ts';
 export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
 export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
@@ -45,13 +50,8 @@ export { Leaf, type LeafEventMap, type LeafMessage } from './cluster/leaf/leaf.t
 export type { LeafMap } from './cluster/leaf/map.ts';
 export type { LeafRegistration } from './cluster/leaf/offers.ts';
 export type { LeafOptions } from './cluster/leaf/options.ts';
-export type { LeafService } from './cluster/leaf/question.ts';
 export type { LeafRegistry } from './cluster/leaf/registry.ts';
-export type { LeaveOptions } from './cluster/link/abort.ts';
-export type { BroadcastOptions, Delivery } from './cluster/link/delivery.ts';
-export type { KeyChangeOptions, KeyRotation, KeySurvey } from './cluster/link/key-rotation.ts';
-export type { ClusterStats } from './cluster/link/stats.ts';
-export type { SuspicionReport } from './cluster/link/suspicion-report.ts';
+export type { LeafService } from './cluster/leaf/request.ts';
 export type { Member, MemberStatus } from './cluster/members/member.ts';
 export { type MemberHandle, MemberReader } from './cluster/members/member-reader.ts';
 export type { ClusterOptions, ProfileName, Tuning } from './cluster/options.ts';
@@ -71,8 +71,8 @@ export type {
   SendOptions as LayerSendOptions,
 } from './protocol/layer.ts';
 export type { Check } from './registry/check.ts';
-export type { InstanceFilter } from './registry/host.ts';
 export type { MassLossOptions } from './registry/mass-loss.ts';
+export type { InstanceFilter } from './registry/port.ts';
 export type { Registration, ServiceOptions } from './registry/registration.ts';
 export type { Registry, RegistryOptions } from './registry/registry.ts';
 export type { Instance, InstanceChange, ServiceStatus } from './registry/types.ts';

@@ -121,7 +121,7 @@ async function agent() {
   const { Cluster } = await import('hearsay');
   const load = (path) => import(`../../modules/${path}.js`);
   const [{ listen }, { routesOf }, { View }, { systemClock }, { Catalog }] = await Promise.all(
-    ['agent/http/listen', 'agent/api/routes', 'agent/view/view', 'cluster/link/system-clock', 'agent/services/catalog'].map(
+    ['agent/http/listen', 'agent/api/routes', 'agent/view/view', 'cluster/bridge/system-clock', 'agent/services/catalog'].map(
       load,
     ),
   );

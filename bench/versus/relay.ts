@@ -47,7 +47,7 @@ export class RelayingMembership extends KernelMembership {
     for (let i = 0; i < count; i++) {
       const change = table.outOffset + i * CHANGE.stride;
       const isNews = ((table.u8[change + CHANGE.flags] as number) & CHANGE_FLAG.rebroadcast) !== 0;
-      table.u32[(change + CHANGE.news) >>> 2] = isNews ? 1 : 0;
+      table.u32[(change + CHANGE.update) >>> 2] = isNews ? 1 : 0;
     }
     this.#queue.relay(table, codec, 0, true);
   }

@@ -50,15 +50,15 @@ class BroadcastQueue {
     view_.word(layout::queue::finishedCount) = 0;
     const MemberRows& rows = members.rows();
     const uint32_t count = rows.change_count();
-    const uint32_t room = std::min(view_.in_bytes, layout::kBlockBytesMax);
+    const uint32_t capacity = std::min(view_.in_bytes, layout::kBlockBytesMax);
     if (may_evict && first < count) evict_for(count - first);
     for (uint32_t i = first; i < count; i++) {
       const Change& change = rows.change(i);
-      if (change.news == 0) continue;
-      const uint32_t length = members.encode_news(records, change, view_.base + view_.in, room);
+      if (change.update == 0) continue;
+      const uint32_t length = members.encode_update(records, change, view_.base + view_.in, capacity);
       if (length == 0) continue;
       if (!may_evict && !fits(change.name_id, length)) return i;
-      enqueue_message({.key = change.name_id, .length = length, .transmits = change.news - 1});
+      enqueue_message({.key = change.name_id, .length = length, .transmits = change.update - 1});
     }
     return count;
   }
@@ -139,7 +139,7 @@ class BroadcastQueue {
       remove(old - 1);
       view_.word(layout::queue::invalidatedCount)++;
     }
-    if (!make_room(lane_number, length)) return false;
+    if (!ensure_capacity(lane_number, length)) return false;
 
     const uint32_t index = new_entry();
     const QueueEntry entry = view_.entry(index);
@@ -160,7 +160,7 @@ class BroadcastQueue {
 
   /// Evicts entries until a message of `length` fits: the last of the user lane, else the last of the same
   /// lane. Returns false, and evicts nothing, when a user message cannot fit beside the membership lane.
-  bool make_room(uint32_t lane_number, uint32_t length) {
+  bool ensure_capacity(uint32_t lane_number, uint32_t length) {
     if (lane_number == layout::lane::user) {
       if (membership_.count() >= view_.capacity) return false;
       if (uint64_t{lane_bytes(0)} + length > budget()) return false;
@@ -196,13 +196,14 @@ class BroadcastQueue {
     const uint32_t lead_offset = request[layout::queue_request::leadOffset / 4];
     const uint32_t lead_length = request[layout::queue_request::leadLength / 4];
     const uint32_t flags = request[layout::queue_request::flags / 4];
-    const int64_t room = int64_t{view_.out_bytes} - top;
+    const int64_t capacity = int64_t{view_.out_bytes} - top;
     std::memset(packet, 0, layout::queue_packet::stride);
-    if (lead_length > 0 && (lead_length > room || uint64_t{lead_offset} + lead_length > view_.in_bytes)) return 0;
+    if (lead_length > 0 && (lead_length > capacity || uint64_t{lead_offset} + lead_length > view_.in_bytes)) return 0;
 
     // Type byte and count, and the lead message's own length field.
     const int64_t framing = lead_length > 0 ? 2 + kPartOverhead : 2;
-    int64_t limit = std::min(int64_t{request[layout::queue_request::limit / 4]}, room - int64_t{lead_length} - framing);
+    int64_t limit =
+        std::min(int64_t{request[layout::queue_request::limit / 4]}, capacity - int64_t{lead_length} - framing);
     if (lead_length > 0xffff) limit = 0;
     PacketDraft draft;
     choose(draft, limit, lead_length > 0 ? layout::kCompoundPartsMax - 1 : layout::kCompoundPartsMax, user_share);

@@ -29,7 +29,7 @@
 
 #define HEARSAY_HEADER(X) \
   X(magic, 0) X(layoutVersion, 4) X(kernelId, 8) X(capacity, 12) X(live, 16) X(flags, 20) X(prng, 24)                 \
-  X(byteLength, 40) X(seq, 44) X(changeCount, 48) X(home, 52)
+  X(byteLength, 40) X(seq, 44) X(changeCount, 48) X(arenaEpoch, 52)
 
 #define HEARSAY_INTERNER(X) \
   X(bucketCount, 64) X(heapBytes, 68) X(heapTop, 72) X(freeId, 76) X(idTop, 80) X(hashSeed, 84) X(hashKey, 88)        \
@@ -63,7 +63,7 @@
 
 #define HEARSAY_CHANGE(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(record, 12) X(nameId, 16)       \
-  X(ext, 20) X(news, 24) X(stride, 32)
+  X(ext, 20) X(update, 24) X(stride, 32)
 
 #define HEARSAY_ROW(X) \
   X(nameId, 0) X(profileId, 4) X(incarnation, 8) X(status, 12) X(flags, 13) X(generation, 14) X(statusSinceMs, 16)    \
@@ -156,7 +156,7 @@
 
 #define HEARSAY_CHANGE_FLAG(X) \
   X(rebroadcast, 1) X(suspicionEnded, 2) X(metaChanged, 4) X(created, 8) X(addressChanged, 16) X(stallChanged, 32)    \
-  X(self, 64) X(newLife, 128)
+  X(self, 64) X(restarted, 128)
 
 #define HEARSAY_MERGE_FLAG(X) \
   X(bootstrap, 1)

@@ -104,7 +104,7 @@ class LzwEncoder {
   /// Encodes `source` into `out`. Returns the length, or -1 as soon as it would reach `capacity`.
   int64_t encode(const uint8_t* source, std::size_t length, uint8_t* out, std::size_t capacity) {
     out_ = out;
-    room_ = capacity;
+    capacity_ = capacity;
     at_ = 0;
     bits_ = 0;
     bit_count_ = 0;
@@ -162,7 +162,7 @@ class LzwEncoder {
   void clear_table() { std::memset(table_, 0, (std::size_t{mask_} + 1) * sizeof(uint32_t)); }
 
   bool put(uint8_t byte) {
-    if (at_ + 1 >= room_) return false;
+    if (at_ + 1 >= capacity_) return false;
     out_[at_++] = byte;
     return true;
   }
@@ -192,7 +192,7 @@ class LzwEncoder {
   }
 
   uint8_t* out_ = nullptr;
-  std::size_t room_ = 0;
+  std::size_t capacity_ = 0;
   std::size_t at_ = 0;
   uint32_t bits_ = 0;
   uint32_t bit_count_ = 0;

@@ -45,7 +45,7 @@ struct Change {
   uint32_t record;
   uint32_t name_id;
   uint32_t ext;
-  uint32_t news;
+  uint32_t update;
   uint32_t reserved;
 };
 static_assert(sizeof(Change) == layout::change::stride);
@@ -57,7 +57,7 @@ static_assert(offsetof(Change, incarnation) == layout::change::incarnation);
 static_assert(offsetof(Change, record) == layout::change::record);
 static_assert(offsetof(Change, name_id) == layout::change::nameId);
 static_assert(offsetof(Change, ext) == layout::change::ext);
-static_assert(offsetof(Change, news) == layout::change::news);
+static_assert(offsetof(Change, update) == layout::change::update);
 
 class MemberRows {
  public:
@@ -251,7 +251,7 @@ class MemberRows {
     to.record = record;
     to.name_id = at.name_id;
     to.ext = at.ext;
-    to.news = 0;
+    to.update = 0;
     if (kind != change_kind::confirm && kind != change_kind::conflict) mark_changed();
   }
 

@@ -62,7 +62,7 @@ class MemberTable {
     if (!rows_.is_used(slot) || (kind != message::suspect && kind != message::dead)) return 0;
     const bool began = rows_.begin();
     rows_.word(table::outCount) = 0;
-    // News about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4 step
+    // UpdateFlag about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4 step
     // 4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
     accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord, evidence);
@@ -114,9 +114,9 @@ class MemberTable {
     return changed ? 1 : 0;
   }
 
-  /// Writes the message that passes on a change of the list, and returns its length. Returns 0 when `room`
+  /// Writes the message that passes on a change of the list, and returns its length. Returns 0 when `capacity`
   /// may not be enough, or when the record of an accusation is gone.
-  uint32_t encode_news(const RecordView& records, const Change& change, uint8_t* out, uint32_t room) const {
+  uint32_t encode_update(const RecordView& records, const Change& change, uint8_t* out, uint32_t capacity) const {
     using namespace layout;
     constexpr uint32_t kFixedBytes = 128;
     const std::span<const uint8_t> name = names_->bytes(change.name_id);
@@ -125,13 +125,13 @@ class MemberTable {
     if (change.kind == change_kind::alive || change.kind == change_kind::ext) {
       const Row& row = rows_.row(change.slot);
       const std::span<const uint8_t> profile = profiles_->bytes(row.profile_id);
-      if (kFixedBytes + name.size() + profile.size() > room) return 0;
+      if (kFixedBytes + name.size() + profile.size() > capacity) return 0;
       writer.write_alive(row, change.incarnation, name, Profile(profile));
     } else {
       if (change.record >= records.capacity()) return 0;
       const Record record = records.record(change.record);
       if (!records.is_inside(record.from_offset, record.from_length)) return 0;
-      if (kFixedBytes + name.size() + uint64_t{record.from_length} > room) return 0;
+      if (kFixedBytes + name.size() + uint64_t{record.from_length} > capacity) return 0;
       const uint32_t type = change.kind == change_kind::dead ? message::dead : message::suspect;
       writer.write_accusation(type, records.bytes(record.from_offset, record.from_length),
                               record.ext & row_flag::evidence, change.incarnation, name);
@@ -288,9 +288,9 @@ class MemberTable {
 
   /// True when the member of the draft can talk to us. memberlist refuses every list that contains a member
   /// that cannot.
-  bool can_talk_to_us() const {
+  bool is_compatible_with_us() const {
     const uint32_t self_slot = rows_.word(layout::table::selfSlot);
-    return self_slot == 0 || draft_.can_talk_to(Profile(profiles_->bytes(rows_.row(self_slot - 1).profile_id)));
+    return self_slot == 0 || draft_.is_compatible_with(Profile(profiles_->bytes(rows_.row(self_slot - 1).profile_id)));
   }
 
   /// Applies an alive message (§9.2). The numbers below are the steps of the protocol.
@@ -318,7 +318,7 @@ class MemberTable {
 
     // 4. An unknown name.
     if (is_created) {
-      if (!is_self && !can_talk_to_us()) return need::none;
+      if (!is_self && !is_compatible_with_us()) return need::none;
       const uint32_t missing = create_row(name, found, slot);
       if (missing != need::none) return missing;
     }
@@ -326,7 +326,7 @@ class MemberTable {
     const uint32_t known_status = row.status;
     const uint32_t known_incarnation = row.incarnation;
     const Profile known(profiles_->bytes(row.profile_id));
-    uint32_t news_bits = (is_self ? news::self : 0) | (is_bootstrap ? news::bootstrap : 0);
+    uint32_t update_flags = (is_self ? update_flag::self : 0) | (is_bootstrap ? update_flag::bootstrap : 0);
     uint32_t flags = is_created ? change_flag::created : 0;
 
     // 5. A new address.
@@ -335,7 +335,7 @@ class MemberTable {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
         return need::none;
       }
-      news_bits |= news::address_update;
+      update_flags |= update_flag::address_update;
       flags |= change_flag::addressChanged;
     }
 
@@ -344,32 +344,32 @@ class MemberTable {
     const uint32_t incarnation = is_trusted ? record.number : counted_incarnation(known_incarnation, record.number);
     const bool is_leap = incarnation != record.number;
     if (is_leap && now_ms < rows_.leap_ms()) return need::none;
-    const Verdict verdict = supersedes(known_status, known_incarnation, status::alive, incarnation, news_bits);
+    const Precedence precedence = supersedes(known_status, known_incarnation, status::alive, incarnation, update_flags);
     // A new row counts as one change, also when it stays dead.
-    if (is_created && verdict != Verdict::accept) rows_.mark_changed();
-    if (verdict == Verdict::refute ||
-        (verdict == Verdict::refute_if_different &&
-         (!draft_.is_same_content(known) || are_other_lives(known.start_ms(), draft_.start_ms()) ||
+    if (is_created && precedence != Precedence::accept) rows_.mark_changed();
+    if (precedence == Precedence::refute ||
+        (precedence == Precedence::refute_if_different &&
+         (!draft_.is_same_content(known) || are_different_boots(known.start_ms(), draft_.start_ms()) ||
           ext_contradicts(row.ext, record.ext) || layers_contradict(row.ext, known.layers(), record.layers)))) {
       if (is_leap) note_leap(now_ms);
       refute(slot, incarnation, index);
       return need::none;
     }
-    if (verdict != Verdict::accept) return need::none;
+    if (precedence != Precedence::accept) return need::none;
 
     const bool is_back = known_status == status::dead || known_status == status::left;
     if (!is_created) {
-      if (!is_self && draft_.has_versions() && !can_talk_to_us()) return need::none;
+      if (!is_self && draft_.has_versions() && !is_compatible_with_us()) return need::none;
       draft_.keep_versions(known);
       if (!is_back) draft_.keep_details(known, record.ext != 0);
-      if (are_other_lives(known.start_ms(), draft_.start_ms())) flags |= change_flag::newLife;
+      if (are_different_boots(known.start_ms(), draft_.start_ms())) flags |= change_flag::restarted;
       if (!draft_.is_same_meta(known)) flags |= change_flag::metaChanged;
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }
     // 8. From here on the record is applied.
     if (is_leap) note_leap(now_ms);
-    if ((flags & change_flag::newLife) != 0) row.generation++;
+    if ((flags & change_flag::restarted) != 0) row.generation++;
     flags |= rows_.end_suspicion(slot);
     row.flags &= static_cast<uint8_t>(~row_flag::disputed);
     row.incarnation = incarnation;
@@ -400,7 +400,7 @@ class MemberTable {
     const uint64_t known_ms = known.start_ms();
     if (record.number == row.incarnation &&
         (!same_bytes(known.meta, view.bytes(record.data_offset, record.data_length)) ||
-         are_other_lives(known_ms, start_ms)))
+         are_different_boots(known_ms, start_ms)))
       row.flags |= row_flag::disputed;
     const bool is_newer = layers != 0 && record.number == row.incarnation && row.status <= status::suspect;
     const bool brings_start = (known.layers() & kStartBit) != 0 && known_ms == 0 && start_ms != 0;
@@ -410,8 +410,8 @@ class MemberTable {
       const uint32_t missing = set_profile(row);
       if (missing != need::none) return missing;
     }
-    const bool is_told = update_ext(slot, record.ext, record.number, index, change_flag::rebroadcast);
-    if (brings_details && !is_told) rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, index, 0);
+    const bool is_ext_new = update_ext(slot, record.ext, record.number, index, change_flag::rebroadcast);
+    if (brings_details && !is_ext_new) rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, index, 0);
     return need::none;
   }
 
@@ -450,26 +450,27 @@ class MemberTable {
   }
 
   /// Applies suspect, dead or left to a known member (§9.3, §9.4).
-  void accuse_row(double now_ms, uint32_t slot, uint32_t claim, uint32_t told, uint32_t record, uint32_t evidence) {
+  void accuse_row(double now_ms, uint32_t slot, uint32_t claim, uint32_t received, uint32_t record, uint32_t evidence) {
     using namespace layout;
     Row& row = rows_.row(slot);
-    const uint32_t incarnation = counted_incarnation(row.incarnation, told);
-    const bool is_leap = incarnation != told;
+    const uint32_t incarnation = counted_incarnation(row.incarnation, received);
+    const bool is_leap = incarnation != received;
     if (is_leap && now_ms < rows_.leap_ms()) return;
     const uint32_t known_status = row.status;
-    const uint32_t news_bits =
-        (rows_.is_self(slot) ? news::self : 0) | ((row.flags & row_flag::suspicion) != 0 ? news::suspicion : 0) |
-        (row.ext != 0 ? news::extended : 0) | (rows_.word(table::leaving) != 0 ? news::leaving : 0);
-    const Verdict verdict = supersedes(known_status, row.incarnation, claim, incarnation, news_bits);
-    if (is_leap && verdict != Verdict::ignore) note_leap(now_ms);
-    switch (verdict) {
-      case Verdict::confirm:
+    const uint32_t update_flags = (rows_.is_self(slot) ? update_flag::self : 0) |
+                                  ((row.flags & row_flag::suspicion) != 0 ? update_flag::suspicion : 0) |
+                                  (row.ext != 0 ? update_flag::extended : 0) |
+                                  (rows_.word(table::leaving) != 0 ? update_flag::leaving : 0);
+    const Precedence precedence = supersedes(known_status, row.incarnation, claim, incarnation, update_flags);
+    if (is_leap && precedence != Precedence::ignore) note_leap(now_ms);
+    switch (precedence) {
+      case Precedence::confirm:
         rows_.list_change(change_kind::confirm, slot, known_status, incarnation, record, 0);
         break;
-      case Verdict::refute:
+      case Precedence::refute:
         refute(slot, incarnation, record);
         break;
-      case Verdict::accept: {
+      case Precedence::accept: {
         const bool is_suspect = claim == status::suspect;
         const uint32_t ended = is_suspect ? 0 : rows_.end_suspicion(slot);
         row.incarnation = incarnation;

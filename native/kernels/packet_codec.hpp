@@ -236,10 +236,10 @@ class PacketCodec {
     if (code != reject::none) return code;
     if (decoder_.algo != 0) return reject::fieldInvalid;
     const uint32_t start = decoder_.scratch_top;
-    const uint32_t room = scratch_ + scratch_bytes_ - start;
+    const uint32_t capacity = scratch_ + scratch_bytes_ - start;
     std::size_t written = 0;
     const LzwResult result =
-        lzw_decoder_.decode(base_ + decoder_.buf_offset, decoder_.buf_length, base_ + start, room, written);
+        lzw_decoder_.decode(base_ + decoder_.buf_offset, decoder_.buf_length, base_ + start, capacity, written);
     // Needed even after a failure: take_back then zeroes what was written.
     decoder_.scratch_top = start + static_cast<uint32_t>(written);
     if (result != LzwResult::ok) return result == LzwResult::oversized ? reject::oversized : reject::lzwCorrupt;

@@ -8,52 +8,54 @@
 
 namespace hearsay {
 
-enum class Verdict : uint32_t { ignore, accept, confirm, refute, refute_if_different };
+enum class Precedence : uint32_t { ignore, accept, confirm, refute, refute_if_different };
 
-namespace news {
+namespace update_flag {
 inline constexpr uint32_t self = 1;
 inline constexpr uint32_t suspicion = 2;
 inline constexpr uint32_t leaving = 4;
 inline constexpr uint32_t bootstrap = 8;
 inline constexpr uint32_t address_update = 16;
 inline constexpr uint32_t extended = 32;
-}  // namespace news
+}  // namespace update_flag
 
 inline uint32_t counted_incarnation(uint32_t known_incarnation, uint32_t new_incarnation) {
   const bool is_leap = new_incarnation > known_incarnation && new_incarnation - known_incarnation > layout::kLeapMax;
   return is_leap ? known_incarnation + layout::kLeapMax : new_incarnation;
 }
 
-inline Verdict supersedes(uint32_t known_status, uint32_t known_incarnation, uint32_t new_status,
-                          uint32_t new_incarnation, uint32_t news_bits) {
-  const bool is_self = (news_bits & news::self) != 0;
+inline Precedence supersedes(uint32_t known_status, uint32_t known_incarnation, uint32_t new_status,
+                             uint32_t new_incarnation, uint32_t update_flags) {
+  const bool is_self = (update_flags & update_flag::self) != 0;
   switch (new_status) {
     case layout::status::alive:
       if (is_self) {
-        if ((news_bits & news::leaving) != 0 || new_incarnation < known_incarnation) return Verdict::ignore;
-        if ((news_bits & news::bootstrap) != 0) return Verdict::accept;
-        return new_incarnation == known_incarnation ? Verdict::refute_if_different : Verdict::refute;
+        if ((update_flags & update_flag::leaving) != 0 || new_incarnation < known_incarnation)
+          return Precedence::ignore;
+        if ((update_flags & update_flag::bootstrap) != 0) return Precedence::accept;
+        return new_incarnation == known_incarnation ? Precedence::refute_if_different : Precedence::refute;
       }
       // An alive message at the same incarnation does not end a suspicion. Only the accused member can end
       // it, by raising its incarnation.
-      return new_incarnation > known_incarnation || (news_bits & news::address_update) != 0 ? Verdict::accept
-                                                                                            : Verdict::ignore;
+      return new_incarnation > known_incarnation || (update_flags & update_flag::address_update) != 0
+                 ? Precedence::accept
+                 : Precedence::ignore;
     case layout::status::suspect:
-      if (new_incarnation < known_incarnation) return Verdict::ignore;
-      if ((news_bits & news::suspicion) != 0) return Verdict::confirm;
-      if (known_status != layout::status::alive) return Verdict::ignore;
-      return is_self ? Verdict::refute : Verdict::accept;
+      if (new_incarnation < known_incarnation) return Precedence::ignore;
+      if ((update_flags & update_flag::suspicion) != 0) return Precedence::confirm;
+      if (known_status != layout::status::alive) return Precedence::ignore;
+      return is_self ? Precedence::refute : Precedence::accept;
     case layout::status::dead:
     case layout::status::left:
-      if (new_incarnation < known_incarnation) return Verdict::ignore;
+      if (new_incarnation < known_incarnation) return Precedence::ignore;
       if (known_status == layout::status::dead) {
-        const bool is_later = new_incarnation > known_incarnation && (news_bits & news::extended) != 0;
-        return new_status == layout::status::left || is_later ? Verdict::accept : Verdict::ignore;
+        const bool is_later = new_incarnation > known_incarnation && (update_flags & update_flag::extended) != 0;
+        return new_status == layout::status::left || is_later ? Precedence::accept : Precedence::ignore;
       }
-      if (known_status == layout::status::left) return Verdict::ignore;
-      return is_self && (news_bits & news::leaving) == 0 ? Verdict::refute : Verdict::accept;
+      if (known_status == layout::status::left) return Precedence::ignore;
+      return is_self && (update_flags & update_flag::leaving) == 0 ? Precedence::refute : Precedence::accept;
     default:
-      return Verdict::ignore;
+      return Precedence::ignore;
   }
 }
 
@@ -79,7 +81,7 @@ inline bool layers_contradict(uint32_t own_ext, uint32_t own_layers, uint32_t cl
 }
 
 /// True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
-inline bool are_other_lives(uint64_t start_ms, uint64_t other_ms) {
+inline bool are_different_boots(uint64_t start_ms, uint64_t other_ms) {
   return start_ms != 0 && other_ms != 0 && start_ms != other_ms;
 }
 

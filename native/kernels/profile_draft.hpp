@@ -116,7 +116,7 @@ class ProfileDraft {
   bool has_versions() const { return vsn_length_ >= kVsnBytes; }
 
   /// True when this member and the member of the given profile understand each other's versions.
-  bool can_talk_to(const Profile& other) const {
+  bool is_compatible_with(const Profile& other) const {
     if (other.vsn.size() != kVsnBytes) return false;
     const uint8_t* const vsn = bytes_ + layout::profile::vsn;
     for (uint32_t range = 0; range < kVsnBytes; range += 3) {

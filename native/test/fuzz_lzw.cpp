@@ -39,11 +39,11 @@ void run_one(const uint8_t* bytes, std::size_t length) {
   if (length == 0) return;
   // The first byte chooses the size of the output, and what is done.
   const uint32_t choice = bytes[0];
-  const std::size_t room = choice < 8 ? choice : std::size_t{choice} * choice / 4;
-  Bytes plain(room);
+  const std::size_t capacity = choice < 8 ? choice : std::size_t{choice} * choice / 4;
+  Bytes plain(capacity);
   std::size_t written = 0;
   const LzwResult result = decoder->decode(bytes + 1, length - 1, plain.data(), plain.size(), written);
-  require(written <= room, "written beyond the room");
+  require(written <= capacity, "written beyond the room");
   if (choice % 4 == 1 && result == LzwResult::ok && written <= 2048) {
     plain.resize(written);
     check_round_trip(*decoder, *encoder, plain);

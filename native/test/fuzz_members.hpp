@@ -315,10 +315,10 @@ class Members {
     codec.memory.reset();
   }
 
-  void copy_rows(uint32_t slot, uint32_t room) {
+  void copy_rows(uint32_t slot, uint32_t capacity) {
     const uint32_t slots[] = {slot, 0, slot};
-    std::vector<uint32_t> out(room);
-    require(kernels::copy_rows(table, 1, slots, out, 1) <= int64_t{room}, "copies beyond their room");
+    std::vector<uint32_t> out(capacity);
+    require(kernels::copy_rows(table, 1, slots, out, 1) <= int64_t{capacity}, "copies beyond their room");
   }
 
   /// The codec must accept the state of an undamaged table.

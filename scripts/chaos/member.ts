@@ -4,7 +4,7 @@ import { appendFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as hearsay from 'hearsay';
-import type { Life, Report } from '../../src/sim/chaos/history.ts';
+import type { ProcessId, Report } from '../../src/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/sim/chaos/program.ts';
 import type { ShardSetup } from '../../src/sim/chaos/shards/ledger.ts';
 import { ShardProgram } from '../../src/sim/chaos/shards/program.ts';
@@ -40,7 +40,7 @@ async function evaluate(scope: Scope, id: number, source: string, argument: unkn
   }
 }
 
-const { life, options } = JSON.parse(process.argv[2] as string) as { life: Life; options: hearsay.ClusterOptions };
+const { life, options } = JSON.parse(process.argv[2] as string) as { life: ProcessId; options: hearsay.ClusterOptions };
 process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
   reply({ report: { type: 'warning', code, message } }),
 );

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterOptions } from 'hearsay';
 import { socketPath } from '../../src/agent/system/places.ts';
-import type { Life, Report, View } from '../../src/sim/chaos/history.ts';
+import type { ProcessId, Report, View } from '../../src/sim/chaos/history.ts';
 import type { Operation } from '../../src/sim/chaos/program.ts';
 import type { NetworkFaults, Placement, Testbed } from '../../src/sim/chaos/testbed.ts';
 import { AgentProcess } from './agent-process.ts';
@@ -106,7 +106,7 @@ export class NamespaceTestbed implements Testbed {
     return new AgentProcess(child, socketPath(name, folder));
   }
 
-  async start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+  async start(placement: Placement, life: ProcessId, report: (report: Report) => void): Promise<void> {
     const { name, seeds, isMoved, isBehindNat, key } = placement;
     for (const seed of seeds) this.#seeds.add(seed);
     if (isMoved) {

@@ -53,13 +53,13 @@ export async function within(
 /** The member events of this type in the history, as "observer subject". */
 export function eventsOf({ history }: ChaosRun, event: string): string[] {
   return history.flatMap((entry) =>
-    entry.type === 'event' && entry.event === event ? [`${nameOf(entry.life)} ${entry.member}`] : [],
+    entry.type === 'event' && entry.event === event ? [`${nameOf(entry.processId)} ${entry.member}`] : [],
   );
 }
 
 /** The text of a member's first warning with this code. */
 export function warningOf({ history }: ChaosRun, name: string, code: string): string | undefined {
   const isIt = (entry: Entry): entry is Entry & { type: 'warning' } =>
-    entry.type === 'warning' && entry.code === code && nameOf(entry.life) === name;
+    entry.type === 'warning' && entry.code === code && nameOf(entry.processId) === name;
   return history.find(isIt)?.message;
 }

@@ -5,7 +5,7 @@ import { COMBINE, combinedOf } from '../../modules/layers/broadcast/combine.js';
 import { idOf } from '../../modules/layers/broadcast/id.js';
 import { encodeMessage, encodeReport, encodeShort, KIND } from '../../modules/layers/broadcast/message.js';
 import { encodePart } from '../../modules/layers/broadcast/part.js';
-import { ASKED, encodeQuestion } from '../../modules/layers/broadcast/question.js';
+import { ASKED, encodeQuestion } from '../../modules/layers/broadcast/request.js';
 import { bytesOf } from '../../modules/util/bytes.js';
 import { Counts, REASONS } from './targets.mjs';
 
@@ -77,6 +77,6 @@ function validMessage(inputs) {
     case 3:
       return encodeReport(id, level, tally, inputs.below(5));
     default:
-      return encodeShort(inputs.pick([KIND.ack, KIND.question, KIND.want]), id, level, inputs.below(5));
+      return encodeShort(inputs.pick([KIND.ack, KIND.request, KIND.want]), id, level, inputs.below(5));
   }
 }

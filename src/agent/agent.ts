@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { whenAborted } from '../cluster/link/abort.ts';
-import { systemClock } from '../cluster/link/system-clock.ts';
+import { whenAborted } from '../cluster/bridge/abort.ts';
+import { systemClock } from '../cluster/bridge/system-clock.ts';
 import { Cluster, type ClusterOptions, type Delivery, HearsayError } from '../index.ts';
 import { routesOf } from './api/routes.ts';
 import type { AgentContext, MetricSource } from './context.ts';

@@ -56,7 +56,7 @@ export class AgentLogbook implements AgentLog {
     const write = (level: LogLevel) => (fields: object, msg: string) => {
       const { backend, member, cluster } = fields as Fields;
       if (backend !== undefined || member === cluster) this.debug(fields, msg);
-      else if (member === undefined || this.#isNews(level, msg)) this.#write(level, fields, msg);
+      else if (member === undefined || this.#shouldLog(level, msg)) this.#write(level, fields, msg);
     };
     return { debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') };
   }
@@ -73,14 +73,14 @@ export class AgentLogbook implements AgentLog {
     return () => void this.#followers.delete(follower);
   }
 
-  #isNews(level: LogLevel, msg: string): boolean {
+  #shouldLog(level: LogLevel, msg: string): boolean {
     const count = (this.#alike.get(msg) ?? 0) + 1;
     this.#alike.set(msg, count);
-    if (count === 1) setTimeout(() => this.#tellRest(level, msg), ALIKE_MS).unref();
+    if (count === 1) setTimeout(() => this.#logSuppressed(level, msg), ALIKE_MS).unref();
     return count <= ALIKE_MAX;
   }
 
-  #tellRest(level: LogLevel, msg: string): void {
+  #logSuppressed(level: LogLevel, msg: string): void {
     const rest = (this.#alike.get(msg) ?? 0) - ALIKE_MAX;
     this.#alike.delete(msg);
     if (rest > 0) this.#write(level, { more: rest }, msg);

@@ -19,13 +19,13 @@ const REDIAL_MS = 50;
  * Messages and questions can also travel without a link. They are given back when their link has not opened,
  * or no message has moved, for this time, ms. A link that was not used for this time is verified first.
  */
-const PATIENCE_MS = 1000;
+const LINK_TIMEOUT_MS = 1000;
 const SWEEP_MS = 250;
 /** Least time between two warnings, ms. */
 const WARNING_PAUSE_MS = 10_000;
 
 /** What calls need from their Cluster. */
-export interface CallsHost {
+export interface CallsPort {
   readonly name: string;
   readonly clock: Clock;
   drive(commands: readonly LinkCommand[]): void;
@@ -52,7 +52,7 @@ export interface LinkStats {
  * Everything that one turn of the event loop produces for a link leaves in one write.
  */
 export class Calls {
-  readonly #host: CallsHost;
+  readonly #host: CallsPort;
   readonly #channels = new Map<number, Outbound | Inbound>();
   /** The link that takes new requests, by member. */
   readonly #current = new Map<string, Outbound>();
@@ -75,7 +75,7 @@ export class Calls {
   #ending: string | undefined;
   #onQuiet: (() => void) | undefined;
 
-  constructor(host: CallsHost) {
+  constructor(host: CallsPort) {
     this.#host = host;
   }
 
@@ -175,11 +175,11 @@ export class Calls {
       if (this.#outboundCount >= LINKS_MAX && !this.#evict()) return `${LINKS_MAX} links are in use`;
       link = this.#dial(to);
     }
-    if (!link.isOpen && request.service <= SERVICE.questions && nowMs - link.progressMs >= PATIENCE_MS)
+    if (!link.isOpen && request.service <= SERVICE.requests && nowMs - link.progressMs >= LINK_TIMEOUT_MS)
       return 'the link does not open';
     if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
       link.progressMs = nowMs;
-      if (nowMs - link.usedMs >= PATIENCE_MS) link.verify();
+      if (nowMs - link.usedMs >= LINK_TIMEOUT_MS) link.verify();
     }
     link.usedMs = nowMs;
     link.add(request);
@@ -310,10 +310,10 @@ export class Calls {
     const nowMs = clock.now();
     for (const link of [...this.#current.values()]) {
       if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
-      else if (nowMs - link.progressMs >= PATIENCE_MS) {
+      else if (nowMs - link.progressMs >= LINK_TIMEOUT_MS) {
         if (link.isInDoubt) this.#close(link, 'the link does not answer');
         link.expel(SERVICE.messages, 'the link is stalled');
-        if (!link.isOpen) link.expel(SERVICE.questions, 'the link does not open');
+        if (!link.isOpen) link.expel(SERVICE.requests, 'the link does not open');
       }
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);

@@ -143,8 +143,8 @@ export class Outbound extends Channel {
     }
     const isMessage = service === SERVICE.messages;
     // A receipt confirms whole messages, so a message starts only when all of it fits into the window.
-    const room = this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length : 0);
-    if (room < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;
+    const freeBytes = this.windowBytes - this.writer.bytes - FRAME_HEAD_BYTES - (isMessage ? body.length : 0);
+    if (freeBytes < 0 || lane.open >= REQUESTS_OPEN_MAX || this.#lastId === ID_MAX) return false;
     lane.waiting.shift();
     request.id = ++this.#lastId;
     this.writer.add({ kind: isMessage ? FRAME.message : FRAME.request, service, id: request.id, body });

@@ -2,7 +2,7 @@
  * Who handles a request on the other side. Append only. A probe is no frame: it only asks the other side's
  * engine for a receipt.
  */
-export const SERVICE = { messages: 0, questions: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
+export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];
 
 /** Most requests of one service that wait for their replies on one link. More wait in the caller's queue. */

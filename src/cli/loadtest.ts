@@ -9,7 +9,7 @@ import { simulateLoadTest } from '../loadtest/simulated.ts';
 import type { ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
-import { pad, padLeft, seconds, Terminal } from './terminal.ts';
+import { pad, padLeft, seconds, Terminal } from './output/terminal.ts';
 
 const EXIT_USAGE = 2;
 
@@ -25,6 +25,8 @@ interface LoadTestCommandOptions {
   readonly start: 'acquainted' | 'join';
   readonly backend?: 'native' | 'js';
   readonly udp: 'auto' | 'dgram' | 'batched';
+  readonly threads?: number;
+  /** Deprecated alias of `threads`. */
   readonly shards?: number;
   readonly seed: number;
   readonly simulate?: boolean;
@@ -82,12 +84,13 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
       ]),
     )
     .addOption(new Option('--udp <kind>', 'sockets').choices(['auto', 'batched', 'dgram']).default('auto'))
-    .option('--shards <number>', 'threads (default: one per CPU core)', integer(1, 64))
+    .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 64))
+    .option('--shards <number>', 'the same as --threads', integer(1, 64))
     .addOption(
       new Option(
         '--simulate',
         'run the same scenario in the simulator, in virtual time and on the network of a LAN',
-      ).conflicts(['shards', 'udp']),
+      ).conflicts(['threads', 'shards', 'udp']),
     )
     .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
     .option('--json <file>', 'write the report to this file ("-": standard output)', outputFile)
@@ -102,7 +105,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
 export async function runLoadTestCommand(options: LoadTestCommandOptions): Promise<number> {
   const terminal = new Terminal(options.quiet === true || options.json === '-');
   const { bold, dim, red, yellow } = terminal.color;
-  const shards = Math.min(options.shards ?? availableParallelism(), options.nodes);
+  const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
   let scenario: Scenario;
   try {
     scenario = chosen(options);
@@ -114,7 +117,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   }
   const signal = interruptSignal();
   terminal.line(
-    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}, ${options.simulate ? 'simulated' : `${shards} threads`}: ${scenario.what}`,
+    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
   );
   terminal.line(dim(`  about ${(estimateBytes(options.nodes) / 2 ** 30).toFixed(1)} GiB of memory`));
   let report: LoadTestReport;
@@ -122,7 +125,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
     const run = options.simulate ? simulateLoadTest : runLoadTest;
     report = await run({
       nodes: options.nodes,
-      shards,
+      threads,
       profile: options.profile,
       tuning: {},
       backend: options.backend,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { acceptAnyCase, EXIT_FAILED, EXIT_USAGE, withDoubleDashes } from './options.ts';
-import { complain } from './output.ts';
+import { complain } from './output/output.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
   version: string;
@@ -18,119 +18,119 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   'Common commands:': {
     agent: {
       summary: 'run a member as a daemon, which serves the other commands',
-      load: async () => (await import('./agent.ts')).agentCommand(version),
+      load: async () => (await import('./operator/agent.ts')).agentCommand(version),
     },
     members: {
       summary: 'list the members and their status',
-      load: async () => (await import('./members.ts')).membersCommand(),
+      load: async () => (await import('./operator/members.ts')).membersCommand(),
     },
     zones: {
       summary: 'list the datacenters, and the WAN links between them',
-      load: async () => (await import('./zones.ts')).zonesCommand(),
+      load: async () => (await import('./operator/zones.ts')).zonesCommand(),
     },
     shards: {
       summary: 'list shards and singletons, with their owners and handoffs',
-      load: async () => (await import('./shards.ts')).shardsCommand(),
+      load: async () => (await import('./operator/shards.ts')).shardsCommand(),
     },
     top: {
       summary: 'watch the whole cluster live',
-      load: async () => (await import('./top.ts')).topCommand(),
+      load: async () => (await import('./operator/top.ts')).topCommand(),
     },
     join: {
       summary: 'join the cluster of another member',
-      load: async () => (await import('./actions.ts')).joinCommand(),
+      load: async () => (await import('./operator/actions.ts')).joinCommand(),
     },
     leave: {
       summary: 'leave the cluster, and stop the agent',
-      load: async () => (await import('./actions.ts')).leaveCommand(),
+      load: async () => (await import('./operator/actions.ts')).leaveCommand(),
     },
     info: {
       summary: 'describe the agent: its state, counters and settings',
-      load: async () => (await import('./info.ts')).infoCommand(),
+      load: async () => (await import('./operator/info.ts')).infoCommand(),
     },
     services: {
       summary: 'list the services, and their unhealthy instances',
-      load: async () => (await import('./services.ts')).servicesCommand(),
+      load: async () => (await import('./operator/services.ts')).servicesCommand(),
     },
     register: {
       summary: 'register a service of this machine, so that all members find it',
-      load: async () => (await import('./register.ts')).registerCommand(),
+      load: async () => (await import('./operator/register.ts')).registerCommand(),
     },
     deregister: {
       summary: 'deregister a service',
-      load: async () => (await import('./register.ts')).deregisterCommand(),
+      load: async () => (await import('./operator/register.ts')).deregisterCommand(),
     },
     drain: {
       summary: "take a member's service instances out of rotation, or put them back",
-      load: async () => (await import('./services.ts')).drainCommand(),
+      load: async () => (await import('./operator/services.ts')).drainCommand(),
     },
     watch: {
       summary: 'list the instances of a service, then stream each change',
-      load: async () => (await import('./watch.ts')).watchCommand(),
+      load: async () => (await import('./operator/watch.ts')).watchCommand(),
     },
     monitor: {
       summary: "follow the agent's log, also in more detail than it prints",
-      load: async () => (await import('./monitor.ts')).monitorCommand(),
+      load: async () => (await import('./operator/monitor.ts')).monitorCommand(),
     },
   },
   'Other commands:': {
     reachability: {
       summary: 'ping all members, and find out whether they agree',
-      load: async () => (await import('./admin.ts')).reachabilityCommand(),
+      load: async () => (await import('./operator/admin.ts')).reachabilityCommand(),
     },
     prune: {
       summary: 'prune members that have failed',
-      load: async () => (await import('./admin.ts')).pruneCommand(),
+      load: async () => (await import('./operator/admin.ts')).pruneCommand(),
     },
     rtt: {
       summary: 'estimate the round trip between two members',
-      load: async () => (await import('./admin.ts')).rttCommand(),
+      load: async () => (await import('./operator/admin.ts')).rttCommand(),
     },
     keys: {
       summary: 'show and change the encryption keys of all members',
-      load: async () => (await import('./keys.ts')).keysCommand(),
+      load: async () => (await import('./operator/keys.ts')).keysCommand(),
     },
     kv: {
       summary: 'read and write the replicated KV store',
-      load: async () => (await import('./kv.ts')).kvCommand(),
+      load: async () => (await import('./operator/kv.ts')).kvCommand(),
     },
     debug: {
       summary: 'collect what a bug report needs into one archive',
-      load: async () => (await import('./debug.ts')).debugCommand(),
+      load: async () => (await import('./operator/debug.ts')).debugCommand(),
     },
     broadcast: {
       summary: 'broadcast a text to all members',
-      load: async () => (await import('./actions.ts')).broadcastCommand(),
+      load: async () => (await import('./operator/actions.ts')).broadcastCommand(),
     },
     keygen: {
       summary: 'generate an encryption key',
-      load: async () => (await import('./keygen.ts')).keygenCommand(),
+      load: async () => (await import('./operator/keygen.ts')).keygenCommand(),
     },
     config: {
       summary: 'check and show the settings of the agent',
-      load: async () => (await import('./config.ts')).configCommand(),
+      load: async () => (await import('./operator/config.ts')).configCommand(),
     },
     completion: {
       summary: 'print a shell completion script',
-      load: async () => (await import('./completion.ts')).completionCommand(),
+      load: async () => (await import('./operator/completion.ts')).completionCommand(),
     },
     health: {
       summary: 'check whether the agent is ready, for health checks',
-      load: async () => (await import('./health.ts')).healthCommand(),
+      load: async () => (await import('./operator/health.ts')).healthCommand(),
     },
   },
   'Demonstrations, each with real nodes on this machine or simulated ones:': {
     gossip: {
       summary: 'run a cluster: joining, a rumor, a crash, recovery',
-      load: async () => (await import('./gossip.ts')).gossipCommand(),
+      load: async () => (await import('./demos/gossip.ts')).gossipCommand(),
     },
     membership: {
       summary: 'run a cluster and watch what its members see',
-      load: async () => (await import('./membership.ts')).membershipCommand(),
+      load: async () => (await import('./demos/membership.ts')).membershipCommand(),
     },
     'anti-entropy': {
       summary: 'show a replicated map that repairs itself: writes, a partition, divergence, healing',
-      load: async () => (await import('./anti-entropy.ts')).antiEntropyCommand(),
+      load: async () => (await import('./demos/anti-entropy.ts')).antiEntropyCommand(),
     },
     loadtest: {
       summary: 'start thousands of nodes, kill some, and measure when all others know',
@@ -183,7 +183,7 @@ process.stdout.on('error', () => process.exit(0));
 const [, , first, ...words] = process.argv;
 try {
   // Shells call this while somebody types a command (completion.ts).
-  if (first === 'complete-words') await (await import('./completion.ts')).printCandidates(program, words);
+  if (first === 'complete-words') await (await import('./operator/completion.ts')).printCandidates(program, words);
   else await program.parseAsync(withDoubleDashes(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
   const { name, code, exitCode, message } = error as Error & { code?: string; exitCode?: number };

@@ -3,9 +3,9 @@ import { finished } from 'node:stream/promises';
 import { Command, Option } from 'commander';
 import { describeTrial, type TrialReport } from '../sim/index.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from './options.ts';
+import { seconds, Terminal } from './output/terminal.ts';
 import { runSwarm, type TrialSubject } from './swarm.ts';
 import { TRIALS } from './swarm-worker.ts';
-import { seconds, Terminal } from './terminal.ts';
 
 type BackendChoice = 'native' | 'js' | 'mixed';
 
@@ -27,7 +27,7 @@ interface SwarmCommandOptions extends SubjectFlags {
 
 const SEED_MAX = 2 ** 32 - 1;
 /** Most failing seeds that are printed in detail. */
-const TOLD_MAX = 20;
+const PRINTED_MAX = 20;
 
 /** The flags that select another trial than that of membership. */
 const SUBJECTS = {
@@ -147,7 +147,8 @@ export async function runSwarmCommand(options: SwarmCommandOptions): Promise<num
     if (report.boundMs > 0) slowest = Math.max(slowest, report.healMs / report.boundMs);
     if (report.problem !== undefined) {
       failed.push(report);
-      if (failed.length <= TOLD_MAX) terminal.line(`  ${red('✗')} seed ${report.parameters.seed}: ${report.problem}`);
+      if (failed.length <= PRINTED_MAX)
+        terminal.line(`  ${red('✗')} seed ${report.parameters.seed}: ${report.problem}`);
     }
     const leftMs = ((performance.now() - fromMs) / count) * (seeds - count);
     terminal.live(
@@ -176,7 +177,7 @@ export async function runSwarmCommand(options: SwarmCommandOptions): Promise<num
   terminal.line(`  slowest agreement: ${(100 * slowest).toFixed(0)} % of its bound`);
   const seedsFailed = failed.map(({ parameters }) => parameters.seed).sort((a, b) => a - b);
   if (seedsFailed.length === 0 && !interrupted) terminal.line(`  ${green('no seed failed')}`);
-  for (const seed of seedsFailed.slice(0, TOLD_MAX))
+  for (const seed of seedsFailed.slice(0, PRINTED_MAX))
     terminal.line(`  run it again: make sim SEED=${seed}${subject === 'membership' ? '' : ` ARGS=--${subject}`}`);
   if (json !== undefined) {
     const problems = failed.map(({ parameters, problem }) => ({ seed: parameters.seed, problem }));

@@ -11,6 +11,12 @@ import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
 import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
+import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
+import { ATTACH, type Attachment, type ClusterSettings } from './bridge/attachment.ts';
+import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from './bridge/bridge.ts';
+import { type BroadcastOptions, broadcastArguments, type Delivery } from './bridge/delivery.ts';
+import type { ClusterStats } from './bridge/stats.ts';
+import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
 import type { ClusterEvent, ClusterEventMap } from './events/events.ts';
@@ -22,20 +28,18 @@ import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
 import type { ClusterMap } from './features/map.ts';
-import type { MapWarning } from './features/map-host.ts';
+import type { MapWarning } from './features/map-port.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
 import { MemberCalls } from './features/member-calls.ts';
 import { distancesTo, type NearestOptions, nearestArguments, roundTripOf } from './features/nearest.ts';
 import { chooseOwners, type OwnersOptions } from './features/owners.ts';
-import { type Answers, type QuestionHandler, Questions } from './features/questions.ts';
-import { openRegistry } from './features/registry-host.ts';
+import { openRegistry } from './features/registry-port.ts';
+import { type Answers, type QuestionHandler, Requests } from './features/requests.ts';
 import type { Shards, Singleton } from './features/shards.ts';
 import { leaveArguments, type ShutdownOptions, shutDown, shutdownArguments } from './features/shutdown.ts';
 import { summaryOf } from './features/summary.ts';
 import type { TopicListener, TopicOptions } from './features/topics.ts';
 import { keepZone, metaArgument, type OldestOptions, oldestOf, type ZoneInfo, zonesOf } from './features/zones.ts';
-import { noteStart } from './host/repeated-start.ts';
-import { startHost, withFreeName } from './host/start-host.ts';
 import {
   booleanArgument,
   framedArgument,
@@ -48,16 +52,12 @@ import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
 import { Leaf } from './leaf/leaf.ts';
 import { isLeaf, type LeafOptions } from './leaf/options.ts';
-import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './link/abort.ts';
-import { ATTACH, type Attachment, type ClusterSettings } from './link/attachment.ts';
-import { type BroadcastOptions, broadcastArguments, type Delivery } from './link/delivery.ts';
-import type { HostCommandName, HostCommands, HostHello, HostLink, HostSink } from './link/link.ts';
-import type { ClusterStats } from './link/stats.ts';
-import { systemClock } from './link/system-clock.ts';
 import { type Member, toMember } from './members/member.ts';
 import { handleOf, type MemberHandle } from './members/member-reader.ts';
 import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
+import { noteStart } from './runtime/repeated-start.ts';
+import { startRuntime, withFreeName } from './runtime/start-runtime.ts';
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
@@ -81,7 +81,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #dispatch: Dispatch;
-  #link: HostLink | undefined;
+  #bridge: Bridge | undefined;
   #stopping: Promise<void> | undefined;
   #leaving: Promise<void> | undefined;
   #shutdown: Promise<void> | undefined;
@@ -97,7 +97,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   readonly #leafRequests = new LeafRequestHandler(this, (name) => this.#allMaps().lend(name));
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
-  readonly #questions: Questions;
+  readonly #requests: Requests;
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
   readonly #slices: EventBatcher<GossipEvent>;
@@ -110,18 +110,18 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#clock = clock;
     this.#calls = new MemberCalls({
       clock,
-      link: () => this.#require(),
+      bridge: () => this.#require(),
       member: (name) => this.member(name),
-      handler: (service) => (service === SERVICE.questions ? this.#questions.handler : this.#shards.handler(service)),
+      handler: (service) => (service === SERVICE.requests ? this.#requests.handler : this.#shards.handler(service)),
       events: (events, taken) => this.#slices.push(events, taken),
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
-    this.#questions = new Questions((...command) => this.#call('layer', ...command), this.#calls, clock);
-    const call: HostLink['call'] = (name, ...args) => this.#call(name, ...args);
+    this.#requests = new Requests((...command) => this.#call('layer', ...command), this.#calls, clock);
+    const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
-    this.admin = new ClusterAdmin(call, () => clock, this.#questions, operator, this.#shards);
-    this.keys = new ClusterKeys(call, this.#questions);
+    this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
+    this.keys = new ClusterKeys(call, this.#requests);
     this.#dispatch = new Dispatch(this, logger, () => clock.now(), {
       member: (member) => {
         this.#maps?.onMemberChange(member);
@@ -136,7 +136,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       },
       maps: (from, data) => this.#maps?.receive(from, data),
       leaves: (data) => void this.#leafRequests.answer(data),
-      question: (...question) => void this.#questions.receive(...question),
+      request: (...request) => void this.#requests.receive(...request),
     });
     this.#slices = new EventBatcher(
       (event) => this.#dispatch.deliver(event),
@@ -147,10 +147,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** @internal Makes the Cluster of an engine that other code drives, for hearsay/sim. */
-  static [ATTACH]({ settings, clock, openLink, driveMaps, logger = silentLogger }: Attachment): Cluster {
+  static [ATTACH]({ settings, clock, openBridge, driveMaps, logger = silentLogger }: Attachment): Cluster {
     const cluster = new Cluster(settings, logger, clock);
     cluster.#driveMaps = driveMaps;
-    cluster.#link = openLink(cluster.#sink());
+    cluster.#bridge = openBridge(cluster.#sink());
     cluster.#release();
     return cluster;
   }
@@ -177,9 +177,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     if (signal?.aborted) throw aborted(signal);
     const cluster = new Cluster(settings, readableLogger(logger), systemClock(settings.unref));
     // map() is synchronous, so its code is loaded now, while the engine's thread starts.
-    const maps = import('./features/map-host.ts');
+    const maps = import('./features/map-port.ts');
     maps.catch(() => undefined);
-    cluster.#link = await startHost(resolved, cluster.#sink(), cluster.#clock, signal);
+    cluster.#bridge = await startRuntime(resolved, cluster.#sink(), cluster.#clock, signal);
     const { driveMaps } = await maps.catch((error: unknown) => cluster.stop().then(() => Promise.reject(error)));
     cluster.#driveMaps = () => driveMaps(cluster.name, cluster.#clock, () => cluster.#require(), cluster.#warn);
     cluster.#snapshot = new MemberSnapshot(cluster.name);
@@ -197,7 +197,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** The name of this node. */
   get name(): string {
-    return this.#link?.hello.name ?? this.#settings.name;
+    return this.#bridge?.hello.name ?? this.#settings.name;
   }
 
   /** This node as the others see it. */
@@ -208,7 +208,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** Whether the native addon or the JS fallback runs, and why. */
-  get backend(): HostHello['backend'] {
+  get backend(): RuntimeHello['backend'] {
     return this.#require().hello.backend;
   }
 
@@ -301,9 +301,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     options?: { readonly timeoutMs?: number; readonly topic?: string },
   ): Promise<Answers>;
   /** Asks all members at once. The answers are aggregated on the way back (scatter-gather). */
-  ask<C extends Combine>(question: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
+  ask<C extends Combine>(request: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
   async ask(...args: readonly unknown[]): Promise<Answers | Combined[Combine]> {
-    return this.#questions.askAny(args);
+    return this.#requests.askAny(args);
   }
 
   /**
@@ -312,7 +312,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * has its own handler.
    */
   answer(handler: QuestionHandler | undefined, options: TopicOptions = {}): void {
-    this.#questions.setHandler(handler, options);
+    this.#requests.setHandler(handler, options);
   }
 
   /**
@@ -405,7 +405,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       this.#clock,
       this.#settings,
       this.#logger,
-      this.#questions,
+      this.#requests,
       options,
     );
     return this.#registry as unknown as Registry<S>;
@@ -511,7 +511,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** @internal What console.log() shows. */
   [inspect.custom](depth: number, options: InspectOptions): string {
     if (depth < 0) return `[Cluster ${this.name}]`;
-    return `Cluster ${inspect(this.#link ? summaryOf(this) : { name: this.name }, options)}`;
+    return `Cluster ${inspect(this.#bridge ? summaryOf(this) : { name: this.name }, options)}`;
   }
 
   async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
@@ -530,17 +530,17 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   async #shutDown(): Promise<void> {
-    const link = this.#link;
-    if (!link) return;
+    const bridge = this.#bridge;
+    if (!bridge) return;
     this.#forgetSignal();
     this.#shards.stop();
     this.#calls.stop();
     this.#maps?.stop();
     this.#registry?.end();
-    this.#lastStats = this.#withOwnStats(link.call('stats'));
+    this.#lastStats = this.#withOwnStats(bridge.call('stats'));
     this.#lastStats.catch(() => undefined);
-    await link.call('stop').catch(() => undefined);
-    await link.close();
+    await bridge.call('stop').catch(() => undefined);
+    await bridge.close();
     this.#calls.flush();
     this.#slices.release();
     await this.#slices.drained();
@@ -555,15 +555,15 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** Adds the counters of the application's thread. */
-  async #withOwnStats(ofHost: Promise<ClusterStats>): Promise<ClusterStats> {
+  async #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const [links, shards] = [this.#calls.stats, this.#shards.stats];
-    return { ...(await ofHost), ...(links && { links }), ...(shards && { shards }) };
+    return { ...(await ofRuntime), ...(links && { links }), ...(shards && { shards }) };
   }
 
-  async #call<K extends HostCommandName>(
+  async #call<K extends RuntimeCommandName>(
     name: K,
-    ...args: HostCommands[K]['args']
-  ): Promise<HostCommands[K]['answer']> {
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
     if (this.#stopping) throw stopped();
     try {
       return await this.#require().call(name, ...args);
@@ -572,12 +572,12 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     }
   }
 
-  #require(): HostLink {
-    if (!this.#link) throw stopped();
-    return this.#link;
+  #require(): Bridge {
+    if (!this.#bridge) throw stopped();
+    return this.#bridge;
   }
 
-  #sink(): HostSink {
+  #sink(): RuntimeSink {
     return {
       events: (events, taken) => this.#slices.push(events, taken),
       peerLinks: (events) => this.#calls.receive(events),

@@ -155,7 +155,7 @@ export interface ClusterOptions {
 }
 
 /** The checked and complete settings, as plain data for the engine's thread. */
-export interface HostSettings {
+export interface RuntimeSettings {
   readonly name: string;
   /**
    * Where the name comes from: the program; the host name with the port; or, when another machine has the
@@ -194,7 +194,7 @@ export interface HostSettings {
 }
 
 /** Options that only an inline cluster can have, because they cannot be sent to another thread. */
-export interface HostHooks {
+export interface RuntimeHooks {
   readonly transport?: Transport;
   readonly aliveFilter?: AliveFilter;
   readonly mergeFilter?: MergeFilter;

@@ -14,7 +14,7 @@ const QUICK_SEEKERS = 4;
 /** Values of an event: the member, and when it failed. NEVER: it is back or has left. */
 const STRIDE = 2;
 const NEVER = -1;
-const FIRST_ROOM = Array.from({ length: (STRIDE * REMEMBER_COUNT_MAX) / 8 }, () => NEVER);
+const INITIAL_ENTRIES = Array.from({ length: (STRIDE * REMEMBER_COUNT_MAX) / 8 }, () => NEVER);
 
 export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
 type Known = Map<string, FailedMember & { readonly atMs: number }>;
@@ -49,15 +49,15 @@ export class FailedMembers {
     if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return;
     const hasFailed = event.type === 'dead' && event.member.status === STATUS.dead;
     if (!hasFailed && !this.mayHaveSome) return;
-    if (this.#heardEnd === this.#heard.length) this.#makeRoom();
+    if (this.#heardEnd === this.#heard.length) this.#ensureCapacity();
     this.#heard[this.#heardEnd++] = event.member;
     this.#heard[this.#heardEnd++] = hasFailed ? nowMs : NEVER;
   }
 
-  #makeRoom(): void {
+  #ensureCapacity(): void {
     const heard = this.#heard;
     if (heard.length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
-    else this.#heard = heard.concat(heard.length === 0 ? FIRST_ROOM : heard);
+    else this.#heard = heard.concat(heard.length === 0 ? INITIAL_ENTRIES : heard);
   }
 
   get #failed(): Known {

@@ -8,7 +8,7 @@ import type { Clock } from '../util/clock.ts';
 const TICK_MS_MIN = 5;
 
 /** What the maps of a node need from it. */
-export interface MapHost
+export interface MapDriverPort
   extends MemberSource,
     Pick<ReplicatorOptions, 'kernel' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
   readonly clock: Clock;
@@ -28,7 +28,7 @@ export interface MapHost
  * program is never blocked for long.
  */
 export class MapDriver {
-  readonly #host: MapHost;
+  readonly #port: MapDriverPort;
   readonly #replicator: Replicator;
   readonly #peers: PeerTracker;
   #forgetTimer: () => void = () => {};
@@ -37,16 +37,16 @@ export class MapDriver {
   #isStopped = false;
   #isAnnounced = false;
 
-  constructor(host: MapHost) {
-    this.#host = host;
+  constructor(port: MapDriverPort) {
+    this.#port = port;
     this.#replicator = new Replicator({
-      ...host,
+      ...port,
       now: () => this.#now(),
-      wallMs: () => host.clock.wallMs(),
+      wallMs: () => port.clock.wallMs(),
       wake: () => this.#wake(),
       metWriter: (name, openedMs) => this.#peers.noteWriter(name, openedMs),
     });
-    this.#peers = new PeerTracker(host, this.#replicator.peers);
+    this.#peers = new PeerTracker(port, this.#replicator.peers);
   }
 
   /** Opens a map, or returns the open one (then call it without options). Throws ERR_ARGUMENT_INVALID. */
@@ -57,7 +57,7 @@ export class MapDriver {
     if (!this.#isAnnounced) {
       this.#isAnnounced = true;
       this.#peers.noteAll();
-      this.#host.announce(() => this.readMembers());
+      this.#port.announce(() => this.readMembers());
     }
     this.#updatePeers();
     this.#wake();
@@ -92,7 +92,7 @@ export class MapDriver {
       cancel();
       done();
     };
-    const cancel = this.#host.clock.after(limitMs, finish);
+    const cancel = this.#port.clock.after(limitMs, finish);
     this.#replicator.handOver(this.#now(), finish);
   }
 
@@ -105,13 +105,13 @@ export class MapDriver {
   }
 
   #now(): number {
-    return Math.floor(this.#host.clock.now());
+    return Math.floor(this.#port.clock.now());
   }
 
   #wake(): void {
     if (this.#isAwake || this.#isStopped) return;
     this.#isAwake = true;
-    this.#host.clock.soon(() => {
+    this.#port.clock.soon(() => {
       this.#isAwake = false;
       if (!this.#isStopped) this.#turn();
     });
@@ -130,9 +130,9 @@ export class MapDriver {
   #flush(): void {
     for (let message = this.#replicator.poll(); message; message = this.#replicator.poll()) {
       const { id } = message;
-      if (id === 0) this.#host.send(message);
+      if (id === 0) this.#port.send(message);
       else {
-        this.#host.send(message, (isWritten) => {
+        this.#port.send(message, (isWritten) => {
           this.#replicator.sent(this.#now(), id, isWritten);
           this.#wake();
         });
@@ -145,7 +145,7 @@ export class MapDriver {
     if (dueMs === undefined || this.#timerAtMs === dueMs) return;
     this.#forgetTimer();
     this.#timerAtMs = dueMs;
-    this.#forgetTimer = this.#host.clock.after(Math.max(TICK_MS_MIN, dueMs - nowMs), () => {
+    this.#forgetTimer = this.#port.clock.after(Math.max(TICK_MS_MIN, dueMs - nowMs), () => {
       this.#timerAtMs = Number.POSITIVE_INFINITY;
       this.#wake();
     });

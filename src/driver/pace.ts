@@ -1,5 +1,5 @@
 import type { Clock } from '../util/clock.ts';
-import type { Turns } from '../util/turns.ts';
+import type { SlicedTask } from '../util/sliced-task.ts';
 
 interface Part {
   readonly share: number;
@@ -30,7 +30,7 @@ export class Pace {
   }
 
   /** Does the first turn of some work now, and each further one as a piece. */
-  finish<T>(work: Turns<T>, done: (result: T) => void): void {
+  finish<T>(work: SlicedTask<T>, done: (result: T) => void): void {
     const step = work.next();
     if (step.done) done(step.value);
     else this.next(() => this.finish(work, done));

@@ -20,14 +20,14 @@ export class ReturnNotices {
 
   add(name: string): void {
     this.#returned.add(name);
-    this.#cancel ??= this.#port.clock.after(HOLD_MS, () => this.#tell());
+    this.#cancel ??= this.#port.clock.after(HOLD_MS, () => this.#notify());
   }
 
   stop(): void {
     this.#cancel?.();
   }
 
-  #tell(): void {
+  #notify(): void {
     const { engine, prng, turn } = this.#port;
     const { name, extensions, layers } = engine.config;
     const isSelfBack = this.#returned.delete(name);

@@ -32,6 +32,6 @@ export function whyUnreadable(code: RejectCode, text: string, hasKeys: boolean):
 }
 
 /** True when the two nodes have different keys. */
-export function isAboutKeys(why: string): boolean {
+export function isKeyProblem(why: string): boolean {
   return why === OTHER_KEYS || why === ONLY_IT_ENCRYPTS || why === ONLY_WE_ENCRYPT;
 }

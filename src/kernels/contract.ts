@@ -61,7 +61,7 @@ export const CHANGE_FLAG = {
   /** The change is about the local member. */
   self: 64,
   /** Another process has the member's name now: its start differs. The row has a new generation. */
-  newLife: 128,
+  restarted: 128,
 } as const;
 
 export const MERGE_FLAG = {

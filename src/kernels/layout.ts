@@ -43,7 +43,7 @@ export const HEADER = {
    * Only for member tables: incremented, in the old arena too, when the table or one of its interners moves
    * to another arena.
    */
-  home: 52,
+  arenaEpoch: 52,
 } as const;
 export const HEADER_BYTES = 64;
 
@@ -188,7 +188,7 @@ export const CHANGE = {
   record: 12, // index of the codec record that caused it, NO_RECORD if none
   nameId: 16,
   ext: 20,
-  news: 24, // written by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as made
+  update: 24, // written by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as made
   stride: 32,
 } as const;
 export const NO_RECORD = 0xffffffff;

@@ -109,7 +109,7 @@ export class LeafEngine {
   readonly #port: LeafPort;
   readonly #search: Search;
   readonly #timeout = new RetransmitTimeout();
-  readonly #life: number;
+  readonly #bootId: number;
   readonly #seen = new SeenSet(SEEN_MAX);
   #mailIds: RecentIds | undefined;
   #links: CoreLink[] = [];
@@ -137,11 +137,11 @@ export class LeafEngine {
     this.name = name;
     this.#seal = seal;
     this.#port = port;
-    this.#life = Math.floor(port.random() * 2 ** 32);
+    this.#bootId = Math.floor(port.random() * 2 ** 32);
     this.#search = new Search(
       {
         name,
-        life: this.#life,
+        bootId: this.#bootId,
         timeout: this.#timeout,
         awayMs: () => this.#awayMs,
         random: () => port.random(),
@@ -220,9 +220,9 @@ export class LeafEngine {
       );
     this.#fetch(nowMs);
     this.#tickAlone(nowMs);
-    for (const [question, request] of this.#requests) {
+    for (const [requestId, request] of this.#requests) {
       if (nowMs < request.endMs) continue;
-      this.#requests.delete(question);
+      this.#requests.delete(requestId);
       request.done(false, undefined);
     }
     this.#releaseGuides(nowMs);
@@ -248,10 +248,10 @@ export class LeafEngine {
     fields: readonly Uint8Array[],
     timeoutMs: number,
     done: LeafAnswerer,
-    home?: number,
+    core?: number,
   ): boolean {
-    const link = this.#links.find(({ session }) => session === home);
-    if (home !== undefined && !link) return false;
+    const link = this.#links.find(({ session }) => session === core);
+    if (core !== undefined && !link) return false;
     return this.#begin(nowMs, type, fields, { endMs: nowMs + timeoutMs, done, link, isBound: link !== undefined });
   }
 
@@ -268,9 +268,9 @@ export class LeafEngine {
 
   #begin(nowMs: number, type: number, fields: readonly Uint8Array[], terms: Omit<Request, 'frame'>): boolean {
     if (this.#requests.size >= REQUESTS_MAX) return false;
-    const question = ++this.#lastRequest;
-    const request = { ...terms, frame: encodeFrame(type, question, ...fields) };
-    this.#requests.set(question, request);
+    const requestId = ++this.#lastRequest;
+    const request = { ...terms, frame: encodeFrame(type, requestId, ...fields) };
+    this.#requests.set(requestId, request);
     if (request.link) request.link.channel.post(nowMs, request.frame);
     else this.#hand(nowMs, request);
     return true;
@@ -278,7 +278,7 @@ export class LeafEngine {
 
   broadcast(nowMs: number, data: Uint8Array, timeoutMs: number, done: LeafAnswerer): boolean {
     const count = this.#broadcasts++;
-    const id = idOf(this.#life, count);
+    const id = idOf(this.#bootId, count);
     this.#seen.add(id);
     if (this.neighbours.length > 0) {
       const isSent = this.#neighbours.broadcast(nowMs, id, data);
@@ -286,7 +286,7 @@ export class LeafEngine {
       done(isSent, isSent ? words(0, 0, 0) : bytesOf(TOO_LARGE));
       return true;
     }
-    return this.request(nowMs, FRAME.broadcast, [words(this.#life, count), data], timeoutMs, done);
+    return this.request(nowMs, FRAME.broadcast, [words(this.#bootId, count), data], timeoutMs, done);
   }
 
   /** Tells the core members that the leaf goes. */
@@ -325,11 +325,11 @@ export class LeafEngine {
   #handle(nowMs: number, from: Address, message: LeafMessage): boolean {
     const { kind, number } = message;
     // Another leaf takes us for a core member.
-    if (kind === LEAF_MESSAGE.hello) return this.#neighbours.tell(nowMs, from, this.cores);
+    if (kind === LEAF_MESSAGE.hello) return this.#neighbours.notify(nowMs, from, this.cores);
     if (kind === LEAF_MESSAGE.proof) return this.#onProof(nowMs, from, message);
     if (kind === LEAF_MESSAGE.welcome) return this.#attach(nowMs, from, message);
     if (kind === LEAF_MESSAGE.refused) {
-      const isAnswer = number === this.#life && this.#search.onAnswer(from) !== undefined;
+      const isAnswer = number === this.#bootId && this.#search.onAnswer(from) !== undefined;
       if (isAnswer && message.word(0) === REFUSED.nameTaken) this.#port.emit({ type: 'nameTaken', core: from });
       return isAnswer;
     }
@@ -396,13 +396,13 @@ export class LeafEngine {
     this.#links = this.#links.filter((other) => other !== link);
     this.#doubts = this.#doubts.filter((doubt) => doubt.link !== link);
     link.close();
-    for (const [question, request] of this.#requests) {
+    for (const [requestId, request] of this.#requests) {
       if (request.link !== link) continue;
       request.link = undefined;
       // A guide is left while it works, so it had the same result as the next core member.
       if (!link.isGuide || this.#wanted > 0) request.isRepeated = true;
       if (!request.isBound) continue;
-      this.#requests.delete(question);
+      this.#requests.delete(requestId);
       request.done(false, undefined);
     }
     this.#settle(nowMs);
@@ -424,21 +424,21 @@ export class LeafEngine {
   #take(nowMs: number, link: CoreLink, bytes: Uint8Array): void {
     const frame = parseFrame(bytes);
     if (frame === undefined) return;
-    const { type, question, fields } = frame;
+    const { type, requestId, fields } = frame;
     if (type === FRAME.answer) {
-      const request = this.#requests.get(question);
-      this.#requests.delete(question);
+      const request = this.#requests.get(requestId);
+      this.#requests.delete(requestId);
       const isDone = fields.u8() === OUTCOME.done;
       const mayHaveArrived = !isDone && request?.isRepeated && request.frame[0] === FRAME.send;
       request?.done(isDone, mayHaveArrived ? undefined : fields.rest());
-    } else if (type === FRAME.news) {
+    } else if (type === FRAME.update) {
       if (this.#seen.add(idOf(fields.u32(), fields.u32())))
         this.#port.emit({ type: 'message', from: fields.text(), payload: fields.rest(), via: 'broadcast' });
       else this.stats.copies++;
     } else if (type === FRAME.message) {
       const from = fields.text();
       this.#mailIds ??= new RecentIds(MAIL_IDS_MAX);
-      if (question === 0 || this.#mailIds.add(`${question} ${from}`))
+      if (requestId === 0 || this.#mailIds.add(`${requestId} ${from}`))
         this.#port.emit({ type: 'message', from, payload: fields.rest(), via: 'stream' });
     } else if (type === FRAME.places) this.#learn(nowMs, link, fields);
   }

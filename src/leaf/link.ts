@@ -45,7 +45,7 @@ export class CoreLink {
   isGuide = false;
   /** The last broadcast of the core member whose id we know. */
   #position: number;
-  #beats = 0;
+  #heartbeats = 0;
   #unanswered = 0;
   /** So many heartbeats without an answer did not ask for broadcasts. */
   #outdated = 0;
@@ -88,7 +88,7 @@ export class CoreLink {
     const flags =
       HEARTBEAT.ids |
       (this.isEager ? HEARTBEAT.eager : 0) |
-      (this.#beats % PLACES_HEARTBEATS === 0 ? HEARTBEAT.places : 0);
+      (this.#heartbeats % PLACES_HEARTBEATS === 0 ? HEARTBEAT.places : 0);
     this.#port.send(this.address, encodeLeafMessage(LEAF_MESSAGE.beat, this.session, [this.#position, flags]));
     if (this.#unanswered++ === 0) this.#askedMs = nowMs;
     this.#heartbeatMs = nowMs + this.#port.timeout.waitMs(REPEAT_MS);
@@ -101,7 +101,7 @@ export class CoreLink {
    */
   onPulse(nowMs: number, message: LeafMessage): Uint8Array {
     this.#position = message.word(0);
-    this.#beats++;
+    this.#heartbeats++;
     if (this.#unanswered > 0) this.#port.timeout.note(nowMs - this.#askedMs, this.#unanswered > 1);
     else this.#port.timeout.noteSecond();
     this.#unanswered = 0;

@@ -17,7 +17,7 @@ export const PEER = { partial: 64, cores: 65 } as const;
 /** Longest broadcast among leaves. It travels in one packet. */
 export const PAYLOAD_BYTES_MAX = 1200;
 /** Lists of core members that we send to other leaves, and those that we believe, in a second. */
-export const TOLD_PER_SECOND = 20;
+export const NOTICES_PER_SECOND = 20;
 const ADVICE_PER_SECOND = 1;
 
 export interface NeighboursPort {
@@ -37,7 +37,7 @@ export interface NeighboursPort {
  */
 export class Neighbours {
   readonly #port: NeighboursPort;
-  readonly #told = new Budget(TOLD_PER_SECOND);
+  readonly #noticeBudget = new Budget(NOTICES_PER_SECOND);
   readonly #advice = new Budget(ADVICE_PER_SECOND);
   #member: PartialMember | undefined;
 
@@ -78,7 +78,7 @@ export class Neighbours {
 
   /** Core members do their work from now on. */
   leave(nowMs: number, cores: readonly Address[]): void {
-    for (const { address } of this.#member?.view.neighbours ?? []) this.tell(nowMs, address, cores);
+    for (const { address } of this.#member?.view.neighbours ?? []) this.notify(nowMs, address, cores);
     this.#member?.leave(nowMs);
     this.#member = undefined;
   }
@@ -101,14 +101,14 @@ export class Neighbours {
   receive(nowMs: number, address: Address, bytes: Uint8Array, cores: readonly Address[]): boolean {
     const parsed = parsePartial(address, bytes);
     if (parsed === undefined) return false;
-    if (this.#member === undefined) return this.tell(nowMs, address, cores);
+    if (this.#member === undefined) return this.notify(nowMs, address, cores);
     this.#member.receive(nowMs, parsed.from, parsed.message);
     return true;
   }
 
   /** Tells another leaf where core members are. Returns false when we know none, or have told too many. */
-  tell(nowMs: number, to: Address, cores: readonly Address[]): boolean {
-    if (cores.length === 0 || !this.#told.spend(nowMs)) return false;
+  notify(nowMs: number, to: Address, cores: readonly Address[]): boolean {
+    if (cores.length === 0 || !this.#noticeBudget.spend(nowMs)) return false;
     const fields = cores.flatMap(({ ip, port }) => [
       Uint8Array.of(ip.length),
       ip,

@@ -8,7 +8,7 @@ import type { PacketSeal } from '../wire/packet.ts';
 /** A datagram of this layer has at most this many bytes without compression. */
 const PACKET_BYTES_MAX = 4096;
 
-let room: Uint8Array | undefined;
+let scratch: Uint8Array | undefined;
 
 /** The datagram with a message of the layer `leaves`. */
 export function sealPacket(seal: PacketSeal, body: Uint8Array): Uint8Array {
@@ -31,7 +31,7 @@ function decompress(bytes: Uint8Array): Uint8Array | undefined {
   const reader = new MsgpackReader(bytes, 1);
   const { algorithm, data } = readCompress(reader);
   if (!reader.ok || algorithm !== 0) return undefined;
-  room ??= new Uint8Array(PACKET_BYTES_MAX);
-  const length = lzwDecompress(data, room);
-  return length < 0 ? undefined : room.subarray(0, length);
+  scratch ??= new Uint8Array(PACKET_BYTES_MAX);
+  const length = lzwDecompress(data, scratch);
+  return length < 0 ? undefined : scratch.subarray(0, length);
 }

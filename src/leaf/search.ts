@@ -13,7 +13,7 @@ const ROUND_MAX = 8;
 /** A core member without an answer counts as silent after this time, ms. Others are asked in the meantime. */
 const TRIAL_MS = 5000;
 /** Packets may be lost, so it is asked so many times, with this pause or a longer one, ms. */
-const QUESTIONS = 3;
+const ATTEMPTS = 3;
 const REPEAT_MS = 600;
 /** For so long a silent one is asked only by a leaf that has no core member at all, ms. */
 const SILENT_MS = 60_000;
@@ -25,7 +25,7 @@ interface Trial {
   readonly address: Address;
   readonly attempt: number;
   readonly startMs: number;
-  questions: number;
+  attempts: number;
   /** It is there, and takes those who repeat this cookie. */
   cookie: number | undefined;
   /** The life of its process. */
@@ -36,7 +36,7 @@ interface Trial {
 
 export interface SearchPort {
   readonly name: string;
-  readonly life: number;
+  readonly bootId: number;
   readonly timeout: RetransmitTimeout;
   /** For how long broadcasts may have been missed, ms. */
   awayMs(): number;
@@ -79,7 +79,7 @@ export class Search {
   /** Core members are wanted from now on. `lost`: the one that does not answer any more. */
   begin(nowMs: number, lost?: Address): void {
     if (lost) this.#silent.set(formatAddress(lost), nowMs + SILENT_MS);
-    for (const trial of this.#trials.values()) trial.questions = 0;
+    for (const trial of this.#trials.values()) trial.attempts = 0;
     this.#round = 0;
     this.#failures = 0;
     this.dueMs = nowMs;
@@ -89,16 +89,16 @@ export class Search {
   tick(nowMs: number, wanted: number, attached: readonly Address[]): void {
     const { timeout } = this.#port;
     for (const [key, trial] of this.#trials) {
-      const { startMs, cookie, questions } = trial;
+      const { startMs, cookie, attempts } = trial;
       if (nowMs >= startMs + timeout.waitMs(TRIAL_MS)) {
         this.#trials.delete(key);
         if (cookie === undefined) this.#silent.set(key, nowMs + SILENT_MS);
       } else if (
         cookie === undefined &&
-        questions < QUESTIONS &&
-        nowMs >= startMs + questions * timeout.waitMs(REPEAT_MS)
+        attempts < ATTEMPTS &&
+        nowMs >= startMs + attempts * timeout.waitMs(REPEAT_MS)
       ) {
-        trial.questions++;
+        trial.attempts++;
         this.#hello(trial);
       }
     }
@@ -121,7 +121,7 @@ export class Search {
     const key = formatAddress(from);
     const trial = this.#trials.get(key);
     if (trial === undefined) return false;
-    if (trial.cookie === undefined) this.#port.timeout.note(nowMs - trial.startMs, trial.questions > 1);
+    if (trial.cookie === undefined) this.#port.timeout.note(nowMs - trial.startMs, trial.attempts > 1);
     else this.#port.timeout.noteSecond();
     trial.cookie = message.number;
     trial.core = message.word(0);
@@ -180,7 +180,7 @@ export class Search {
       address,
       attempt,
       startMs: nowMs,
-      questions: 1,
+      attempts: 1,
       cookie: undefined,
       core: 0,
       isChosen: false,
@@ -195,7 +195,7 @@ export class Search {
   }
 
   #hello({ address, attempt, cookie = 0 }: Trial): void {
-    const words = [this.#port.life, attempt, this.#port.awayMs()];
+    const words = [this.#port.bootId, attempt, this.#port.awayMs()];
     this.#port.send(address, encodeLeafMessage(LEAF_MESSAGE.hello, cookie, words, this.#name));
   }
 }

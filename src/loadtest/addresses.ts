@@ -33,13 +33,13 @@ export function nameOf(index: number): string {
 }
 
 /** Nodes are given to the shards in turn, so that a fault of neighbouring nodes affects all shards. */
-function shardOf(index: number, shards: number): number {
-  return index % shards;
+function threadOf(index: number, threads: number): number {
+  return index % threads;
 }
 
 /** `ports` has one for each shard, or one for each node. */
 export function addressOf(index: number, ports: readonly number[]): Address {
-  return { ip: ipOf(index), port: ports[shardOf(index, ports.length)] as number };
+  return { ip: ipOf(index), port: ports[threadOf(index, ports.length)] as number };
 }
 
 /** Index of a node by its name. */

@@ -78,7 +78,7 @@ export class HeartbeatBoard {
     rest(): void {
       this.#board.#sendMs[this.#row] = NEVER;
     }
-    listen(packet: Uint8Array, { ip, port }: Address, nowMs: number, patienceMs: number): void {
+    listen(packet: Uint8Array, { ip, port }: Address, nowMs: number, timeoutMs: number): void {
       if (packet.length > PACKET_BYTES_MAX || ip.length !== 4) return;
       const board = this.#board;
       const at = this.#row * ROW.stride;
@@ -86,9 +86,9 @@ export class HeartbeatBoard {
       board.#bytes.set(ip, at + ROW.fromIp);
       board.#i32[(at + ROW.fromPort) >>> 2] = port;
       board.#i32[(at + ROW.length) >>> 2] = packet.length;
-      board.#i32[(at + ROW.patienceMs) >>> 2] = patienceMs;
+      board.#i32[(at + ROW.patienceMs) >>> 2] = timeoutMs;
       board.#f64[(at + ROW.heardMs) >>> 3] = nowMs;
-      board.#dueMs[this.#row] = nowMs + patienceMs;
+      board.#dueMs[this.#row] = nowMs + timeoutMs;
     }
     ignore(): void {
       this.#board.#dueMs[this.#row] = NEVER;

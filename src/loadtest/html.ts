@@ -7,9 +7,9 @@ const BOTTOM = 36;
 
 /** A report as a single HTML file without external parts: tables, and plots as SVG. */
 export function htmlReport(report: LoadTestReport, where: string): string {
-  const { nodes, scenario, profile, shards, packets, every, first } = report;
+  const { nodes, scenario, profile, shards: threads, packets, every, first } = report;
   const isSimulated = packets === 'simulated';
-  const how = isSimulated ? 'simulated' : `${shards} threads, ${packets} UDP`;
+  const how = isSimulated ? 'simulated' : `${threads} threads, ${packets} UDP`;
   const problem = problemOf(report);
   const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}`;
   return `<!doctype html>
@@ -77,7 +77,7 @@ function latencies(report: LoadTestReport, first: Quantiles | undefined, every: 
 <table><tr><th>${count(report.killed)} killed</th><th>p50</th><th>p90</th><th>p99</th><th>p99.9</th><th>longest</th></tr>
 ${row('first dead declaration of each', first)}
 ${row(`every live node about each (${count(report.verdicts)} of ${count(report.verdictsExpected)})`, every)}</table>
-${verdictPlot(report)}`;
+${declarationPlot(report)}`;
 }
 
 /** The plots of the report as one picture. */
@@ -89,13 +89,13 @@ export function reportPicture(report: LoadTestReport, where: string): string {
 <style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-width: 1.5; }</style>
 <rect width="100%" height="100%" fill="#fff"/>
 <text class="head" x="16" y="26">${escapeHtml(head)}</text><text x="16" y="46">${escapeHtml(where)}</text>
-${place(verdictPlot(report), 62)}
+${place(declarationPlot(report), 62)}
 ${place(tracePlot(report), 62 + HEIGHT)}
 </svg>
 `;
 }
 
-function verdictPlot(report: LoadTestReport): string {
+function declarationPlot(report: LoadTestReport): string {
   return plot(
     report.curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, report.verdictsExpected)] as const),
     [],

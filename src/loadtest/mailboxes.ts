@@ -48,7 +48,7 @@ export class Mailboxes {
 
   /** Copies a packet. Returns false when there is no room. */
   put(owner: number, from: Address, bytes: Uint8Array): boolean {
-    const offset = this.#findRoom(bytes.length);
+    const offset = this.#findSpace(bytes.length);
     if (offset === NONE) return false;
     const entry = (this.#oldest + this.#count++) % this.#senders.length;
     const at = entry * ENTRY.stride;
@@ -78,7 +78,7 @@ export class Mailboxes {
       this.#oldest = (this.#oldest + 1) % this.#senders.length;
   }
 
-  #findRoom(length: number): number {
+  #findSpace(length: number): number {
     if (this.#count === this.#senders.length || length > this.#bytes.length) return NONE;
     if (this.#count === 0) return 0;
     const used = this.#read(this.#oldest, ENTRY.offset);

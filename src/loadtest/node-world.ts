@@ -4,7 +4,7 @@ import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 
 /** The outside world of all nodes of a shard. The first argument is the index of the node. */
-export interface ShardWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs'> {
+export interface ThreadWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs'> {
   send(index: number, to: Address, bytes: Uint8Array): void;
   flush(index: number): void;
   connect(index: number, to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void;
@@ -18,42 +18,42 @@ export interface ShardWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | '
  * in each turn.
  */
 export class WorldOfNode implements NodeWorld {
-  readonly #shard: ShardWorld;
+  readonly #thread: ThreadWorld;
   readonly #index: number;
 
-  constructor(shard: ShardWorld, index: number) {
-    this.#shard = shard;
+  constructor(thread: ThreadWorld, index: number) {
+    this.#thread = thread;
     this.#index = index;
   }
 
   get jobs(): StreamJobs {
-    return this.#shard.jobs;
+    return this.#thread.jobs;
   }
   now(): number {
-    return this.#shard.now();
+    return this.#thread.now();
   }
   soon(run: () => void): void {
-    this.#shard.soon(run);
+    this.#thread.soon(run);
   }
   after(ms: number, run: () => void): () => void {
-    return this.#shard.after(ms, run);
+    return this.#thread.after(ms, run);
   }
   send(to: Address, bytes: Uint8Array): void {
-    this.#shard.send(this.#index, to, bytes);
+    this.#thread.send(this.#index, to, bytes);
   }
   flush(): void {
-    this.#shard.flush(this.#index);
+    this.#thread.flush(this.#index);
   }
   connect(to: Address, timeoutMs: number, done: (outcome: StreamConnection | Error) => void): void {
-    this.#shard.connect(this.#index, to, timeoutMs, done);
+    this.#thread.connect(this.#index, to, timeoutMs, done);
   }
   onEvent(event: GossipEvent): void {
-    this.#shard.onEvent(this.#index, event);
+    this.#thread.onEvent(this.#index, event);
   }
   wakeAt(dueMs: number): void {
-    this.#shard.wakeAt(this.#index, dueMs);
+    this.#thread.wakeAt(this.#index, dueMs);
   }
   onTurnEnd(): void {
-    this.#shard.onTurnEnd(this.#index);
+    this.#thread.onTurnEnd(this.#index);
   }
 }

@@ -133,7 +133,7 @@ export function processFacts(
 export function reportOf(samples: readonly Sample[], { broadcastsSent, ...facts }: Facts): LoadTestReport {
   const total = (pick: (sample: Sample) => number): number => samples.reduce((sum, each) => sum + pick(each), 0);
   const most = (pick: (sample: Sample) => number): number => Math.max(...samples.map(pick));
-  const histogram = joined(samples, ({ verdicts }) => verdicts);
+  const histogram = joined(samples, ({ declarations }) => declarations);
   const firsts = new Map<number, number>();
   for (const sample of samples)
     for (const [node, ms] of sample.firsts)
@@ -164,7 +164,7 @@ export function reportOf(samples: readonly Sample[], { broadcastsSent, ...facts 
     areAllAgreed: seen.min === facts.live && seen.max === facts.live,
     first: quantilesOf(histogramOf(firsts.values())),
     every: quantilesOf(histogram),
-    verdicts: total(({ verdictCount }) => verdictCount),
+    verdicts: total(({ declarationCount }) => declarationCount),
     curve: curveOf(histogram),
     broadcasts: broadcastsSent === 0 ? undefined : broadcastsOf(samples, broadcastsSent, facts.live),
     falsePositives: total(({ falsePositives }) => falsePositives),

@@ -7,16 +7,16 @@ import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import { HearsayError } from '../util/errors.ts';
 import { workerOptions } from '../util/node-options.ts';
 import { Prng } from '../util/prng.ts';
-import { Casualties } from './casualties.ts';
 import { differencesOf } from './differences.ts';
+import { KilledNodes } from './killed-nodes.ts';
 import { hasOneLoopbackAddress } from './loopback.ts';
 import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
-import type { Fault, FromShard, Sample, ShardInput, ToShard } from './types.ts';
+import type { Fault, FromThread, Sample, ThreadInput, ToThread } from './types.ts';
 
 export interface LoadTestOptions {
   readonly nodes: number;
-  readonly shards: number;
+  readonly threads: number;
   readonly profile: ProfileName;
   readonly tuning: Partial<EngineConfig>;
   readonly backend: BackendName | undefined;
@@ -113,7 +113,7 @@ class LoadFleet implements Stage {
   readonly nodes: number;
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
-  readonly #casualties: Casualties;
+  readonly #killedNodes: KilledNodes;
   #joinMs: number | undefined;
   readonly #trace: [number, number, number, number, number][] = [];
   readonly #asked = new Map<
@@ -137,7 +137,7 @@ class LoadFleet implements Stage {
   constructor(options: LoadTestOptions) {
     this.#options = options;
     this.nodes = options.nodes;
-    this.#casualties = new Casualties(options.nodes, new Prng(options.seed));
+    this.#killedNodes = new KilledNodes(options.nodes, new Prng(options.seed));
   }
 
   async run(): Promise<LoadTestReport> {
@@ -154,21 +154,21 @@ class LoadFleet implements Stage {
     await scenario.run(this, durationMs);
     const samples = await this.#sample(true);
     const measuredMs = performance.now() - measuredFromMs;
-    const { nodes, shards, profile, seed } = this.#options;
+    const { nodes, threads, profile, seed } = this.#options;
     const report = reportOf(samples, {
       nodes,
-      shards,
+      shards: threads,
       profile,
       scenario: scenario.name,
       packets: this.#packets,
       start: scenario.startsAlone ? 'join' : this.#options.start,
       seed,
       durationMs,
-      live: this.#casualties.live,
+      live: this.#killedNodes.live,
       joinMs: this.#joinMs,
-      killed: this.#casualties.killed,
+      killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcasts,
-      verdictsExpected: this.#casualties.expected,
+      verdictsExpected: this.#killedNodes.expected,
       trace: this.#trace,
       ...processFacts(this.#cpu, measuredMs),
     });
@@ -181,13 +181,13 @@ class LoadFleet implements Stage {
     if (await this.untilViews(limitMs)) this.#joinMs = performance.now() - fromMs;
   }
 
-  kill(indices: readonly number[], areVerdictsExpected = true): void {
-    this.#casualties.kill(indices, areVerdictsExpected);
+  kill(indices: readonly number[], areDeclarationsExpected = true): void {
+    this.#killedNodes.kill(indices, areDeclarationsExpected);
     this.#sendAll({ kind: 'kill', nodes: indices, atMs: performance.timeOrigin + performance.now() });
   }
 
   restart(indices: readonly number[]): void {
-    this.#casualties.restart(indices);
+    this.#killedNodes.restart(indices);
     this.#sendAll({ kind: 'restart', nodes: indices, seed: ++this.#restarts });
   }
 
@@ -206,7 +206,7 @@ class LoadFleet implements Stage {
   }
 
   pick(count: number): number[] {
-    return this.#casualties.pick(count);
+    return this.#killedNodes.pick(count);
   }
 
   async wait(ms: number): Promise<void> {
@@ -217,16 +217,17 @@ class LoadFleet implements Stage {
     }
   }
 
-  async untilVerdicts(limitMs: number): Promise<void> {
+  async untilDeclared(limitMs: number): Promise<void> {
     await this.#until(
       limitMs,
-      (samples) => samples.reduce((sum, { verdictCount }) => sum + verdictCount, 0) >= this.#casualties.expected,
+      (samples) =>
+        samples.reduce((sum, { declarationCount }) => sum + declarationCount, 0) >= this.#killedNodes.expected,
     );
   }
 
   /** Returns false when the time is over first. */
   async untilViews(limitMs: number): Promise<boolean> {
-    const { live } = this.#casualties;
+    const { live } = this.#killedNodes;
     return this.#until(limitMs, (samples) =>
       samples.every(({ view }) => view.nodes === 0 || (view.min === live && view.max === live)),
     );
@@ -264,14 +265,14 @@ class LoadFleet implements Stage {
     // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
     this.#broadcasts = 0;
-    this.#casualties.reset();
+    this.#killedNodes.reset();
     this.#trace.length = 0;
   }
 
   async #failAndRestart(): Promise<void> {
     const nodes = this.pick(Math.min(REHEARSAL_NODES, Math.ceil(this.nodes / 100)));
     this.kill(nodes);
-    await this.untilVerdicts(REHEARSAL_MS_MAX);
+    await this.untilDeclared(REHEARSAL_MS_MAX);
     this.restart(nodes);
     await this.untilViews(REHEARSAL_MS_MAX);
   }
@@ -299,16 +300,16 @@ class LoadFleet implements Stage {
   }
 
   async #start(): Promise<void> {
-    const { nodes, shards, profile, tuning, backend, udp, seed } = this.#options;
+    const { nodes, threads, profile, tuning, backend, udp, seed } = this.#options;
     const hasOneAddress = await hasOneLoopbackAddress();
     const ports: number[] = [];
-    this.#waiting = shards;
+    this.#waiting = threads;
     const bound = this.#ready();
-    for (let index = 0; index < shards; index++) {
+    for (let index = 0; index < threads; index++) {
       const rejoinIntervalMs = this.#options.rejoinIntervalMs ?? 30_000;
-      const input: ShardInput = {
+      const input: ThreadInput = {
         index,
-        shards,
+        threads,
         nodes,
         profile,
         tuning,
@@ -325,9 +326,9 @@ class LoadFleet implements Stage {
         // objects, fewer of them are copied.
         resourceLimits: { maxOldGenerationSizeMb: 4096, maxYoungGenerationSizeMb: YOUNG_MB },
       });
-      worker.on('message', (message: FromShard) => {
+      worker.on('message', (message: FromThread) => {
         if (message.kind === 'bound') {
-          for (const [i, port] of message.ports.entries()) ports[index + i * shards] = port;
+          for (const [i, port] of message.ports.entries()) ports[index + i * threads] = port;
           this.#packets = message.packets;
           this.#countReady();
         } else this.#hear(message);
@@ -339,7 +340,7 @@ class LoadFleet implements Stage {
     await this.#sendAllAndWait({ kind: 'ports', ports });
   }
 
-  #hear(message: FromShard): void {
+  #hear(message: FromThread): void {
     if (message.kind === 'ready') this.#countReady();
     else if (message.kind === 'failed') this.#fail(new Error(message.message));
     else if (message.kind === 'sample') {
@@ -368,12 +369,12 @@ class LoadFleet implements Stage {
     });
   }
 
-  #sendAll(message: ToShard): void {
+  #sendAll(message: ToThread): void {
     for (const worker of this.#workers) worker.postMessage(message);
   }
 
   /** Sends a message to all shards and waits until each has handled it. */
-  async #sendAllAndWait(message: ToShard): Promise<void> {
+  async #sendAllAndWait(message: ToThread): Promise<void> {
     this.#waiting = this.#workers.length;
     const ready = this.#ready();
     this.#sendAll(message);
@@ -405,10 +406,10 @@ class LoadFleet implements Stage {
       phase: this.#phase,
       ms,
       view,
-      live: this.#casualties.live,
+      live: this.#killedNodes.live,
       packetsPerSecond,
-      verdicts: samples.reduce((sum, { verdictCount }) => sum + verdictCount, 0),
-      verdictsExpected: this.#casualties.expected,
+      verdicts: samples.reduce((sum, { declarationCount }) => sum + declarationCount, 0),
+      verdictsExpected: this.#killedNodes.expected,
       falsePositives: samples.reduce((sum, { falsePositives }) => sum + falsePositives, 0),
     });
     return samples;

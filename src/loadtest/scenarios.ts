@@ -7,7 +7,7 @@ export interface Stage {
    * Kills nodes at the same moment. With `areVerdictsExpected` (default) every live node should declare them
    * dead.
    */
-  kill(indices: readonly number[], areVerdictsExpected?: boolean): void;
+  kill(indices: readonly number[], areDeclarationsExpected?: boolean): void;
   /** All nodes join through the first one. Ends when all see all, or after the time limit. */
   joinAll(limitMs: number): Promise<void>;
   restart(indices: readonly number[]): void;
@@ -20,7 +20,7 @@ export interface Stage {
   /** Waits this long. */
   wait(ms: number): Promise<void>;
   /** Waits until every live node has declared every killed one dead, or the time is over. */
-  untilVerdicts(limitMs: number): Promise<void>;
+  untilDeclared(limitMs: number): Promise<void>;
   /** Waits until every live node sees exactly the live ones. Returns false when the time is over first. */
   untilViews(limitMs: number): Promise<boolean>;
 }
@@ -38,7 +38,7 @@ export interface Scenario {
 }
 
 const REHEARSAL_BROADCASTS = 3;
-const VERDICTS_MS = 60_000;
+const DECLARATIONS_MS = 60_000;
 const VIEWS_MS = 120_000;
 export const JOIN_MS = 600_000;
 
@@ -61,7 +61,7 @@ export function killing(name: string, what: string, share: (nodes: number) => nu
     what,
     run: async (stage) => {
       stage.kill(stage.pick(Math.max(1, Math.round(share(stage.nodes)))));
-      await stage.untilVerdicts(VERDICTS_MS);
+      await stage.untilDeclared(DECLARATIONS_MS);
       await stage.wait(5000);
     },
   };

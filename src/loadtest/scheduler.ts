@@ -12,7 +12,7 @@ const PAUSED_PACKETS_MAX = 256;
 /** Most turns of nodes in one call of run(). */
 const TURNS_MAX = 64;
 /** Periodic work that has waited for so long gets one of so many turns. */
-const PATIENCE_MS = 1000;
+const WAIT_MS_MAX = 1000;
 const OVERDUE_TURNS = 8;
 /** A leader that runs within this time anyway reads its updates then, ms. */
 const SOON_MS = 200;
@@ -52,7 +52,7 @@ export class Scheduler {
       if (node.held.length < PAUSED_PACKETS_MAX) node.held.push({ from, bytes: bytes.slice() });
       return;
     }
-    const mayWait = isNews(bytes) && (!node.isLeader || node.urgentMs <= nowMs + SOON_MS);
+    const mayWait = isUpdate(bytes) && (!node.isLeader || node.urgentMs <= nowMs + SOON_MS);
     if (mayWait && this.#mail.put(node.index, from, bytes)) return;
     this.#collect(node);
     node.driver.addPacket(from, bytes);
@@ -98,7 +98,7 @@ export class Scheduler {
   run(nowMs: number): boolean {
     for (let left = TURNS_MAX; left > 0; left--) {
       const reader = this.#mail.nextOwner;
-      const overdue = left % OVERDUE_TURNS === 0 ? this.#periodic.pop(nowMs - PATIENCE_MS) : undefined;
+      const overdue = left % OVERDUE_TURNS === 0 ? this.#periodic.pop(nowMs - WAIT_MS_MAX) : undefined;
       const due = overdue ?? this.#urgent.pop(nowMs) ?? (reader < 0 ? this.#periodic.pop(nowMs) : undefined);
       if (due !== undefined) this.#wake(nowMs, due);
       else if (reader >= 0) this.deliver(this.#nodes[reader] as LoadNode);
@@ -138,7 +138,7 @@ export class Scheduler {
 }
 
 /** True for a packet that begins with a death or a join. Nobody waits for an answer to it. */
-function isNews(bytes: Uint8Array): boolean {
+function isUpdate(bytes: Uint8Array): boolean {
   let at = bytes[0] === MESSAGE.hasCrc ? CRC_BYTES : 0;
   if (bytes[at] === MESSAGE.compound) at += 2 + 2 * (bytes[at + 1] ?? 0);
   return bytes[at] === MESSAGE.dead || bytes[at] === MESSAGE.alive;

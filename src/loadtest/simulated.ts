@@ -5,8 +5,8 @@ import { Simulation } from '../sim/simulation.ts';
 import { Prng } from '../util/prng.ts';
 import { indexOfName, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
-import { Casualties } from './casualties.ts';
 import { Faults } from './faults.ts';
+import { KilledNodes } from './killed-nodes.ts';
 import { type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import type { LoadTestOptions } from './run.ts';
 import { JOIN_MS, type Stage } from './scenarios.ts';
@@ -39,7 +39,7 @@ class SimulatedFleet implements Stage {
   readonly #prng: Prng;
   readonly #faults = new Faults();
   #undo: (() => void) | undefined;
-  readonly #casualties: Casualties;
+  readonly #killedNodes: KilledNodes;
   #joinMs: number | undefined;
   #phase = 'starting';
   #sampledMs = 0;
@@ -52,7 +52,7 @@ class SimulatedFleet implements Stage {
     this.nodes = options.nodes;
     this.#tally = new Tally(options.nodes);
     this.#prng = new Prng(options.seed);
-    this.#casualties = new Casualties(options.nodes, this.#prng);
+    this.#killedNodes = new KilledNodes(options.nodes, this.#prng);
     const { seed, profile, tuning, backend, rejoinIntervalMs } = options;
     this.#simulation = new Simulation({
       seed,
@@ -100,11 +100,11 @@ class SimulatedFleet implements Stage {
       start: scenario.startsAlone ? 'join' : start,
       seed,
       durationMs,
-      live: this.#casualties.live,
+      live: this.#killedNodes.live,
       joinMs: this.#joinMs,
-      killed: this.#casualties.killed,
+      killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcastsSent,
-      verdictsExpected: this.#casualties.expected,
+      verdictsExpected: this.#killedNodes.expected,
       trace: this.#trace,
       ...processFacts(began, measuredMs),
     });
@@ -117,16 +117,16 @@ class SimulatedFleet implements Stage {
     if (await this.untilViews(limitMs)) this.#joinMs = this.#simulation.nowMs - fromMs;
   }
 
-  kill(indices: readonly number[], areVerdictsExpected = true): void {
+  kill(indices: readonly number[], areDeclarationsExpected = true): void {
     for (const index of indices) {
       this.#tally.killed(index, this.#simulation.nowMs);
       this.#simulation.crash(nameOf(index));
     }
-    this.#casualties.kill(indices, areVerdictsExpected);
+    this.#killedNodes.kill(indices, areDeclarationsExpected);
   }
 
   restart(indices: readonly number[]): void {
-    this.#casualties.restart(indices);
+    this.#killedNodes.restart(indices);
     for (const index of indices) {
       this.#tally.restarted(index);
       this.#before.delete(nameOf(index));
@@ -174,19 +174,19 @@ class SimulatedFleet implements Stage {
   }
 
   pick(count: number): number[] {
-    return this.#casualties.pick(count);
+    return this.#killedNodes.pick(count);
   }
 
   async wait(ms: number): Promise<void> {
     await this.#drive(ms, () => false);
   }
 
-  async untilVerdicts(limitMs: number): Promise<void> {
-    await this.#drive(limitMs, () => this.#tally.verdictCount >= this.#casualties.expected);
+  async untilDeclared(limitMs: number): Promise<void> {
+    await this.#drive(limitMs, () => this.#tally.declarationCount >= this.#killedNodes.expected);
   }
 
   untilViews(limitMs: number): Promise<boolean> {
-    const { live } = this.#casualties;
+    const { live } = this.#killedNodes;
     return this.#drive(limitMs, () => {
       const { min, max } = viewOf([{ view: viewSizes(this.#simulation.up) }]);
       return min === live && max === live;
@@ -215,15 +215,15 @@ class SimulatedFleet implements Stage {
     this.#sampledMs = nowMs;
     this.#packetsThen = packetsSent;
     this.#trace.push([nowMs, view.min, view.mean, view.max, packetsPerSecond]);
-    const { verdictCount, falsePositives } = this.#tally;
+    const { declarationCount, falsePositives } = this.#tally;
     this.#options.progress({
       phase: this.#phase,
       ms: nowMs,
       view,
-      live: this.#casualties.live,
+      live: this.#killedNodes.live,
       packetsPerSecond,
-      verdicts: verdictCount,
-      verdictsExpected: this.#casualties.expected,
+      verdicts: declarationCount,
+      verdictsExpected: this.#killedNodes.expected,
       falsePositives,
     });
   }

@@ -5,8 +5,8 @@ import { LATENCY_BUCKETS, type Sample } from './types.ts';
 /** Up to this many different live nodes that were declared dead are counted separately. */
 const ACCUSED_MAX = 1000;
 
-type Counts = Pick<Sample, 'verdictCount' | 'falsePositives' | 'suspicions' | 'refutations'> & {
-  readonly verdicts: Uint32Array;
+type Counts = Pick<Sample, 'declarationCount' | 'falsePositives' | 'suspicions' | 'refutations'> & {
+  readonly declarations: Uint32Array;
   readonly firsts: readonly (readonly [node: number, ms: number])[];
   readonly accused: readonly number[];
 };
@@ -20,11 +20,11 @@ export class Tally {
   faulty: ReadonlySet<number> = new Set();
   /** By node. NaN: it runs. A map would cost as much as the rest of a verdict. */
   readonly #killedAtMs: Float64Array;
-  readonly #verdicts = new Uint32Array(LATENCY_BUCKETS);
+  readonly #declarations = new Uint32Array(LATENCY_BUCKETS);
   /** By node: the time of the first verdict about it, -1 = none. */
   readonly #firsts: Int32Array;
   readonly #accused = new Set<number>();
-  verdictCount = 0;
+  declarationCount = 0;
   falsePositives = 0;
   #suspicions = 0;
   #refutations = 0;
@@ -48,17 +48,17 @@ export class Tally {
 
   /** Counts an event from a live node. */
   count(observer: number, event: GossipEvent, atMs: number): void {
-    if (event.type === 'dead') this.#verdict(observer, indexOfName(event.member.name), atMs);
+    if (event.type === 'dead') this.#countDeclaration(observer, indexOfName(event.member.name), atMs);
     else if (event.type === 'suspect' && !this.isKilled(indexOfName(event.member.name))) this.#suspicions++;
     else if (event.type === 'alive') this.#refutations++;
   }
 
   /** Resets the counters. */
   reset(): void {
-    this.#verdicts.fill(0);
+    this.#declarations.fill(0);
     this.#firsts.fill(-1);
     this.#accused.clear();
-    this.verdictCount = 0;
+    this.declarationCount = 0;
     this.falsePositives = 0;
     this.#suspicions = 0;
     this.#refutations = 0;
@@ -66,9 +66,9 @@ export class Tally {
 
   get counts(): Counts {
     return {
-      verdicts: this.#verdicts,
-      verdictCount: this.verdictCount,
-      firsts: this.#firstVerdicts(),
+      declarations: this.#declarations,
+      declarationCount: this.declarationCount,
+      firsts: this.#firstDeclarations(),
       falsePositives: this.falsePositives,
       accused: [...this.#accused],
       suspicions: this.#suspicions,
@@ -76,7 +76,7 @@ export class Tally {
     };
   }
 
-  #firstVerdicts(): Counts['firsts'] {
+  #firstDeclarations(): Counts['firsts'] {
     const firsts: [node: number, ms: number][] = [];
     this.#firsts.forEach((ms, node) => {
       if (ms >= 0) firsts.push([node, ms]);
@@ -84,17 +84,17 @@ export class Tally {
     return firsts;
   }
 
-  #verdict(observer: number, about: number, atMs: number): void {
-    if (!this.isKilled(about)) {
-      if (this.faulty.has(observer) || this.faulty.has(about)) return;
+  #countDeclaration(observer: number, subject: number, atMs: number): void {
+    if (!this.isKilled(subject)) {
+      if (this.faulty.has(observer) || this.faulty.has(subject)) return;
       this.falsePositives++;
-      if (this.#accused.size < ACCUSED_MAX) this.#accused.add(about);
+      if (this.#accused.size < ACCUSED_MAX) this.#accused.add(subject);
       return;
     }
-    const ms = Math.max(0, Math.round(atMs - (this.#killedAtMs[about] as number)));
+    const ms = Math.max(0, Math.round(atMs - (this.#killedAtMs[subject] as number)));
     const bucket = Math.min(LATENCY_BUCKETS - 1, ms);
-    this.#verdicts[bucket] = (this.#verdicts[bucket] as number) + 1;
-    this.verdictCount++;
-    if (this.#firsts[about] === -1) this.#firsts[about] = ms;
+    this.#declarations[bucket] = (this.#declarations[bucket] as number) + 1;
+    this.declarationCount++;
+    if (this.#firsts[subject] === -1) this.#firsts[subject] = ms;
   }
 }

@@ -5,11 +5,11 @@ import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 export const LATENCY_BUCKETS = 60_001;
 
 /** Input for the thread of a shard. */
-export interface ShardInput {
+export interface ThreadInput {
   /** The system has no loopback address but 127.0.0.1. */
   readonly hasOneAddress: boolean;
   readonly index: number;
-  readonly shards: number;
+  readonly threads: number;
   readonly nodes: number;
   readonly profile: ProfileName;
   readonly tuning: Partial<EngineConfig>;
@@ -41,7 +41,7 @@ export type Fault =
  * Messages from the coordinator to a shard. Times are ms of the clock that all threads share
  * (performance.timeOrigin + performance.now()).
  */
-export type ToShard =
+export type ToThread =
   | { readonly kind: 'ports'; readonly ports: readonly number[] }
   | { readonly kind: 'join'; readonly seeds: readonly number[]; readonly atOnce: number }
   | { readonly kind: 'acquaint' }
@@ -58,7 +58,7 @@ export type ToShard =
   | { readonly kind: 'stop' };
 
 /** Messages from a shard to the coordinator. */
-export type FromShard =
+export type FromThread =
   | { readonly kind: 'bound'; readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }
   | { readonly kind: 'ready' }
   | { readonly kind: 'sample'; readonly id: number; readonly sample: Sample }
@@ -75,8 +75,8 @@ export interface Sample {
    * Verdicts about killed nodes (each observer once), by ms since the kill; and the time of the first verdict
    * about each.
    */
-  readonly verdicts: Uint32Array | undefined;
-  readonly verdictCount: number;
+  readonly declarations: Uint32Array | undefined;
+  readonly declarationCount: number;
   readonly firsts: readonly (readonly [node: number, ms: number])[];
   /** Verdicts of healthy observers about live nodes, and the names of these nodes. */
   readonly falsePositives: number;

@@ -1,5 +1,5 @@
+import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import type { ZoneInfo } from '../cluster/features/zones.ts';
-import type { ClusterStats } from '../cluster/link/stats.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
 import { counter, gauge, histogram } from './metric.ts';
 import { shardMetrics } from './shards.ts';

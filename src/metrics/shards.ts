@@ -1,4 +1,4 @@
-import type { ClusterStats } from '../cluster/link/stats.ts';
+import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import { counter, gauge } from './metric.ts';
 import type { Metric } from './text.ts';
 

@@ -4,7 +4,7 @@ import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
 import type { Dissemination } from './gossip/dissemination.ts';
-import type { Layers } from './layer-host/layers.ts';
+import type { Layers } from './layer-runner/layers.ts';
 import { type Cause, OWN } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';

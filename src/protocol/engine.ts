@@ -3,7 +3,7 @@ import { QUEUE } from '../kernels/layout.ts';
 import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
-import type { Turns } from '../util/turns.ts';
+import type { SlicedTask } from '../util/sliced-task.ts';
 import { MESSAGE, STATUS } from '../wire/constants.ts';
 import type { StreamReader } from '../wire/stream.ts';
 import type { PackJob } from '../wire/stream-job.ts';
@@ -317,7 +317,7 @@ export class GossipEngine {
   }
 
   /** Seals a message from packStream(): returns the bytes to write. `isRequest` is false for answers. */
-  sealStream(packed: Uint8Array, isRequest: boolean): Turns<Uint8Array> {
+  sealStream(packed: Uint8Array, isRequest: boolean): SlicedTask<Uint8Array> {
     return this.#parts.streamSeal.wrapInTurns(packed, isRequest);
   }
 
@@ -495,7 +495,7 @@ export class GossipEngine {
     return this.#parts.rejectedFrom[code];
   }
 
-  *#serve(nowMs: number, from: Address, message: Uint8Array, mayDefer: boolean): Turns<StreamAnswer> {
+  *#serve(nowMs: number, from: Address, message: Uint8Array, mayDefer: boolean): SlicedTask<StreamAnswer> {
     const answer = yield* this.#parts.acceptor.handle(nowMs, from, message, mayDefer);
     if (answer === undefined) return { bytes: NO_BYTES, more: false };
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };

@@ -8,7 +8,7 @@ import type { Sequences } from './base/sequences.ts';
 import { countReject } from './base/stats.ts';
 import type { RingProber } from './fast/ring-prober.ts';
 import type { Rumors } from './gossip/rumors.ts';
-import type { Layers } from './layer-host/layers.ts';
+import type { Layers } from './layer-runner/layers.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
@@ -143,19 +143,19 @@ export class Inbox {
       }
       const first = codec.u32[at + (PACKET.firstRecord >>> 2)] as number;
       const own = codec.u32[at + (PACKET.recordCount >>> 2)] as number;
-      let tellsOfLife = false;
+      let hasAliveMessage = false;
       let accuses = false;
       for (let i = first; i < first + own; i++) {
         const { kind } = this.#record.of(codec, i);
-        if (kind === MESSAGE.alive) tellsOfLife = true;
+        if (kind === MESSAGE.alive) hasAliveMessage = true;
         else if (kind === MESSAGE.suspect || kind === MESSAGE.dead) {
           accuses = true;
           hasOthers ||= this.#record.isNamed(this.#context.self.name);
         } else hasOthers = true;
       }
-      hasUpdates ||= tellsOfLife || accuses;
+      hasUpdates ||= hasAliveMessage || accuses;
       if (!this.#parts.gate.isOpen) this.#parts.gate.filter(codec, first, own);
-      if (tellsOfLife) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
+      if (hasAliveMessage) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
       if (accuses)
         this.#parts.membership.accusations.screenPacket(nowMs, this.#froms[packet] as Address, codec, first, own);
     }

@@ -261,9 +261,9 @@ export interface LayerPort {
    * A layer with `takesStrangers` may answer an unknown sender with as many bytes as it got from there. Call
    * this when the sender has proven its address: then the layer may keep `stranger` and send it anything.
    */
-  vouch(stranger: MemberRef): void;
+  vouch(unknownSender: MemberRef): void;
   /** The layer has nothing more to do with this sender. */
-  dismiss(stranger: MemberRef): void;
+  dismiss(unknownSender: MemberRef): void;
   /** Calls command() of another layer of this member. `answer` gets an Error when there is none. */
   callLayer(layer: string, command: string, args: unknown, answer: (value: unknown) => void): void;
   /** Passes a message to the program, as if `from` had sent it with send(). */

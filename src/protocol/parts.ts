@@ -27,7 +27,7 @@ import { GossipTicks } from './gossip/gossip-ticks.ts';
 import { Rumors } from './gossip/rumors.ts';
 import { GOSSIP_ONLY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
-import { type LayerCarrier, Layers } from './layer-host/layers.ts';
+import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
 import { AccusationChecks } from './membership/accusation-checks.ts';
 import { MajorityPolls } from './membership/majority-poll.ts';
 import { MemberEvents } from './membership/member-events.ts';

@@ -175,7 +175,7 @@ export class Directory {
       const { key, record, owner } = entry;
       const { member } = owner;
       if (entry.instance) removed.push(entry.instance);
-      const isListed = record && member && !isOfOtherLife(record, member);
+      const isListed = record && member && !isOfOtherBoot(record, member);
       entry.instance = isListed ? toInstance(`${owner.name}/${key}`, record, member, this.#isStale(member)) : undefined;
       if (entry.instance) added.push(entry.instance);
     }
@@ -251,7 +251,7 @@ export class Directory {
 const LISTS_MAX = 100;
 
 /** The records of a crashed process stay in the map until its successor opens the map, or for two minutes. */
-function isOfOtherLife({ life }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
+function isOfOtherBoot({ life }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
   return life !== undefined && startedMs !== 0 && life !== startedMs;
 }
 

@@ -1,4 +1,4 @@
-import type { RegistryHost } from './host.ts';
+import type { RegistryPort } from './port.ts';
 
 /** Round trips between machines change slowly, and reading them needs a message to the engine's thread. */
 const REFRESH_MS = 10_000;
@@ -11,11 +11,11 @@ export type Distance = (member: string) => number;
  * while somebody reads them.
  */
 export class Distances {
-  readonly #host: RegistryHost;
+  readonly #host: RegistryPort;
   #reader: Distance;
   #askedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(host: RegistryHost) {
+  constructor(host: RegistryPort) {
     this.#host = host;
     this.#reader = readerOf(host.node, new Map());
   }

@@ -31,7 +31,7 @@ export interface MassLossPort {
   readonly clock: Clock;
   ping(member: string): Promise<unknown>;
   /** Names of the members in other zones. A lost zone has rules of its own. */
-  abroad(): ReadonlySet<string>;
+  remoteMembers(): ReadonlySet<string>;
   servicesOf(member: string): Iterable<string>;
   /** The instances of this dead member stay in the rotation. */
   keep(member: RegistryMember): void;
@@ -188,8 +188,8 @@ export class MassLossGuard {
 
   /** Members of our zone, evenly spaced in the order in which we have learned of them. */
   #sample(count: number): string[] {
-    const abroad = this.#port.abroad();
-    const near = [...this.#live].filter((name) => !abroad.has(name));
+    const remoteMembers = this.#port.remoteMembers();
+    const near = [...this.#live].filter((name) => !remoteMembers.has(name));
     const length = Math.min(count, near.length);
     // Each node starts elsewhere, so that not all ping the same members.
     const start = Math.floor(this.#port.clock.now());

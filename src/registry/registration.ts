@@ -4,7 +4,7 @@ import { lacksDescriptors, NO_DESCRIPTORS } from '../util/descriptors.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Check, Checker, planCheck } from './check.ts';
-import type { RegistryHost } from './host.ts';
+import type { RegistryPort } from './port.ts';
 import {
   areTexts,
   checkHostName,
@@ -67,7 +67,7 @@ interface Registrar {
 export class Registration implements AsyncDisposable {
   readonly name: string;
   readonly port: number;
-  readonly #host: RegistryHost;
+  readonly #host: RegistryPort;
   readonly #registrar: Registrar;
   readonly #checker: Checker | undefined;
   #record: ServiceRecord;
@@ -77,11 +77,11 @@ export class Registration implements AsyncDisposable {
   #isChecked = true;
   /** An operator has drained it. */
   #isHeld = false;
-  #isTold = false;
+  #hasWarned = false;
   #isClosed = false;
 
   /** @internal Made by Registry.register() and announce(). */
-  constructor(record: ServiceRecord, check: Check | undefined, host: RegistryHost, registrar: Registrar) {
+  constructor(record: ServiceRecord, check: Check | undefined, host: RegistryPort, registrar: Registrar) {
     encodeRecord(record);
     this.#record = record;
     this.name = record.name;
@@ -146,7 +146,7 @@ export class Registration implements AsyncDisposable {
     const record = { ...toAnnounced(announcement, since), status };
     const isSame = encodeRecord(record) === encodeRecord(this.#record);
     this.#record = record;
-    if (this.#isTold && !this.#isClosed && !isSame) this.#write();
+    if (this.#hasWarned && !this.#isClosed && !isSame) this.#write();
   }
 
   /**
@@ -191,11 +191,11 @@ export class Registration implements AsyncDisposable {
     const status = this.#isHeld ? 'draining' : worse(this.#said, this.#isChecked ? 'passing' : 'critical');
     if (this.#isClosed || status === this.#record.status) return;
     this.#record = { ...this.#record, status };
-    if (this.#isTold) this.#write();
+    if (this.#hasWarned) this.#write();
   }
 
   #write(): void {
-    this.#isTold = true;
+    this.#hasWarned = true;
     this.#host.map.own.set(this.key, encodeRecord({ ...this.#record, life: this.#host.startedMs }));
   }
 }
@@ -245,7 +245,7 @@ function checked(record: Omit<ServiceRecord, 'since' | 'status'>, since: number,
 function makeChecker(
   check: Check | undefined,
   { host, port }: ServiceRecord,
-  { node, clock, members }: RegistryHost,
+  { node, clock, members }: RegistryPort,
   changed: (isPassing: boolean) => void,
 ): Checker | undefined {
   if (check === undefined) return undefined;

@@ -1,7 +1,6 @@
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
-import { Abroad } from './abroad.ts';
 import { CallSignals } from './call-signals.ts';
 import { differences } from './changes.ts';
 import type { Check } from './check.ts';
@@ -9,12 +8,13 @@ import { Directory, type RegistryMember } from './directory.ts';
 import { Distances } from './distances.ts';
 import type { Fetch } from './fetch/global-fetch.ts';
 import { ServiceFetch } from './fetch/service-fetch.ts';
-import type { InstanceFilter, RegistryHost, ZonedHost } from './host.ts';
 import { HostNames } from './host-names.ts';
 import { type Lookup, makeLookup } from './lookup.ts';
 import { MassLossGuard, type MassLossOptions } from './mass-loss.ts';
+import type { InstanceFilter, RegistryPort, ZonedPort } from './port.ts';
 import { checkName, INSTANCES_MAX, type ServiceRecord } from './record.ts';
 import { type Announcement, Registration, type ServiceOptions, toAnnounced, toRecord } from './registration.ts';
+import { RemoteZones } from './remote-zones.ts';
 import type { Instance, InstanceChange, Services, ServicesOf } from './types.ts';
 import { Upstream, type UpstreamOptions } from './upstream.ts';
 
@@ -47,9 +47,9 @@ const SERVICE = {
  * ```
  */
 export class Registry<S extends ServicesOf<S> = Services> {
-  readonly #host: ZonedHost;
+  readonly #host: ZonedPort;
   /** Made when an upstream first needs it. */
-  #abroad: Abroad | undefined;
+  #remoteZones: RemoteZones | undefined;
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
@@ -63,13 +63,13 @@ export class Registry<S extends ServicesOf<S> = Services> {
   #isEnded = false;
 
   /** @internal Created by Cluster.registry(). */
-  constructor(host: RegistryHost, options: RegistryOptions = {}) {
+  constructor(host: RegistryPort, options: RegistryOptions = {}) {
     const { massLoss = {} } = readOptions('registry()', options, { massLoss: BOOLEAN });
     this.#host = {
       ...host,
-      abroad: () => {
-        this.#abroad ??= new Abroad(host);
-        return this.#abroad.names;
+      remoteMembers: () => {
+        this.#remoteZones ??= new RemoteZones(host);
+        return this.#remoteZones.names;
       },
     };
     this.#directory = new Directory((name) => this.#touched(name), host.zoneOf);
@@ -269,7 +269,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   /** @internal For the cluster: a member is new or has changed. */
   onMemberChange(member: RegistryMember): void {
     const { name, status } = member;
-    this.#abroad?.onMemberChange(member);
+    this.#remoteZones?.onMemberChange(member);
     if (status === STATUS.alive || status === STATUS.suspect) {
       this.#directory.setMember(member);
       this.#guard?.noteLive(name, status === STATUS.suspect);

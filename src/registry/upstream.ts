@@ -5,7 +5,7 @@ import { Prng } from '../util/prng.ts';
 import { chooseByKey, hashOf } from '../util/rendezvous.ts';
 import { CallSignals } from './call-signals.ts';
 import type { Distance, Distances } from './distances.ts';
-import type { InstanceFilter, ZonedHost } from './host.ts';
+import type { InstanceFilter, ZonedPort } from './port.ts';
 import type { Instance, Meta } from './types.ts';
 import { WeightedDraws, WeightedTurns } from './weighted.ts';
 
@@ -75,7 +75,7 @@ export class Upstream<M = Meta> {
   readonly #tag: string | undefined;
   readonly #pick: NonNullable<UpstreamOptions['pick']>;
   readonly #protocol: string;
-  readonly #host: ZonedHost;
+  readonly #host: ZonedPort;
   readonly #distances: Distances;
   readonly #instances: () => readonly Instance<M>[];
   readonly #signals: CallSignals;
@@ -92,7 +92,7 @@ export class Upstream<M = Meta> {
   #chosen:
     | {
         readonly from: readonly Instance<M>[];
-        readonly abroad: ReadonlySet<string>;
+        readonly remoteMembers: ReadonlySet<string>;
         readonly list: readonly Instance<M>[];
       }
     | undefined;
@@ -105,7 +105,7 @@ export class Upstream<M = Meta> {
   constructor(
     name: string,
     options: UpstreamOptions,
-    host: ZonedHost,
+    host: ZonedPort,
     distances: Distances,
     instances: () => readonly Instance<M>[],
     signals = new CallSignals(() => true),
@@ -217,9 +217,9 @@ export class Upstream<M = Meta> {
       this.#ejected.delete(id);
       this.#chosen = undefined;
     }
-    const [from, abroad] = [this.#instances(), this.#host.abroad()];
-    if (this.#chosen?.from !== from || this.#chosen.abroad !== abroad)
-      this.#chosen = { from, abroad, list: this.#preferred(this.#reachable(), abroad) };
+    const [from, remoteMembers] = [this.#instances(), this.#host.remoteMembers()];
+    if (this.#chosen?.from !== from || this.#chosen.remoteMembers !== remoteMembers)
+      this.#chosen = { from, remoteMembers, list: this.#preferred(this.#reachable(), remoteMembers) };
     return this.#chosen.list;
   }
 
@@ -227,13 +227,15 @@ export class Upstream<M = Meta> {
    * The instances without a recent failure. Those with a warning are left out too, unless the rest would be
    * less than half.
    */
-  #preferred(all: readonly Instance<M>[], abroad: ReadonlySet<string>): readonly Instance<M>[] {
+  #preferred(all: readonly Instance<M>[], remoteMembers: ReadonlySet<string>): readonly Instance<M>[] {
     // Calls stay in our zone as long as an instance works there.
-    const home =
-      abroad.size === 0
+    const local =
+      remoteMembers.size === 0
         ? []
-        : all.filter(({ id, member, status }) => status === 'passing' && !abroad.has(member) && !this.#ejected.has(id));
-    if (home.length > 0) return home;
+        : all.filter(
+            ({ id, member, status }) => status === 'passing' && !remoteMembers.has(member) && !this.#ejected.has(id),
+          );
+    if (local.length > 0) return local;
     const working = this.#ejected.size === 0 ? all : all.filter(({ id }) => !this.#ejected.has(id));
     const passing = working.filter(({ status }) => status === 'passing');
     return 2 * passing.length >= all.length ? passing : working;
@@ -242,8 +244,9 @@ export class Upstream<M = Meta> {
   /** The instances outside of lost zones. When there are none, those of lost zones may be worth a try. */
   #reachable(): readonly Instance<M>[] {
     const all = this.#instances();
-    const abroad = this.#host.abroad();
-    const some = abroad.size === 0 ? all : all.filter(({ isStale, member }) => !(isStale && abroad.has(member)));
+    const remoteMembers = this.#host.remoteMembers();
+    const some =
+      remoteMembers.size === 0 ? all : all.filter(({ isStale, member }) => !(isStale && remoteMembers.has(member)));
     return some.length > 0 ? some : all;
   }
 

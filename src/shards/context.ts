@@ -172,6 +172,6 @@ export class Context {
   }
 }
 
-export function callerRecord(life: number): HostRecord {
-  return { life, stage: STAGE.caller, since: 0, count: 0 };
+export function callerRecord(bootId: number): HostRecord {
+  return { life: bootId, stage: STAGE.caller, since: 0, count: 0 };
 }

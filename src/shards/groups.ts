@@ -20,8 +20,8 @@ const OVERVIEW_SYNC_MS = 2000;
 /**
  * The handlers of a member that has opened no shards. It tells hosts that an old record of its name is void.
  */
-export function absentHandler(service: number, life: number): Handler | undefined {
-  return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(life), {})) : undefined;
+export function absentHandler(service: number, bootId: number): Handler | undefined {
+  return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
 }
 
 /** The shards and singletons of one member, by name. */

@@ -2,7 +2,7 @@ import type { Context } from './context.ts';
 import { type Copies, type Copy, RETRY_MS } from './copies.ts';
 import { HandoffWindow } from './handoff-window.ts';
 import type { Host } from './hosts.ts';
-import { isOfferReply, type Offer, SHARD_STATE_BYTES_MAX, type Verdict } from './messages.ts';
+import { isOfferReply, type Offer, type OfferOutcome, SHARD_STATE_BYTES_MAX } from './messages.ts';
 import type { Presence } from './presence.ts';
 import { CONDITION, Receiver } from './receiver.ts';
 
@@ -154,11 +154,11 @@ export class Handoffs {
       if (this.#presence.isHolding && !context.isStopped) continue;
       if (!copies.has(copy) || copy.phase !== phase || this.#route(copy, wasPacked) !== receiver) return false;
       copy.phase = 'offered';
-      const verdict = await this.#offer(copy, receiver);
-      if (verdict === 'accepted') return true;
+      const outcome = await this.#offer(copy, receiver);
+      if (outcome === 'accepted') return true;
       copy.phase = phase;
-      if (verdict === undefined) copies.suspend(copy);
-      else if (verdict === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
+      if (outcome === undefined) copies.suspend(copy);
+      else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
       return false;
     }
@@ -196,14 +196,24 @@ export class Handoffs {
    * An offer that may have arrived is repeated until that process replies. Resolves with undefined when it is
    * given up without a reply, because then only a claim can tell who has the shard.
    */
-  async #offer(copy: Copy, receiver: Receiver): Promise<Verdict | undefined> {
+  async #offer(copy: Copy, receiver: Receiver): Promise<OfferOutcome | undefined> {
     const context = this.#context;
-    const { name, life } = receiver.host;
+    const { name, life: bootId } = receiver.host;
     const { id, state, lineage, isSuspended: isDoubt } = copy;
     const epoch = isDoubt ? copy.epoch : ([copy.epoch[0], copy.epoch[1] + 1] as const);
     const { generation } = this.#presence;
     const serial = ++this.#serial;
-    const offer: Offer = { what: 'offer', serial, life, id, epoch, lineage, generation, hasState: !!state, isDoubt };
+    const offer: Offer = {
+      what: 'offer',
+      serial,
+      life: bootId,
+      id,
+      epoch,
+      lineage,
+      generation,
+      hasState: !!state,
+      isDoubt,
+    };
     const sentMs = context.clock.now();
     const isGivenUp = (): boolean =>
       !receiver.isIn(context.hosts.view) ||
@@ -217,8 +227,8 @@ export class Handoffs {
       if ('record' in reply) {
         receiver.repliedMs = context.clock.now();
         this.#presence.learn(reply.fields?.generation ?? 0);
-        if (reply.record.life === life && reply.fields) return reply.fields.verdict;
-        return mayHaveArrived || reply.record.life === life ? undefined : 'refused';
+        if (reply.record.life === bootId && reply.fields) return reply.fields.verdict;
+        return mayHaveArrived || reply.record.life === bootId ? undefined : 'refused';
       }
       if (!reply.isSent && !mayHaveArrived) return 'refused';
       await context.pause(OFFER_PAUSE_MS);

@@ -66,8 +66,8 @@ export class HostList {
     if (known?.life === record.life) {
       if ((record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0)) <= 0) return;
     } else if (known && !isFirstHand) {
-      const life = this.#port.member(member)?.life;
-      if (record.life !== life && (known.life === life || record.life < known.life)) return;
+      const bootId = this.#port.member(member)?.life;
+      if (record.life !== bootId && (known.life === bootId || record.life < known.life)) return;
     }
     this.#records.set(member, record);
     if (record.lost) this.#losses.set(member, { host: member, count: record.lost, at: record.lostAt ?? 0 });
@@ -94,9 +94,9 @@ export class HostList {
   }
 
   /** True when this process will not come back, or is forgotten. */
-  hasEnded(member: string, life: number): boolean {
+  hasEnded(member: string, bootId: number): boolean {
     if (this.#isStale) this.#refresh();
-    return this.#records.get(member)?.life !== life || this.#departures.get(member)?.hasEnded === true;
+    return this.#records.get(member)?.life !== bootId || this.#departures.get(member)?.hasEnded === true;
   }
 
   #changed(): void {

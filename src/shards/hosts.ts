@@ -42,13 +42,13 @@ export interface Host extends HostRecord {
 /** The record in a value from the network; undefined when it is none. */
 export function recordOf(value: unknown): HostRecord | undefined {
   const fields = (value ?? {}) as Record<string, unknown>;
-  const { life, stage, since, count } = fields;
-  if (!isCounter(life) || !isCounter(since)) return undefined;
+  const { life: bootId, stage, since, count } = fields;
+  if (!isCounter(bootId) || !isCounter(since)) return undefined;
   if (!isIntegerWithin(stage, STAGE.caller, STAGE.draining) || !isIntegerWithin(count, 0, SHARD_COUNT_MAX))
     return undefined;
   const optional = OPTIONAL_FIELDS.filter((key) => fields[key] !== undefined).map((key) => [key, fields[key]]);
   if (!optional.every(([, field]) => isCounter(field))) return undefined;
-  return { life, stage, since, count, ...Object.fromEntries(optional) };
+  return { life: bootId, stage, since, count, ...Object.fromEntries(optional) };
 }
 
 export function isCounter(value: unknown): value is number {
@@ -94,8 +94,8 @@ export class View {
     this.#takers = warm.length > 0 ? warm : staying;
     this.warming = warm.length > 0 ? staying.filter(({ warmUpMs }) => warmUpMs) : [];
     this.#byName = new Map(this.all.map((host) => [host.name, host]));
-    const textOf = ({ name, life, stage, warmUpMs = 0, failedAt = 0 }: Host): string =>
-      `${name}\n${life}\n${stage}\n${isCurrent && warmUpMs + failedAt > 0 ? `${warmUpMs} ${failedAt}` : ''}`;
+    const textOf = ({ name, life: bootId, stage, warmUpMs = 0, failedAt = 0 }: Host): string =>
+      `${name}\n${bootId}\n${stage}\n${isCurrent && warmUpMs + failedAt > 0 ? `${warmUpMs} ${failedAt}` : ''}`;
     this.digest = mixBits(this.all.reduce((hash, host) => hash32(hash, textOf(host)), HASH_START));
   }
 

@@ -86,10 +86,10 @@ export interface SurveyReply {
 }
 
 /** `failed` is a refusal because `gain` has failed. */
-export type Verdict = 'accepted' | 'refused' | 'failed';
+export type OfferOutcome = 'accepted' | 'refused' | 'failed';
 
 export interface OfferReply {
-  readonly verdict: Verdict;
+  readonly verdict: OfferOutcome;
   readonly generation?: number;
 }
 
@@ -228,7 +228,7 @@ function isControl(fields: Fields): fields is Fields & Control {
     ids,
     generation,
     serial,
-    life,
+    life: bootId,
     id,
     epoch,
     lineage,
@@ -240,7 +240,7 @@ function isControl(fields: Fields): fields is Fields & Control {
   if (what !== 'offer') return what === 'status' && isCounter(digest) && isFlag(isBrief);
   if ((lineage !== undefined && !isLineage(lineage)) || (generation !== undefined && !isCounter(generation)))
     return false;
-  return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
+  return isCounter(serial) && isCounter(bootId) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
 }
 
 export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {

@@ -2,7 +2,7 @@ import type { Context } from './context.ts';
 import { type Copies, Copy } from './copies.ts';
 import type { HostRecord } from './hosts.ts';
 import { assumedLineage, choose, extend, overlap, type Rival } from './lineage.ts';
-import type { Offer, Verdict } from './messages.ts';
+import type { Offer, OfferOutcome } from './messages.ts';
 import type { Presence } from './presence.ts';
 
 /** What offers need from their host. */
@@ -18,9 +18,9 @@ export class Offers {
   readonly #presence: Presence;
   readonly #port: OfferPort;
   /** The latest offer of each sender for each shard. A repeated offer gets the same verdict. */
-  readonly #verdicts = new Map<
+  readonly #outcomes = new Map<
     string,
-    { readonly life: number; readonly byId: Map<number, { serial: number; verdict: Promise<Verdict> }> }
+    { readonly life: number; readonly byId: Map<number, { serial: number; outcome: Promise<OfferOutcome> }> }
   >();
 
   constructor(context: Context, copies: Copies, presence: Presence, port: OfferPort) {
@@ -30,27 +30,28 @@ export class Offers {
     this.#port = port;
   }
 
-  take(from: string, sender: HostRecord, offer: Offer, state: Uint8Array): Promise<Verdict> {
+  take(from: string, sender: HostRecord, offer: Offer, state: Uint8Array): Promise<OfferOutcome> {
     const { hosts, record } = this.#context;
     if (offer.life !== record.life || sender.count !== record.count || offer.id >= Math.max(1, record.count))
       return Promise.resolve('refused');
-    let known = this.#verdicts.get(from);
+    let known = this.#outcomes.get(from);
     if (known?.life !== sender.life) {
-      for (const [name, { life }] of this.#verdicts) if (hosts.hasEnded(name, life)) this.#verdicts.delete(name);
+      for (const [name, { life: bootId }] of this.#outcomes)
+        if (hosts.hasEnded(name, bootId)) this.#outcomes.delete(name);
       known = { life: sender.life, byId: new Map() };
-      this.#verdicts.set(from, known);
+      this.#outcomes.set(from, known);
     }
     const last = known.byId.get(offer.id);
     // An older offer has come late, on a link that its sender has given up.
     if (last && offer.serial <= last.serial)
-      return offer.serial === last.serial ? last.verdict : Promise.resolve('refused');
+      return offer.serial === last.serial ? last.outcome : Promise.resolve('refused');
     // A state is a view of its message, which may share memory with many others.
-    const verdict = this.#judge(offer, offer.hasState ? state.slice() : undefined);
-    known.byId.set(offer.id, { serial: offer.serial, verdict });
-    return verdict;
+    const outcome = this.#judge(offer, offer.hasState ? state.slice() : undefined);
+    known.byId.set(offer.id, { serial: offer.serial, outcome });
+    return outcome;
   }
 
-  async #judge(offer: Offer, state: Uint8Array | undefined): Promise<Verdict> {
+  async #judge(offer: Offer, state: Uint8Array | undefined): Promise<OfferOutcome> {
     const context = this.#context;
     const copies = this.#copies;
     const presence = this.#presence;

@@ -28,17 +28,17 @@ export class Receiver {
   offeredBytes = 0;
   repliedMs = Number.NEGATIVE_INFINITY;
   readonly #context: Context;
-  readonly #onNews: (hasChanged: boolean) => void;
+  readonly #onUpdate: (hasChanged: boolean) => void;
   #readyMs = Number.NEGATIVE_INFINITY;
   #isPinging = false;
   #isTrialDue = false;
   #trialPauseMs = TRIAL_MIN_MS;
   #cancelTrial: (() => void) | undefined;
 
-  constructor(context: Context, host: Host, onNews: (hasChanged: boolean) => void) {
+  constructor(context: Context, host: Host, onUpdate: (hasChanged: boolean) => void) {
     this.#context = context;
     this.host = host;
-    this.#onNews = onNews;
+    this.#onUpdate = onUpdate;
   }
 
   isIn(view: View): boolean {
@@ -96,7 +96,7 @@ export class Receiver {
     const hasChanged = condition !== this.condition;
     this.condition = condition;
     if (hasChanged && condition === CONDITION.failing) this.#planTrial(TRIAL_MIN_MS);
-    this.#onNews(hasChanged);
+    this.#onUpdate(hasChanged);
   }
 
   #planTrial(pauseMs: number): void {
@@ -105,7 +105,7 @@ export class Receiver {
     this.#cancelTrial?.();
     this.#cancelTrial = this.#context.after(pauseMs, () => {
       this.#isTrialDue = true;
-      this.#onNews(false);
+      this.#onUpdate(false);
     });
   }
 }

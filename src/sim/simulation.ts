@@ -21,13 +21,13 @@ import { NETWORK_DEFAULTS, Network, partition, type Rule } from './network/netwo
 import { PacketCourier } from './network/packet-courier.ts';
 import { StreamCourier } from './network/streams.ts';
 import { EngineMaker } from './node/engine-maker.ts';
+import { blockProgram, clockOf, type NodeEnvironment } from './node/node-environment.ts';
+import { openCluster } from './node/sim-bridge.ts';
 import { type SimLeaf, SimLeaves } from './node/sim-leaf.ts';
-import { openCluster } from './node/sim-link.ts';
 import { SimMaps } from './node/sim-maps.ts';
 import { SimNode } from './node/sim-node.ts';
 import { resolveSeeds } from './node/sim-seeds.ts';
 import { type Outside, SimWorld } from './node/sim-world.ts';
-import { blockProgram, clockOf, type Surroundings } from './node/surroundings.ts';
 import type { NodeOptions, SimulationOptions } from './options.ts';
 import { Flow } from './time/flow.ts';
 import { Timeline } from './time/timeline.ts';
@@ -212,7 +212,7 @@ export class Simulation {
       );
     }
     const { life } = node;
-    node.cluster ??= openCluster(node, this.#surroundings(node), () => {
+    node.cluster ??= openCluster(node, this.#environment(node), () => {
       if (node.life === life) return this.#mapsOf(node);
       throw new HearsayError(
         'ERR_CLUSTER_STOPPED',
@@ -410,7 +410,7 @@ export class Simulation {
     return new HearsayError('ERR_TIMEOUT', `${what} within ${limitMs} ms of virtual time (seed ${this.#seed})`);
   }
 
-  #surroundings(node: SimNode): Surroundings {
+  #environment(node: SimNode): NodeEnvironment {
     const { driver } = node;
     return {
       clock: clockOf(node, this.#timeline, this.#flow),
@@ -423,7 +423,7 @@ export class Simulation {
 
   #mapsOf(node: SimNode): MapDriver {
     const seed = this.#seed ^ hash32(HASH_START, node.name) ^ node.life;
-    node.maps ??= new SimMaps(node, seed, this.#surroundings(node));
+    node.maps ??= new SimMaps(node, seed, this.#environment(node));
     return node.maps.driver;
   }
 

@@ -29,7 +29,7 @@ export class Bus {
   readonly #toOne = new Map<string, Batcher>();
   /** The last broadcast of each member. */
   readonly #last = new Map<string, Pick<Batch, 'sender' | 'sequence'>>();
-  readonly #problems = new Map<string, { count: number; toldMs: number }>();
+  readonly #problems = new Map<string, { count: number; announcedMs: number }>();
   readonly #stop: () => void;
   #sequence = 0;
 
@@ -87,11 +87,11 @@ export class Bus {
   }
 
   warn(problem: string, detail: string): void {
-    const known = this.#problems.get(problem) ?? { count: 0, toldMs: Number.NEGATIVE_INFINITY };
+    const known = this.#problems.get(problem) ?? { count: 0, announcedMs: Number.NEGATIVE_INFINITY };
     this.#problems.set(problem, known);
     known.count++;
-    if (performance.now() - known.toldMs < WARN_MS) return;
-    known.toldMs = performance.now();
+    if (performance.now() - known.announcedMs < WARN_MS) return;
+    known.announcedMs = performance.now();
     const [code, message] = ['HEARSAY_SOCKET_IO', `Socket.IO adapter: ${problem} (${known.count} so far): ${detail}`];
     if (this.#logger) this.#logger.warn({ code, cluster: this.#cluster.name, count: known.count }, message);
     else process.emitWarning(message, { type: 'HearsayWarning', code });

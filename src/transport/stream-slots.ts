@@ -14,7 +14,7 @@ export const STREAMS_PER_HOST_MAX = 32;
 const HOST_BYTES = 8;
 
 /** What must be known about an open stream to choose which one to close. */
-export interface Guest {
+export interface Occupant {
   /** True when nothing has arrived from the other side yet. */
   readonly isSilent: boolean;
   destroy(): void;
@@ -23,7 +23,7 @@ export interface Guest {
 interface Slot {
   readonly host: string;
   readonly isMember: boolean;
-  readonly guest: Guest;
+  readonly occupant: Occupant;
 }
 
 /**
@@ -40,7 +40,7 @@ export class StreamSlots {
   /** The oldest first. */
   readonly #slots = new Set<Slot>();
   readonly #perHost = new Map<string, number>();
-  #strangers = 0;
+  #nonMembers = 0;
 
   /**
    * The default of `perHostMax` is STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because
@@ -57,20 +57,20 @@ export class StreamSlots {
    * Reserves a slot for a stream from this address, and closes another one if necessary. Call the returned
    * function to release it; undefined when there is no slot.
    */
-  open(ip: Uint8Array, guest: Guest): (() => void) | undefined {
-    const slot = { host: hostOf(ip), isMember: this.#isMember?.(ip) === true, guest };
-    if (!this.#makeRoom(slot, isLoopback(ip))) return undefined;
+  open(ip: Uint8Array, occupant: Occupant): (() => void) | undefined {
+    const slot = { host: hostOf(ip), isMember: this.#isMember?.(ip) === true, occupant };
+    if (!this.#ensureCapacity(slot, isLoopback(ip))) return undefined;
     this.#slots.add(slot);
     this.#perHost.set(slot.host, (this.#perHost.get(slot.host) ?? 0) + 1);
-    if (!slot.isMember) this.#strangers++;
+    if (!slot.isMember) this.#nonMembers++;
     return () => this.#leave(slot);
   }
 
-  #makeRoom({ host, isMember }: Slot, isLocal: boolean): boolean {
+  #ensureCapacity({ host, isMember }: Slot, isLocal: boolean): boolean {
     const ofHost = this.#perHost.get(host) ?? 0;
     const perHostMax = this.#perHostMax ?? (isLocal ? Number.POSITIVE_INFINITY : STREAMS_PER_HOST_MAX);
     if (ofHost >= perHostMax) return this.#close(this.#silent((slot) => slot.host === host));
-    if (this.#slots.size < this.#max && (isMember || this.#strangers < this.#unknownSendersMax)) return true;
+    if (this.#slots.size < this.#max && (isMember || this.#nonMembers < this.#unknownSendersMax)) return true;
     // An unknown sender may only replace an unknown sender.
     const mayClose = (slot: Slot): boolean => isMember || !slot.isMember;
     return this.#close(this.#silent(mayClose) ?? this.#greedy(mayClose, ofHost));
@@ -78,7 +78,7 @@ export class StreamSlots {
 
   /** The oldest silent stream of the host with the most streams. */
   #silent(mayClose: (slot: Slot) => boolean): Slot | undefined {
-    return this.#ofLargestHost((slot) => slot.guest.isSilent && mayClose(slot));
+    return this.#ofLargestHost((slot) => slot.occupant.isSilent && mayClose(slot));
   }
 
   /**
@@ -105,7 +105,7 @@ export class StreamSlots {
   #close(slot: Slot | undefined): boolean {
     if (slot === undefined) return false;
     this.#leave(slot);
-    slot.guest.destroy();
+    slot.occupant.destroy();
     return true;
   }
 
@@ -114,7 +114,7 @@ export class StreamSlots {
     const left = (this.#perHost.get(slot.host) as number) - 1;
     if (left > 0) this.#perHost.set(slot.host, left);
     else this.#perHost.delete(slot.host);
-    if (!slot.isMember) this.#strangers--;
+    if (!slot.isMember) this.#nonMembers--;
   }
 }
 

@@ -164,13 +164,13 @@ export class TcpEndpoint {
       // Reset the connection instead of ending it, so that the other side knows at once that it was refused.
       socket.resetAndDestroy();
     };
-    const guest = {
+    const occupant = {
       get isSilent(): boolean {
         return socket.bytesRead === 0;
       },
       destroy: refuse,
     };
-    const leave = this.#closing === undefined ? this.#slots.open(ip, guest) : undefined;
+    const leave = this.#closing === undefined ? this.#slots.open(ip, occupant) : undefined;
     if (leave === undefined) {
       refuse();
       return;

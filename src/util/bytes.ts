@@ -105,7 +105,7 @@ export function keepable(part: Uint8Array): Uint8Array {
  * Memory that the caller will write before anybody reads it. When it is long, it has any content: to fill it
  * with zeros would stop the engine as a copy does.
  */
-export function roomFor(length: number): Uint8Array<ArrayBuffer> {
+export function allocUnsafe(length: number): Uint8Array<ArrayBuffer> {
   if (length <= COPIED_BYTES_MAX || typeof Buffer === 'undefined') return new Uint8Array(length);
   return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer, 0, length);
 }

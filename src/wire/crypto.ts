@@ -9,7 +9,7 @@ import {
   randomFillSync,
 } from 'node:crypto';
 import { assert } from '../util/assert.ts';
-import { inPieces, type Turns } from '../util/turns.ts';
+import { inPieces, type SlicedTask } from '../util/sliced-task.ts';
 import { REJECT } from './constants.ts';
 
 /**
@@ -102,7 +102,7 @@ export function encryptInto(
 /** The same for a message that may be too long for one turn. */
 export function* encryptInTurns(
   ...[out, at, key, version, nonces, plain, aad]: Parameters<typeof encryptInto>
-): Turns<number> {
+): SlicedTask<number> {
   const cipher = beginEnvelope(out, at, key, version, nonces, plain.length, aad);
   yield* inPieces(plain, (piece, offset) => out.set(cipher.update(piece), at + HEAD_BYTES + offset));
   return endEnvelope(out, at, cipher, version, plain.length);

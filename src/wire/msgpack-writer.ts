@@ -37,7 +37,7 @@ export class MsgpackWriter {
 
   /** One byte, unchanged. */
   byte(value: number): this {
-    if (this.#room(1)) this.bytes[this.pos] = value;
+    if (this.#reserve(1)) this.bytes[this.pos] = value;
     this.pos++;
     return this;
   }
@@ -45,7 +45,7 @@ export class MsgpackWriter {
   /** Bytes without a header. */
   verbatim(bytes: Uint8Array): this {
     const { length } = bytes;
-    if (this.#room(length)) {
+    if (this.#reserve(length)) {
       // For keys and names a loop is faster than set().
       if (length > 32) this.bytes.set(bytes, this.pos);
       else for (let i = 0; i < length; i++) this.bytes[this.pos + i] = bytes[i] as number;
@@ -83,7 +83,7 @@ export class MsgpackWriter {
 
   float64(value: number): this {
     this.byte(0xcb);
-    if (this.#room(8)) new DataView(this.bytes.buffer, this.bytes.byteOffset + this.pos, 8).setFloat64(0, value);
+    if (this.#reserve(8)) new DataView(this.bytes.buffer, this.bytes.byteOffset + this.pos, 8).setFloat64(0, value);
     this.pos += 8;
     return this;
   }
@@ -96,7 +96,7 @@ export class MsgpackWriter {
   /** raw() of bytes[start, start + length), without the need to make a view. */
   rawFrom(bytes: Uint8Array, start: number, length: number): this {
     this.rawHeader(length);
-    if (this.#room(length)) for (let i = 0; i < length; i++) this.bytes[this.pos + i] = bytes[start + i] as number;
+    if (this.#reserve(length)) for (let i = 0; i < length; i++) this.bytes[this.pos + i] = bytes[start + i] as number;
     this.pos += length;
     return this;
   }
@@ -132,7 +132,7 @@ export class MsgpackWriter {
     return this;
   }
 
-  #room(count: number): boolean {
+  #reserve(count: number): boolean {
     const need = this.pos + count;
     if (need <= this.bytes.length) return true;
     if (!this.#growable) return false;

@@ -148,10 +148,10 @@ export class PacketSeal {
 
   /** The compress message of `message` if it is shorter, else `message`. */
   #compressed(message: Uint8Array): Uint8Array {
-    const room = message.length - 1 - compressHeaderBytes(0);
-    if (room <= 0 || UNCOMPRESSED.has(message[0])) return message;
-    if (room > lzwMemory.length) lzwMemory = new Uint8Array(2 * room);
-    const length = this.#compress(message, lzwMemory.subarray(0, room));
+    const capacity = message.length - 1 - compressHeaderBytes(0);
+    if (capacity <= 0 || UNCOMPRESSED.has(message[0])) return message;
+    if (capacity > lzwMemory.length) lzwMemory = new Uint8Array(2 * capacity);
+    const length = this.#compress(message, lzwMemory.subarray(0, capacity));
     if (length < 0) return message;
     const total = compressHeaderBytes(length) + length;
     if (total >= message.length) return message;

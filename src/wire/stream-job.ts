@@ -66,9 +66,9 @@ export const LARGE_BYTES = 128 * 1024;
 /** A compress message of more than this share of a limit almost certainly exceeds it, so it is not tried. */
 const LZW_SHARE = 1 / 4;
 /** LZW makes lists of members about eight times shorter. */
-const ROOM_PER_BYTE = 16;
-const ROOM_BYTES_MIN = 4096;
-const scratch = new Uint8Array(4 * ROOM_BYTES_MIN);
+const CAPACITY_PER_BYTE = 16;
+const CAPACITY_BYTES_MIN = 4096;
+const scratch = new Uint8Array(4 * CAPACITY_BYTES_MIN);
 
 export const BODY_TEXT = 'message cannot be read or is beyond a limit';
 
@@ -160,12 +160,12 @@ export function unknownType(type: number): { code: number; text: string; answere
  * is reached.
  */
 function inflate(data: Uint8Array, limit: number, { decompress = lzwDecompress }: Coders): Uint8Array | number {
-  for (let room = Math.max(ROOM_PER_BYTE * data.length, ROOM_BYTES_MIN); ; room *= 4) {
+  for (let capacity = Math.max(CAPACITY_PER_BYTE * data.length, CAPACITY_BYTES_MIN); ; capacity *= 4) {
     // Nearly all messages are short. They are opened in the same memory and copied.
-    const isShort = room <= scratch.length && scratch.length <= limit;
-    const out = isShort ? scratch : new Uint8Array(Math.min(room, limit));
+    const isShort = capacity <= scratch.length && scratch.length <= limit;
+    const out = isShort ? scratch : new Uint8Array(Math.min(capacity, limit));
     const length = decompress(data, out);
     if (length >= 0) return isShort ? out.slice(0, length) : out.subarray(0, length);
-    if (length !== -REJECT.oversized || room >= limit) return length;
+    if (length !== -REJECT.oversized || capacity >= limit) return length;
   }
 }

@@ -1,5 +1,5 @@
-import { bytesOf, COPIED_BYTES_MAX, concatBytes, roomFor } from '../util/bytes.ts';
-import { atOnce, inPieces, type Turns } from '../util/turns.ts';
+import { allocUnsafe, bytesOf, COPIED_BYTES_MAX, concatBytes } from '../util/bytes.ts';
+import { atOnce, inPieces, type SlicedTask } from '../util/sliced-task.ts';
 import { MESSAGE, REJECT, type RejectCode } from './constants.ts';
 import { encryptedBytes, encryptInTurns, encryptionVersion } from './crypto.ts';
 import { checkLabel, labelHeader, labelHeaderBytes } from './label.ts';
@@ -77,20 +77,20 @@ export class StreamSeal {
   }
 
   /** The same for a message that may be too long for one turn. */
-  *wrapInTurns(inner: Uint8Array, initiator: boolean): Turns<Uint8Array> {
+  *wrapInTurns(inner: Uint8Array, initiator: boolean): SlicedTask<Uint8Array> {
     const { keyring, verifyOutgoing, protocolVersion, nonces, label } = this.options;
     const header = initiator ? this.#labelHeader : NONE;
     const key = verifyOutgoing ? keyring?.primary : undefined;
     if (!key && header.length === 0) return inner;
     if (!key) {
-      const labelled = roomFor(header.length + inner.length);
+      const labelled = allocUnsafe(header.length + inner.length);
       labelled.set(header);
       yield* inPieces(inner, (piece, at) => labelled.set(piece, header.length + at));
       return labelled;
     }
     const version = encryptionVersion(protocolVersion);
     const length = encryptedBytes(version, inner.length);
-    const out = roomFor(header.length + FRAME_HEADER_BYTES + length);
+    const out = allocUnsafe(header.length + FRAME_HEADER_BYTES + length);
     out.set(header);
     const frameAt = header.length;
     out[frameAt] = MESSAGE.encrypt;
@@ -234,8 +234,8 @@ export class StreamReader {
     if (need > this.#bytes.length) {
       // A long message gets all the room that it may need, so that it is never copied again.
       const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
-      const room = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
-      const larger = roomFor(Math.max(need, room, 512));
+      const capacity = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
+      const larger = allocUnsafe(Math.max(need, capacity, 512));
       larger.set(this.#bytes.subarray(0, this.#end));
       this.#bytes = larger;
     }

@@ -1,6 +1,6 @@
 import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES } from '../kernels/layout.ts';
-import { COPIED_BYTES_MAX, roomFor } from '../util/bytes.ts';
-import { atOnce, type Turns } from '../util/turns.ts';
+import { allocUnsafe, COPIED_BYTES_MAX } from '../util/bytes.ts';
+import { atOnce, type SlicedTask } from '../util/sliced-task.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 
 /**
@@ -77,12 +77,12 @@ export function encodeSync(message: SyncMessage): Uint8Array {
 }
 
 /** The same for a message that may be too long for one turn. */
-export function* encodeSyncInTurns(message: SyncMessage): Turns<Uint8Array> {
+export function* encodeSyncInTurns(message: SyncMessage): SlicedTask<Uint8Array> {
   const { parts, sketch, ranges, blocks, wants, userState } = message;
   const rowBytes = blocks.reduce((sum, block) => sum + block.length + 5, 0);
-  const room =
+  const capacity =
     HEAD_BYTES + SUM_BYTES + 40 + sketch.length + ranges.length + rowBytes + 4 * wants.length + userState.length;
-  const out = roomFor(SYNC_HEADER_BYTES + room);
+  const out = allocUnsafe(SYNC_HEADER_BYTES + capacity);
   const view = new DataView(out.buffer);
   let at = SYNC_HEADER_BYTES;
   const put = (bytes: Uint8Array): void => {

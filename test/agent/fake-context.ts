@@ -4,7 +4,7 @@ import { KvStore } from '../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../src/agent/services/local-services.ts';
 import { ShardHealth } from '../../src/agent/shard-health.ts';
 import { SavedFiles } from '../../src/agent/system/saved-files.ts';
-import { systemClock } from '../../src/cluster/link/system-clock.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
 import type { Cluster } from '../../src/index.ts';
 
 /** What parts of the agent know of it, around any cluster, for tests of one part. The log prints nothing. */

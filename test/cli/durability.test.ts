@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Machine } from './machine.ts';
 
-const PATIENCE = { timeout: 50_000, interval: 100 };
+const POLL = { timeout: 50_000, interval: 100 };
 const [OLD, NEXT] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64')) as [string, string];
 
 let machine: Machine;
@@ -35,7 +35,7 @@ describe('an acknowledged KV write', () => {
     const b = await startSaving('b', '--join', a.address);
     // b saves its first key when the two agents share the store.
     await a.ask('PUT', '/v1/kv/first', '1');
-    await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), PATIENCE);
+    await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), POLL);
     expect((await a.ask('PUT', '/v1/kv/app/limit', '100')).headers.get('x-hearsay-warning')).toBeNull();
     await a.end('SIGKILL');
     expect(await b.get('/v1/kv/app/limit?raw')).toBe('100');
@@ -46,14 +46,14 @@ describe('an acknowledged KV write', () => {
     const a = await start('a', '--profile', 'lan');
     const b = await startSaving('b', '--profile', 'lan', '--join', a.address);
     await a.ask('PUT', '/v1/kv/first', '1');
-    await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), PATIENCE);
+    await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), POLL);
     b.program.signal('SIGSTOP');
     const answer = await a.ask('PUT', '/v1/kv/key', 'v').finally(() => b.program.signal('SIGCONT'));
     expect([answer.status, answer.headers.get('x-hearsay-warning')]).toEqual([
       200,
       'no other agent has confirmed it yet',
     ]);
-    await vi.waitUntil(async () => (await b.get('/v1/kv/key?raw')) === 'v', PATIENCE);
+    await vi.waitUntil(async () => (await b.get('/v1/kv/key?raw')) === 'v', POLL);
   });
 
   it('and a deletion are on disk when the only agent is killed at once, twice in a row', async () => {
@@ -100,7 +100,7 @@ it('a save that fails is shown in health and in the answer, and is repeated unti
   expect(await a.get('/metrics')).toMatch(/^hearsay_unsaved_files [23]$/m);
   expect((await machine.run(['health'])).output).toContain('kv.recent is not saved: ENOENT');
   renameSync(inFolder('unmounted'), inFolder('a'));
-  await vi.waitUntil(async () => (await a.get('/healthz')) === 'ok\n', PATIENCE);
+  await vi.waitUntil(async () => (await a.get('/healthz')) === 'ok\n', POLL);
   await a.end('SIGKILL');
   const again = await startSaving('a');
   expect([await again.get('/v1/kv/key?raw'), Object.keys(JSON.parse(await again.get('/v1/agent/services')))]).toEqual([
@@ -162,7 +162,7 @@ it('a key rotation is complete only when every agent has the new key on disk', a
   }) as [string, string];
   const first = await start('a', '--keys-file', a);
   const second = await start('b', '--keys-file', b, '--join', first.address);
-  await vi.waitUntil(async () => JSON.parse(await first.get('/v1/agent/members')).length === 2, PATIENCE);
+  await vi.waitUntil(async () => JSON.parse(await first.get('/v1/agent/members')).length === 2, POLL);
   const rotate = () => machine.run(['keys', 'rotate', machine.write('next.key', NEXT), '--agent', 'a']);
   renameSync(inFolder('b'), inFolder('unmounted'));
   expect(await rotate()).toMatchObject({ code: 1, output: expect.stringContaining('b  cannot save its keys') });

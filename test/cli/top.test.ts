@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { screenSize } from '../../src/cli/terminal.ts';
-import { drawTop, type TopMember } from '../../src/cli/top-picture.ts';
+import { drawTop, type TopMember } from '../../src/cli/operator/top-picture.ts';
+import { screenSize } from '../../src/cli/output/terminal.ts';
 
 const draw = (count: number, columns: number, rows: number): string[] => {
   const member: TopMember = { state: 'alive', address: '127.0.0.1:7946' };

@@ -10,9 +10,9 @@ import { Cluster } from 'hearsay';
 import { Simulation } from 'hearsay/sim';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
-import { PATIENCE_MS, startNode, startNodes } from '../helpers/clusters.ts';
+import { TIMEOUT_MS, startNode, startNodes } from '../helpers/clusters.ts';
 
-const POLL = { timeout: PATIENCE_MS };
+const POLL = { timeout: TIMEOUT_MS };
 const data = (length = 4): Buffer => Buffer.alloc(length, 'data');
 
 function destroy(value: unknown): void {
@@ -76,12 +76,12 @@ describe.each(['worker', 'inline', 'simulated'] as const)('arguments are read at
     for (const cluster of [a, b]) cluster.answer((request) => shared.fill(request.data[0]));
     const numbers = Array.from({ length: 100 }, (_, i) => i + 1);
     for (const to of [['b'], ['a', 'b']]) {
-      const calls = numbers.map((n) => reusing(a).ask([...to], Buffer.of(n), { timeoutMs: PATIENCE_MS }));
+      const calls = numbers.map((n) => reusing(a).ask([...to], Buffer.of(n), { timeoutMs: TIMEOUT_MS }));
       expect((await Promise.all(calls)).map(({ answers }) => answers.get('b')?.[0])).toEqual(numbers);
     }
     expect(await reusing(a).ask(Buffer.from('7'), { combine: 'sum' })).toMatchObject({ sum: 14 });
     const echo = reusing(a).shards('echo', { count: 1, gain: () => 0, answer: (_, call) => call.data });
-    expect(textOf(await reusing(echo).ask('key', data(), { timeoutMs: PATIENCE_MS }))).toBe('data');
+    expect(textOf(await reusing(echo).ask('key', data(), { timeoutMs: TIMEOUT_MS }))).toBe('data');
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { EventOutbox } from '../../src/cluster/link/event-outbox.ts';
-import { MergedEvents } from '../../src/cluster/link/merge-events.ts';
+import { EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
+import { MergedEvents } from '../../src/cluster/bridge/merge-events.ts';
 import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
 import { parseAddress } from '../../src/util/address.ts';
 import { EventBuffer } from '../../src/util/event-buffer.ts';

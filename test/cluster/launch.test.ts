@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import { silentLogger } from '../../src/cluster/events/logger.ts';
-import { noteStart } from '../../src/cluster/host/repeated-start.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { startNode } from '../helpers/clusters.ts';
 

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { type LayerModule, loadLayers } from '../../src/cluster/input/layer-modules.ts';
 import { Cluster, type LayerKind } from '../../src/index.ts';
 import { Simulation } from '../../src/sim/index.ts';
-import { PATIENCE_MS } from '../helpers/clusters.ts';
+import { TIMEOUT_MS } from '../helpers/clusters.ts';
 
 const EXAMPLE = new URL('../../examples/layer/least-busy.js', import.meta.url);
 const inline = (code: string): LayerModule => ({
@@ -47,7 +47,7 @@ describe('the example of docs/layers.md', () => {
     await using b = await Cluster.start({ name: 'b', bind: '127.0.0.1:0', seeds: [a.self.address], layers });
     await b.callLayer('least-busy', 'load', -5);
     const asked = async (): Promise<unknown> => a.callLayer('least-busy', 'least');
-    await expect.poll(asked, { timeout: PATIENCE_MS }).toMatchObject({ name: 'b', load: -5 });
+    await expect.poll(asked, { timeout: TIMEOUT_MS }).toMatchObject({ name: 'b', load: -5 });
   });
 });
 

@@ -2,7 +2,7 @@
 // Round trips between real members, one of which is on a slow link.
 import { expect, it } from 'vitest';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport, parseAddress } from '../../src/index.ts';
-import { PATIENCE_MS } from '../helpers/clusters.ts';
+import { TIMEOUT_MS } from '../helpers/clusters.ts';
 
 it('members find out which others are near and which are far', async () => {
   const network = new FaultyNetwork(1);
@@ -21,7 +21,7 @@ it('members find out which others are near and which are far', async () => {
   network.add(({ from, to, kind }) =>
     kind === 'packet' && (from.port === port || to.port === port) ? { delayMs: 80 } : undefined,
   );
-  const timeout = PATIENCE_MS;
+  const timeout = TIMEOUT_MS;
   await expect.poll(() => here.rtt(far.name), { timeout }).toBeGreaterThan(120);
   await expect.poll(() => here.rtt(near.name, far.name), { timeout }).toBeGreaterThan(100);
   await expect.poll(async () => (await here.nearest(1))[0]?.name, { timeout }).toBe('near');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { FromWorker } from '../../src/cluster/link/link.ts';
-import { Poster } from '../../src/cluster/link/poster.ts';
+import type { FromWorker } from '../../src/cluster/bridge/bridge.ts';
+import { Poster } from '../../src/cluster/bridge/poster.ts';
 import { COPIED_BYTES_MAX } from '../../src/util/bytes.ts';
 import { copiedBy } from '../helpers/copies.ts';
 

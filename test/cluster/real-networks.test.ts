@@ -2,7 +2,7 @@
 import { createServer } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
-import { nextEvent, PATIENCE_MS, startNode, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, TIMEOUT_MS, startNode, untilMembers } from '../helpers/clusters.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 
 // Only Linux has all of 127.0.0.0/8. It sends from 127.0.0.1 unless a socket is bound to another address.
@@ -17,7 +17,7 @@ it.runIf(HAS_LOOPBACK_RANGE).each([
   a.answer(({ from }) => from);
   const b = await startNode('b', { keys, ...placeAt('127.0.0.3'), seeds: [a.self.address] });
   await untilMembers(a, (members) => members.length === 2);
-  await vi.waitFor(() => expect(b.map('m').get('long')).toHaveLength(50_000), PATIENCE_MS);
+  await vi.waitFor(() => expect(b.map('m').get('long')).toHaveLength(50_000), TIMEOUT_MS);
   expect(textOf((await b.ask(['a'], 'who am I')).answers.get('a'))).toBe('b');
   for (const reliable of [false, true]) {
     const message = nextEvent(a, 'message');

@@ -2,10 +2,10 @@
 import { Cluster } from 'hearsay';
 import { expect, test, vi } from 'vitest';
 import { encodeIntent, parseIntent, SERF_VERSIONS } from '../../src/wire/serf.ts';
-import { nextEvent, PATIENCE_MS, startNode, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, TIMEOUT_MS, startNode, untilMembers } from '../helpers/clusters.ts';
 import { encode } from '../interop/msgpack.ts';
 
-const WAIT = { timeout: PATIENCE_MS };
+const WAIT = { timeout: TIMEOUT_MS };
 
 async function startAgent(name, options = {}) {
   const heard = [];

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
-import { nextEvent, PATIENCE_MS, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, TIMEOUT_MS, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
@@ -20,9 +20,9 @@ test('leave() hands an encrypted state of 16 MiB to the next host', async () => 
   await host(a, original).settled();
   const large = host(b, new Uint8Array(0));
   await large.settled();
-  expect(textOf(await large.ask('', { timeoutMs: PATIENCE_MS }))).toBe('a true');
+  expect(textOf(await large.ask('', { timeoutMs: TIMEOUT_MS }))).toBe('a true');
   await a.leave();
-  expect(textOf(await large.ask('', { timeoutMs: PATIENCE_MS }))).toBe('b true');
+  expect(textOf(await large.ask('', { timeoutMs: TIMEOUT_MS }))).toBe('b true');
 });
 
 test('a partition of a FaultyNetwork also cuts an open link', async () => {
@@ -53,13 +53,13 @@ test('with joinTimeoutMs, the first node waits for the second, and rejects when 
   await Promise.all(probes.map((probe) => probe.stop()));
   const start = (i: number, joinTimeoutMs: number, more = {}) =>
     startNode(`n${i}`, { bind: seeds[i], seeds, requireJoin: true, joinTimeoutMs, ...more });
-  const first = start(0, PATIENCE_MS);
+  const first = start(0, TIMEOUT_MS);
   const beganMs = performance.now();
   await expect(start(2, 1000, { bind: '127.0.0.1:0', seeds: [seeds[1]] })).rejects.toMatchObject({
     code: 'ERR_JOIN_FAILED',
   });
   expect(performance.now() - beganMs).toBeGreaterThanOrEqual(1000);
-  for (const node of await Promise.all([first, start(1, PATIENCE_MS)])) expect(node.members()).toHaveLength(2);
+  for (const node of await Promise.all([first, start(1, TIMEOUT_MS)])) expect(node.members()).toHaveLength(2);
 });
 
 test('the deployment recipe starts from nothing, and keeps its counts through a rolling deploy', async () => {
@@ -79,7 +79,7 @@ test('the deployment recipe starts from nothing, and keeps its counts through a 
   };
   const visit = async (): Promise<string[]> => {
     const calls = Array.from({ length: 50 }, (_, i) =>
-      seed.shards('visits').ask(`/${i}`, '', { timeoutMs: PATIENCE_MS }),
+      seed.shards('visits').ask(`/${i}`, '', { timeoutMs: TIMEOUT_MS }),
     );
     return [...new Set((await Promise.all(calls)).map(textOf))];
   };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SharedRuns } from '../../src/cluster/link/shared-runs.ts';
+import { SharedRuns } from '../../src/cluster/bridge/shared-runs.ts';
 
 function threads(words) {
   const memory = new SharedArrayBuffer(4 * words);

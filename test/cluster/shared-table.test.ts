@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { toMember } from '../../src/cluster/members/member.ts';
 import { RowCache } from '../../src/cluster/members/row-cache.ts';
 import type { SharedArenas } from '../../src/cluster/members/shared-arenas.ts';
 import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
+import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import { nextCopy, RowCopier } from '../../src/kernels/js/row-copier.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
 import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
@@ -63,7 +63,7 @@ async function sharedHost(backend: 'js' | 'auto') {
     taken();
   };
   const sink = { events, log: () => {}, error: () => {}, arenas: () => {} };
-  const host = new ClusterHost(settings, hooks, true, sink);
+  const host = new NodeRuntime(settings, hooks, true, sink);
   stop = () => host.stop();
   await host.start(false);
   const out = new Uint8Array(1024);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { answerStallWatch, STALL_WATCH_BYTES, StallWatch } from '../../src/cluster/link/stall-watch.ts';
+import { answerStallWatch, STALL_WATCH_BYTES, StallWatch } from '../../src/cluster/bridge/stall-watch.ts';
 
 /** A watch with 1,000 ms, in virtual time. */
 function setUp() {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { reportSuspicions, steadyEpoch } from '../../src/cluster/link/suspicion-report.ts';
+import { reportSuspicions, steadyEpoch } from '../../src/cluster/bridge/suspicion-report.ts';
 
 test('a suspicion has the same start in each report, until the wall clock is set', () => {
   const record = { name: 'a', startMs: 500, longestMs: 0, shortestMs: 0, outcome: 'failed' as const, steps: [] };

@@ -1,7 +1,7 @@
 // Streams that others open, one by one. The test plays the other side of the connection.
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { PoolJobs } from '../../src/cluster/host/pool-jobs.ts';
-import { systemClock } from '../../src/cluster/link/system-clock.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
+import { PoolJobs } from '../../src/cluster/runtime/pool-jobs.ts';
 import { AcceptedStream } from '../../src/driver/accepted-stream.ts';
 import { NodeStreams } from '../../src/driver/node-streams.ts';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';

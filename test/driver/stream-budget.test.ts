@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ClusterHost } from '../../src/cluster/host/host.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import { StreamBudget } from '../../src/driver/stream-budget.ts';
 import { NetTransport } from '../../src/transport/net-transport.ts';
 import { parseAddress } from '../../src/util/address.ts';
@@ -103,7 +103,7 @@ describe('a host with many unfinished streams', () => {
       transport,
     });
     const sink = { events: () => {}, log: () => {}, error: () => {}, arenas: () => {} };
-    const made = new ClusterHost(settings, hooks, false, sink, 1_500_000);
+    const made = new NodeRuntime(settings, hooks, false, sink, 1_500_000);
     closers.push(() => made.stop());
     await made.start(false);
     const { port } = transport.address;

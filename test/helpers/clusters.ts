@@ -2,7 +2,7 @@ import { Cluster, type ClusterEventMap, type ClusterEventName, type ClusterOptio
 import { afterEach } from 'vitest';
 
 /** Ends a test that waits for something that never happens, and says for what. A busy machine needs long. */
-export const PATIENCE_MS = 50_000;
+export const TIMEOUT_MS = 50_000;
 
 const open = new Set<Cluster>();
 
@@ -36,7 +36,7 @@ export async function startNodes(names: readonly string[], options: ClusterOptio
 export async function untilMembers(
   cluster: Cluster,
   condition: (members: readonly Member[]) => boolean,
-  timeoutMs = PATIENCE_MS,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<void> {
   const signal = AbortSignal.timeout(timeoutMs);
   // Open the iterator before the first check, so that no event gets lost in between.
@@ -58,7 +58,7 @@ export function nextEvent<K extends ClusterEventName>(
   cluster: Cluster,
   name: K,
   condition: (argument: ClusterEventMap[K][0]) => boolean = () => true,
-  timeoutMs = PATIENCE_MS,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<ClusterEventMap[K][0]> {
   return new Promise((resolve, reject) => {
     // Keep the listener until the end, because several events may be delivered in one turn.

@@ -5,7 +5,7 @@ import { openSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { readService } from '../../modules/agent/services/definition.js';
 import { LocalServices } from '../../modules/agent/services/local-services.js';
-import { systemClock } from '../../modules/cluster/link/system-clock.js';
+import { systemClock } from '../../modules/cluster/bridge/system-clock.js';
 import { Cluster } from '../../modules/index.js';
 
 let count = 0;

@@ -14,7 +14,7 @@ const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
 /** Where Debian installs the versions of the server. */
 const VERSIONS = '/usr/lib/postgresql';
 const HOST = fileURLToPath(new URL('fenced-host.mjs', import.meta.url));
-const PATIENCE = { timeout: 40_000, interval: 50 };
+const POLL = { timeout: 40_000, interval: 50 };
 const KEYS = Array.from({ length: 16 }, (_, i) => `key-${i}`);
 
 const folder = mkdtempSync(join(tmpdir(), 'hearsay-postgres-'));
@@ -44,7 +44,7 @@ async function untilSettledOn(count: number): Promise<void> {
     return status.isSettled ? status.hosts.length : 0;
   };
   const output = (): string => [...hosts.values()].flatMap(({ lines }) => lines).join('\n');
-  await vi.waitFor(async () => expect(await settledHosts(), output()).toBe(count), PATIENCE);
+  await vi.waitFor(async () => expect(await settledHosts(), output()).toBe(count), POLL);
 }
 
 async function ownerOf(key: string): Promise<{ readonly child: ChildProcess; readonly lines: string[] }> {
@@ -70,7 +70,7 @@ async function expectNoWriteLost(): Promise<void> {
 beforeAll(async () => {
   const connectionString = await startServer();
   pool = new Pool({ connectionString });
-  await vi.waitFor(() => pool.query(SCHEMA), PATIENCE);
+  await vi.waitFor(() => pool.query(SCHEMA), POLL);
   cluster = await Cluster.start({ name: 'client', bind: '127.0.0.1:0' });
   for (const name of ['a', 'b', 'c']) {
     const lines: string[] = [];
@@ -94,15 +94,15 @@ describe('PostgreSQL', { timeout: 120_000 }, () => {
     await Promise.all(KEYS.map(increment));
     const { child, lines } = await ownerOf(key);
     child.stdin?.write('hold\n');
-    await expect.poll(() => lines, PATIENCE).toContain('holding');
+    await expect.poll(() => lines, POLL).toContain('holding');
     const interrupted = increment(key).catch((error) => error.code);
-    await expect.poll(() => lines, PATIENCE).toContain('held');
+    await expect.poll(() => lines, POLL).toContain('held');
     child.kill('SIGSTOP');
     expect(await interrupted).toBe('ERR_OUTCOME_UNKNOWN');
     for (let round = 0; round < 3; round++) await Promise.all(KEYS.map(increment));
     child.stdin?.write('release\n');
     child.kill('SIGCONT');
-    await expect.poll(() => lines, PATIENCE).toContain('the held query wrote 0 rows');
+    await expect.poll(() => lines, POLL).toContain('the held query wrote 0 rows');
     await untilSettledOn(3);
     await Promise.all(KEYS.map(increment));
     await expectNoWriteLost();

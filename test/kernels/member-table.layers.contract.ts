@@ -77,7 +77,7 @@ export function memberTableLayersContract(engine: TableEngine): void {
     rig.merge(1, [alive('n', 2, { ...life(1000), meta: 'm' })]);
     expect(rig.row('n')).toMatchObject({ generation, startedMs: 1000, meta: 'm' });
     rig.merge(2, [alive('n', 3, { ...life(2000), meta: 'm' })]);
-    expect(rig.changes()[0].flags).toContain('newLife');
+    expect(rig.changes()[0].flags).toContain('restarted');
     expect(rig.changes()[0].flags).not.toContain('metaChanged');
     expect(rig.row('n')).toMatchObject({ generation: generation + 1, startedMs: 2000, meta: 'm' });
   });

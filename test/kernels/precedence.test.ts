@@ -5,10 +5,10 @@ import { MERGE_FLAG } from '../../src/kernels/contract.ts';
 import {
   extContradicts,
   extSupersedes,
-  NEWS,
+  PRECEDENCE,
   refutingIncarnation,
   supersedes,
-  VERDICT,
+  UPDATE_FLAG,
 } from '../../src/kernels/js/precedence.ts';
 import { ROW_FLAG, TABLE } from '../../src/kernels/layout.ts';
 import { STATUS } from '../../src/wire/constants.ts';
@@ -32,7 +32,7 @@ interface Line {
   readonly who: 'other' | 'self';
   readonly known: readonly number[];
   readonly news: 'alive' | 'suspect' | 'dead' | 'left';
-  readonly when?: readonly (keyof typeof NEWS)[];
+  readonly when?: readonly (keyof typeof UPDATE_FLAG)[];
   readonly outcomes: Outcomes;
 }
 
@@ -102,12 +102,12 @@ const INCARNATIONS = [4, 5, 6] as const;
 
 describe('supersedes', () => {
   for (const { who, known, news, when = [], outcomes } of TABLE_BY_HAND) {
-    const bits = when.reduce((sum, key) => sum | NEWS[key], who === 'self' ? NEWS.self : 0);
+    const bits = when.reduce((sum, key) => sum | UPDATE_FLAG[key], who === 'self' ? UPDATE_FLAG.self : 0);
     for (const status of known) {
       const circumstances = when.length > 0 ? ` (${when.join(', ')})` : '';
       it(`"${news}"${circumstances} about ${who === 'self' ? 'ourselves' : 'another member'}, now ${STATUS_NAMES[status]}, if older, equal or newer: ${outcomes.join(', ')}`, () => {
         const verdicts = INCARNATIONS.map((incarnation) => supersedes(status, KNOWN, STATUS[news], incarnation, bits));
-        expect(verdicts).toEqual(outcomes.map((outcome) => VERDICT[outcome]));
+        expect(verdicts).toEqual(outcomes.map((outcome) => PRECEDENCE[outcome]));
       });
     }
   }
@@ -124,12 +124,12 @@ describe('supersedes', () => {
   });
 
   it('news with an unknown status is ignored', () => {
-    expect(supersedes(STATUS.alive, 1, 255, 9, 0)).toBe(VERDICT.ignore);
+    expect(supersedes(STATUS.alive, 1, 255, 9, 0)).toBe(PRECEDENCE.ignore);
   });
 
   it('incarnations are compared as unsigned numbers', () => {
-    expect(supersedes(STATUS.alive, 0x7fffffff, STATUS.alive, 0x80000000, 0)).toBe(VERDICT.accept);
-    expect(supersedes(STATUS.alive, 0xffffffff, STATUS.alive, 0, 0)).toBe(VERDICT.ignore);
+    expect(supersedes(STATUS.alive, 0x7fffffff, STATUS.alive, 0x80000000, 0)).toBe(PRECEDENCE.accept);
+    expect(supersedes(STATUS.alive, 0xffffffff, STATUS.alive, 0, 0)).toBe(PRECEDENCE.ignore);
   });
 });
 

@@ -20,7 +20,7 @@ import {
 /** Marks all changes of the table's list. `transmits` count as already made. */
 function mark({ table }: Rig, transmits = (_: number) => 0): void {
   for (let i = 0; i < (table.u32[TABLE.outCount >>> 2] as number); i++)
-    table.u32[(table.outOffset + i * CHANGE.stride + CHANGE.news) >>> 2] = 1 + transmits(i);
+    table.u32[(table.outOffset + i * CHANGE.stride + CHANGE.update) >>> 2] = 1 + transmits(i);
 }
 
 function encoded(encode: (out: Uint8Array) => number): Uint8Array {

@@ -1,7 +1,7 @@
 // @module-tag slow
 // Flow control of broadcasts, and what their reports mean, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/link/event-outbox.ts';
+import { EVENT_LIMITS, EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
 import { BACKLOG_MAX, Backlog } from '../../src/layers/broadcast/backlog.ts';
 import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
 import { layersOf } from '../../src/layers/index.ts';

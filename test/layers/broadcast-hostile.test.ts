@@ -39,7 +39,7 @@ function message(id: string, text: string, more: Partial<TreeMessage> = {}): Uin
     level: 0,
     attempt: 1,
     wantsReport: true,
-    isQuestion: false,
+    isRequest: false,
     isPart: false,
     place: undefined,
     waitMs: 10,
@@ -186,10 +186,10 @@ describe('a malicious member', () => {
     const valid = [
       message(idOf(2, 1), 'a message'),
       message(idOf(2, 2), 'a part', { isPart: true }),
-      message(idOf(2, 3), 'a question', { isQuestion: true, avoided: [1, 2, 3] }),
+      message(idOf(2, 3), 'a question', { isRequest: true, avoided: [1, 2, 3] }),
       message(idOf(2, 4), 'in order', { place: { before: 1, agoMs: 10 } }),
       encodeShort(KIND.ack, idOf(2, 1), 3),
-      encodeShort(KIND.question, idOf(2, 1), 0),
+      encodeShort(KIND.request, idOf(2, 1), 0),
       encodeShort(KIND.want, idOf(2, 1), 12),
       encodeReport(idOf(2, 1), 2, { delivered: 1, unconfirmed: 2, silent: 3, names: ['n5'], answer: bytesOf('xy') }),
     ];

@@ -1,7 +1,7 @@
 // @module-tag slow
 // One contract for ask() and send() on every route, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { encodeMixed, parseMixed } from '../../src/cluster/leaf/question.ts';
+import { encodeMixed, parseMixed } from '../../src/cluster/leaf/request.ts';
 import { FRAME, textField } from '../../src/layers/leaves/message.ts';
 import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';

@@ -11,7 +11,7 @@ import {
 } from '../../src/layers/leaves/message.ts';
 import { RetransmitTimeout } from '../../src/layers/leaves/retransmit-timeout.ts';
 import { UPDATE_BYTES_MAX, UPDATES_MAX, UpdateLog } from '../../src/layers/leaves/update-log.ts';
-import { PEER, TOLD_PER_SECOND } from '../../src/leaf/neighbours.ts';
+import { NOTICES_PER_SECOND, PEER } from '../../src/leaf/neighbours.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
@@ -133,7 +133,7 @@ describe('a leaf', () => {
       leaf.addPacket(i % 2 === 0 ? address(1) : sim.node('n0').address, Uint8Array.of(MESSAGE.layer, LAYER, ...body));
     }
     // Other leaves are told where the core members are.
-    expect(leaf.engine.stats.packetsRefused).toBeGreaterThanOrEqual(before + 10_000 - TOLD_PER_SECOND);
+    expect(leaf.engine.stats.packetsRefused).toBeGreaterThanOrEqual(before + 10_000 - NOTICES_PER_SECOND);
     expect(leaf.engine.cores).toHaveLength(1);
   });
 });
@@ -167,7 +167,7 @@ describe('letters', () => {
   it('of broadcasts are kept up to a number, a size and an age', () => {
     const log = new UpdateLog();
     const add = (atMs: number, bytes: number): void =>
-      log.add({ atMs, life: 1, count: log.last, origin: 'a', data: new Uint8Array(bytes) });
+      log.add({ atMs, bootId: 1, count: log.last, origin: 'a', data: new Uint8Array(bytes) });
     for (let i = 0; i < 5000; i++) add(i, 10);
     expect(log.last - log.first + 1).toBe(UPDATES_MAX);
     for (let i = 0; i < 10; i++) add(5000, UPDATE_BYTES_MAX / 4);

@@ -2,14 +2,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LISTS_PER_SECOND, REPLACED_PER_SECOND, VIEW_SETTINGS } from '../../src/leaf/overlay/hyparview.ts';
 import { PartialMember, type PartialMessage } from '../../src/leaf/overlay/member.ts';
-import type { Sighting } from '../../src/leaf/overlay/passive-view.ts';
+import type { Observation } from '../../src/leaf/overlay/passive-view.ts';
 import { ANNOUNCED_MAX, GRAFTS_PER_SECOND, KEPT_BYTES_MAX, MISSING_MAX } from '../../src/leaf/overlay/plumtree.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
 import { Prng } from '../../src/util/prng.ts';
 
 const { active, passive, steps, answerMs, heartbeatMs } = VIEW_SETTINGS;
 const memberOf = (name: string): MemberRef => ({ name, address: { ip: new Uint8Array(4), port: 0 } });
-const sightingOf = (name: string): Sighting => ({ member: memberOf(name), ageMs: 0 });
+const sightingOf = (name: string): Observation => ({ member: memberOf(name), ageMs: 0 });
 
 let sent: { readonly to: string; readonly message: PartialMessage }[];
 let delivered: number;

@@ -8,7 +8,7 @@ import {
   type PartialOptions,
 } from '../../bench/overlay/partial-cluster.ts';
 import { VIEW_SETTINGS } from '../../src/leaf/overlay/hyparview.ts';
-import type { Sighting } from '../../src/leaf/overlay/passive-view.ts';
+import type { Observation } from '../../src/leaf/overlay/passive-view.ts';
 
 const MINUTE_MS = 60_000;
 const far = (chance: number): number => 10 + 40 * chance;
@@ -91,7 +91,7 @@ describe('members with a partial view', () => {
     expect(groupsOf(cluster)).toEqual([50, 50]);
     const [one] = cluster.nodes as [PartialNode];
     const others = cluster.nodes.slice(60, 68).map(({ self }) => ({ member: self, ageMs: 0 }));
-    const [from] = others as [Sighting];
+    const [from] = others as [Observation];
     cluster.act(one, () => one.member.receive(cluster.nowMs, from.member, { kind: 'shuffle', steps: 1, others }));
     cluster.run(10 * MINUTE_MS);
     expect(groupsOf(cluster)).toEqual([100]);

@@ -13,7 +13,7 @@ import { nativeUdp } from '../../src/transport/native.ts';
 function test(options: Partial<LoadTestOptions>, run = runLoadTest): Promise<LoadTestReport> {
   return run({
     nodes: 40,
-    shards: 2,
+    threads: 2,
     profile: 'fast',
     tuning: {},
     backend: undefined,
@@ -95,7 +95,7 @@ describe('a load test', () => {
     const report = await test({
       nodes: 20,
       // On a busy machine, the nodes of one thread would declare those of a waiting thread dead.
-      shards: 1,
+      threads: 1,
       scenario: { ...partition, run },
       rejoinIntervalMs: 1000,
       progress: ({ phase, view }) => {

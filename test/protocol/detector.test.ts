@@ -4,7 +4,7 @@ import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
-import { atOnce } from '../../src/util/turns.ts';
+import { atOnce } from '../../src/util/sliced-task.ts';
 import { EVIDENCE } from '../../src/wire/constants.ts';
 import { encodeDead } from '../../src/wire/messages.ts';
 

@@ -30,7 +30,7 @@ describe('VersionCheck', () => {
       for (const { state, vsn } of testCase.remote) {
         check.add(STATUS[state], Uint8Array.from(vsn ?? []));
       }
-      expect(check.verdict() === undefined).toBe(testCase.ok);
+      expect(check.refusal() === undefined).toBe(testCase.ok);
     });
   }
 
@@ -38,9 +38,9 @@ describe('VersionCheck', () => {
     const own = Uint8Array.of(1, 5, 2, 0, 0, 0);
     const check = new VersionCheck(own);
     expect(check.add(STATUS.alive, Uint8Array.of(1, 5, 200, 0, 0, 0))).toBe(false);
-    expect(check.verdict()).toContain('protocol version 200');
+    expect(check.refusal()).toContain('protocol version 200');
     expect(check.add(STATUS.alive, own)).toBe(true);
-    expect(check.verdict()).toBeUndefined();
+    expect(check.refusal()).toBeUndefined();
   });
 });
 

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it } from 'vitest';
-import { PATIENCE_MS, startNode } from '../helpers/clusters.ts';
+import { TIMEOUT_MS, startNode } from '../helpers/clusters.ts';
 
 const children: ChildProcess[] = [];
 afterEach(() => {
@@ -19,7 +19,7 @@ function startService(name: string, seed: string): ChildProcess {
 it('a service instance in another process is found, and no longer offered after that process was killed', async () => {
   const caller = await startNode('caller', { profile: 'fast' });
   const registry = caller.registry();
-  const signal = AbortSignal.timeout(PATIENCE_MS);
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
   const heard: string[] = [];
   const child = startService('web-1', caller.self.address);
   const [web] = await registry.ready('web', { signal });

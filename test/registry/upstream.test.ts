@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { Distances } from '../../src/registry/distances.ts';
-import type { RegistryHost } from '../../src/registry/host.ts';
+import type { RegistryPort } from '../../src/registry/port.ts';
 import type { Instance } from '../../src/registry/types.ts';
 import { Upstream, type UpstreamOptions } from '../../src/registry/upstream.ts';
 
 let nowMs = 0;
-let abroad: ReadonlySet<string> = new Set();
+let remoteMembers: ReadonlySet<string> = new Set();
 const host = {
   node: 'caller',
   clock: { now: () => nowMs },
-  abroad: () => abroad,
+  remoteMembers: () => remoteMembers,
   distances: async () => Object.entries({ a: 0.4, b: 0.6, c: 30 }),
-} as unknown as RegistryHost;
+} as unknown as RegistryPort;
 
 function instance(id: string, { status = 'passing', weight = 1 }: Partial<Instance> = {}): Instance {
   const fixed = { name: 'web', member: id, host: '10.0.0.1', tags: [], meta: {}, since: 1, isStale: false };
@@ -45,14 +45,14 @@ describe('an upstream', () => {
   });
 
   it('an upstream uses instances of other zones only when none works in its own', () => {
-    abroad = new Set(['b', 'c']);
+    remoteMembers = new Set(['b', 'c']);
     const api = upstream(['a', 'b', 'c'].map((id) => instance(id)));
     expect(tally(api, 10)).toEqual({ a: 10 });
     api.pick().failed();
     expect(Object.keys(tally(api, 10)).sort()).toEqual(['b', 'c']);
     nowMs += 10_000;
     expect(tally(api, 10)).toEqual({ a: 10 });
-    abroad = new Set();
+    remoteMembers = new Set();
   });
 
   it('an upstream skips an instance that failed for ten seconds', () => {

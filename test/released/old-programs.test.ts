@@ -1,9 +1,9 @@
 // Programs that were written against 83dd618, for behaviour that its names alone do not show.
 import { BoundsChecker, Simulation } from 'hearsay/sim';
 import { expect, it } from 'vitest';
-import { driveMaps } from '../../src/cluster/features/map-host.ts';
-import type { HostLink } from '../../src/cluster/link/link.ts';
-import { systemClock } from '../../src/cluster/link/system-clock.ts';
+import { driveMaps } from '../../src/cluster/features/map-port.ts';
+import type { Bridge } from '../../src/cluster/bridge/bridge.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 
 function pair(): Simulation {
@@ -101,7 +101,7 @@ it('synced() does not wait for an old member, which is no peer', async () => {
 
 it('an old member that cannot share maps causes one warning', () => {
   const warnings: string[] = [];
-  const link = { hello: { backend: { name: 'js' } } } as unknown as HostLink;
+  const link = { hello: { backend: { name: 'js' } } } as unknown as Bridge;
   const driver = driveMaps(
     'a',
     systemClock(true),

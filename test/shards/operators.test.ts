@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { shardsRoute } from '../../src/agent/api/shards.ts';
 import { ShardHealth } from '../../src/agent/shard-health.ts';
 import { problemsOf } from '../../src/agent/view/shard-words.ts';
-import { shardsText } from '../../src/cli/shards.ts';
+import { shardsText } from '../../src/cli/operator/shards.ts';
 import { metricsText } from '../../src/metrics/index.ts';
 import { fakeContext } from '../agent/fake-context.ts';
 import { World } from './counters.ts';

@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { encodeLines, type LineReport, parseZoneMessage, ZONE_MESSAGE } from '../../src/layers/zones/message.ts';
+import {
+  encodeLinkReports,
+  parseZoneMessage,
+  ZONE_MESSAGE,
+  type ZoneLinkReport,
+} from '../../src/layers/zones/message.ts';
 import type { Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
@@ -133,7 +138,7 @@ test('nonsense from a member of another zone is counted and changes nothing', ()
 
 test('only messages of the right length tell of lines, and no number in them is impossible', () => {
   const report = {
-    turn: 3,
+    linkEpoch: 3,
     roundTripMs: 31,
     lagMs: 0,
     sent: 2 ** 20,
@@ -142,16 +147,16 @@ test('only messages of the right length tell of lines, and no number in them is 
     receivedPerSecond: 0,
   };
   const unknown = { ...report, roundTripMs: undefined };
-  const reports = new Map<number, LineReport>([
+  const reports = new Map<number, ZoneLinkReport>([
     [1, report],
     [2, unknown],
   ]);
-  const lines = encodeLines({ reports });
-  expect(parseZoneMessage(lines)).toEqual({ kind: ZONE_MESSAGE.lines, reports });
+  const lines = encodeLinkReports({ reports });
+  expect(parseZoneMessage(lines)).toEqual({ kind: ZONE_MESSAGE.links, reports });
   for (const sent of [-5, Number.NaN, Number.POSITIVE_INFINITY]) {
-    const lie = encodeLines({ reports: new Map([[1, { ...report, sent }]]) });
+    const lie = encodeLinkReports({ reports: new Map([[1, { ...report, sent }]]) });
     expect(parseZoneMessage(lie)).toEqual({
-      kind: ZONE_MESSAGE.lines,
+      kind: ZONE_MESSAGE.links,
       reports: new Map([[1, { ...report, sent: 0 }]]),
     });
   }

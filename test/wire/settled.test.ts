@@ -132,7 +132,7 @@ const BYTES: Readonly<Record<string, Uint8Array>> = {
   ),
   'leaf: hello': encodeLeafMessage(LEAF_MESSAGE.hello, 2 ** 40 + 1, [2, 3, 4], bytesOf('leaf')),
   'leaf: beat': encodeLeafMessage(LEAF_MESSAGE.beat, 2 ** 40 + 1, [5, HEARTBEAT.eager | HEARTBEAT.ids]),
-  'leaf: letter': encodeFrame(FRAME.news, 0, words(6, 7), textField('a'), bytesOf('hello')),
+  'leaf: letter': encodeFrame(FRAME.update, 0, words(6, 7), textField('a'), bytesOf('hello')),
   ...Object.fromEntries(
     mapMessages()
       .flatMap((bytes) => (bytes[0] === 0 ? [] : [bytes]))

@@ -9,12 +9,12 @@ const WAIT_MAX_MS = 600_000;
 /** What happens within this time wakes a client once. */
 const QUIET_MS = 100;
 /** Questions whose index is remembered, beside those that somebody waits for. */
-export const QUESTIONS_KEPT = 4096;
+export const QUERIES_KEPT = 4096;
 
 /** What a client asks for. */
-export interface Question<T = unknown> {
+export interface BlockingQuery<T = unknown> {
   /** What the answer depends on, such as `service/web`. */
-  readonly about: string;
+  readonly subject: string;
   /** It depends on everything that begins so. */
   readonly isPrefix?: boolean;
   /** Tells questions apart that are about the same: the options of the request. */
@@ -23,14 +23,14 @@ export interface Question<T = unknown> {
   /** The index that follows from the answer, where there is one. It may grow while the answer stays. */
   readonly indexOf?: (answer: T) => number | undefined;
   /** It also depends on everything that begins so, but only while the answer is an empty list. */
-  readonly aboutWhenEmpty?: string;
+  readonly subjectWhenEmpty?: string;
   /** Writes the answer. Default JSON.stringify(). */
   readonly toJson?: (answer: T) => string;
 }
 
 /** The answer to a question, shared by all who ask it. */
 interface Topic {
-  readonly question: Question;
+  readonly blockingQuery: BlockingQuery;
   body: Buffer;
   index: number;
   /** What indexOf() said. */
@@ -68,9 +68,12 @@ export class BlockingQueries {
     this.#clock = withOneTimer(clock);
   }
 
-  async answer<T>({ query, caller }: Pick<HttpRequest, 'query' | 'caller'>, question: Question<T>): Promise<Answer> {
+  async answer<T>(
+    { query, caller }: Pick<HttpRequest, 'query' | 'caller'>,
+    blockingQuery: BlockingQuery<T>,
+  ): Promise<Answer> {
     const waitMs = Math.min(WAIT_MAX_MS, durationOf(query, 'wait') || WAIT_DEFAULT_MS);
-    const topic = this.#topic(question);
+    const topic = this.#topic(blockingQuery);
     this.#refresh(topic);
     const known = query.get('index') ?? query.get('hash');
     if (!known || !topic.accepted.includes(Number(known))) return answerOf(topic);
@@ -90,16 +93,17 @@ export class BlockingQueries {
     const isChanged = new Set(changed);
     for (const topic of this.#topics.values()) {
       if (topic.waiting.size === 0) continue;
-      const { aboutWhenEmpty, isPrefix } = topic.question;
-      const about = aboutWhenEmpty !== undefined && isEmptyList(topic) ? aboutWhenEmpty : topic.question.about;
-      if (isPrefix ? changed.some((what) => what.startsWith(about)) : isChanged.has(about)) this.#refresh(topic);
+      const { subjectWhenEmpty, isPrefix } = topic.blockingQuery;
+      const subject =
+        subjectWhenEmpty !== undefined && isEmptyList(topic) ? subjectWhenEmpty : topic.blockingQuery.subject;
+      if (isPrefix ? changed.some((what) => what.startsWith(subject)) : isChanged.has(subject)) this.#refresh(topic);
     }
   }
 
-  #topic<T>(question: Question<T>): Topic {
-    const name = `${question.about}?${question.variant ?? ''}`;
+  #topic<T>(blockingQuery: BlockingQuery<T>): Topic {
+    const name = `${blockingQuery.subject}?${blockingQuery.variant ?? ''}`;
     const known = this.#topics.get(name) ?? {
-      question: question as Question,
+      blockingQuery: blockingQuery as BlockingQuery,
       body: Buffer.alloc(0),
       index: 0,
       otherIndex: undefined,
@@ -110,7 +114,7 @@ export class BlockingQueries {
     // The one that was asked for last is the last.
     this.#topics.delete(name);
     this.#topics.set(name, known);
-    if (this.#topics.size > QUESTIONS_KEPT) this.#forgetOldest();
+    if (this.#topics.size > QUERIES_KEPT) this.#forgetOldest();
     return known;
   }
 
@@ -127,7 +131,7 @@ export class BlockingQueries {
   #refresh(topic: Topic): void {
     if (topic.readAt === this.#changes) return;
     topic.readAt = this.#changes;
-    const { read, indexOf, toJson = JSON.stringify } = topic.question;
+    const { read, indexOf, toJson = JSON.stringify } = topic.blockingQuery;
     const answer = read();
     const body = Buffer.from(toJson(answer));
     const own = indexOf?.(answer);

@@ -4,11 +4,11 @@ import { json } from '../http/answers.ts';
 import type { Route } from '../http/port.ts';
 import { choiceOf } from '../http/query.ts';
 import { NetworkView } from '../view/network.ts';
-import { type NewsKind, SpreadWatch } from '../view/spread.ts';
+import { type SpreadKind, SpreadWatch } from '../view/spread.ts';
 import type { View } from '../view/view.ts';
 import { refusing } from './actions.ts';
 
-const NEWS: readonly NewsKind[] = ['rumor', 'broadcast', 'joined', 'failed', 'left'];
+const SPREAD_KINDS: readonly SpreadKind[] = ['rumor', 'broadcast', 'joined', 'failed', 'left'];
 
 /** Answers to "why?": why a member was declared dead, how far news has come, and which way is slow. */
 export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Clock): readonly Route[] {
@@ -47,10 +47,10 @@ export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Cl
       path: '/v1/hearsay/spread',
       access: 'read',
       summary: 'Shows how the latest update reached the members. null: there was none lately.',
-      query: { news: `${NEWS.join(', ')}. Default failed.` },
+      query: { news: `${SPREAD_KINDS.join(', ')}. Default failed.` },
       handle: ({ query }) =>
         refusing(async () => {
-          const kind = choiceOf(query, 'news', NEWS) ?? 'failed';
+          const kind = choiceOf(query, 'news', SPREAD_KINDS) ?? 'failed';
           return json((await spread.latest(kind)) ?? null);
         }),
     },

@@ -42,7 +42,7 @@ export function keyringRoutes({ cluster, catalog, log }: AgentContext): readonly
         const result = await run(keyOf(request), { force: isOn(request.query, 'force') });
         log.info({ request: `${method} ${path}`, complete: result.isComplete }, 'the keys of all members were changed');
         if (result.isComplete) return json(result);
-        throw new HttpError(500, complaintOf(result));
+        throw new HttpError(500, rotationProblem(result));
       }),
   });
   return [
@@ -88,7 +88,7 @@ function keyOf(request: HttpRequest): string {
 }
 
 /** Says who has not followed, and what to do. */
-function complaintOf({ missing }: KeyRotation): string {
+function rotationProblem({ missing }: KeyRotation): string {
   const many = `${missing.length} ${missing.length === 1 ? 'member has' : 'members have'} not followed:`;
   return [
     many,

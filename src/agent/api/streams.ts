@@ -31,7 +31,7 @@ export interface EventLine {
 }
 
 /** The log tells of zones, and programs of their layers. */
-type ToldEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
+type StreamedEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
 
 /** Answers that go on until the client goes: one JSON on each line. */
 export function streamRoutes({ cluster, catalog, log }: AgentContext): readonly Route[] {
@@ -86,7 +86,7 @@ async function* eventLines(
   yield* lines;
 }
 
-function detailsOf(event: ToldEvent): Omit<EventLine, 'at' | 'kind'> {
+function detailsOf(event: StreamedEvent): Omit<EventLine, 'at' | 'kind'> {
   if (event.type === 'message') {
     const { from, address, data } = event.message;
     return { name: from, address, text: Buffer.from(data).toString() };

@@ -45,7 +45,7 @@ export async function checkGrpc(
         if (Number(code ?? 0) === 0 && answer.length >= 5) resolve(statusIn(answer.subarray(5)));
         else reject(new Error(`gRPC status ${String(code)} ${String(message ?? '')}`.trim()));
       });
-      stream.end(question(service));
+      stream.end(checkRequest(service));
     });
     const output = `gRPC check ${address}: ${STATUSES[status] ?? status}`;
     return { status: status === SERVING ? 'passing' : 'critical', output };
@@ -56,7 +56,7 @@ export async function checkGrpc(
 }
 
 /** A message with the field 1, a text, behind its length. */
-function question(service: string): Buffer {
+function checkRequest(service: string): Buffer {
   const name = Buffer.from(service);
   const length = name.length < 128 ? [name.length] : [(name.length & 127) | 128, name.length >> 7];
   const message = name.length === 0 ? Buffer.alloc(0) : Buffer.concat([Buffer.from([0x0a, ...length]), name]);

@@ -120,7 +120,7 @@ export function localRoutes(context: ConsulContext): readonly Route[] {
           const found = services.service(id);
           return found ? toService(found.definition) : null;
         };
-        const answer = await answerList(context, request, { about: 'local', variant: id, read });
+        const answer = await answerList(context, request, { subject: 'local', variant: id, read });
         const service = read();
         if (!service) throw unknownService(id);
         return {

@@ -1,5 +1,5 @@
 import type { Member } from '../../index.ts';
-import { BLOCKING, type BlockingQueries, type Question } from '../api/blocking.ts';
+import { BLOCKING, type BlockingQueries, type BlockingQuery } from '../api/blocking.ts';
 import type { AgentContext } from '../context.ts';
 import { HttpError } from '../http/answers.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
@@ -30,7 +30,7 @@ const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'ke
 export function answerList<T>(
   { blocking, catalog, consistentAsStale }: ConsulContext,
   request: HttpRequest,
-  question: Question<T>,
+  blockingQuery: BlockingQuery<T>,
   isFiltered = false,
 ): Promise<HttpResponse & { readonly body: Uint8Array }> {
   const { query } = request;
@@ -42,21 +42,21 @@ export function answerList<T>(
   }
   assertDatacenter({ catalog }, query);
   const chosen = CHOOSING.flatMap((name) => query.getAll(name).map((value) => [name, value]));
-  const variant = `${question.variant ?? ''} ${JSON.stringify(chosen)}`;
-  return blocking.answer(request, { ...question, variant });
+  const variant = `${blockingQuery.variant ?? ''} ${JSON.stringify(chosen)}`;
+  return blocking.answer(request, { ...blockingQuery, variant });
 }
 
 /** The same for a list whose entries can be chosen with `?filter=`. */
 export function answerFiltered<T extends object>(
   context: ConsulContext,
   request: HttpRequest,
-  question: Question<readonly T[]>,
+  blockingQuery: BlockingQuery<readonly T[]>,
 ): ReturnType<typeof answerList> {
   const filter = filterOf(request.query);
-  if (!filter) return answerList(context, request, question);
-  const [first] = question.read();
+  if (!filter) return answerList(context, request, blockingQuery);
+  const [first] = blockingQuery.read();
   if (first) filter.assertFits(first);
-  return answerList(context, request, { ...question, read: () => question.read().filter(filter.test) }, true);
+  return answerList(context, request, { ...blockingQuery, read: () => blockingQuery.read().filter(filter.test) }, true);
 }
 
 /** Whether `?dc=` and `?node-meta=role:web` choose a member. Its tags are what Consul calls its metadata. */

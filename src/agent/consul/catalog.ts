@@ -21,7 +21,7 @@ export const CHOICE = {
 };
 
 /** What a blocking query about a service waits for. As in Consul, letter case does not matter. */
-export function aboutService(name = ''): string {
+export function serviceSubject(name = ''): string {
   return `service/${name.toLowerCase()}`;
 }
 
@@ -80,7 +80,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
           ? { Node: toNode(node, datacenterOf(node)), Services: show(servicesOf(node).filter(isWanted)) }
           : none;
       };
-      return answerList(context, request, { about: '', isPrefix: true, variant: request.path, read }, true);
+      return answerList(context, request, { subject: '', isPrefix: true, variant: request.path, read }, true);
     },
   });
   return [
@@ -99,7 +99,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
       query: { 'node-meta': CHOICE['node-meta'], ...FILTER },
       handle: (request) =>
         answerFiltered(context, request, {
-          about: 'node/',
+          subject: 'node/',
           isPrefix: true,
           read: () =>
             catalog.nodes
@@ -128,7 +128,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
               return all.length === 0 ? [] : [[name, [...new Set(all.flatMap(({ tags }) => tags))].sort()]];
             }),
           );
-        return answerList(context, request, { about: 'service/', isPrefix: true, variant: 'names', read }, true);
+        return answerList(context, request, { subject: 'service/', isPrefix: true, variant: 'names', read }, true);
       },
     },
     {
@@ -140,7 +140,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
       handle: async (request) => {
         const find = await finder(context, request);
         return answerFiltered(context, request, {
-          about: aboutService(request.params['service']),
+          subject: serviceSubject(request.params['service']),
           read: () => find().map(({ instance, node }) => toCatalogEntry(instance, node, datacenterOf(node))),
         });
       },
@@ -160,7 +160,7 @@ export function catalogRoutes(context: ConsulContext): readonly Route[] {
         path: `/v1/${path}/:service`,
         access: 'read',
         summary: 'An empty list, because there is no service mesh.',
-        handle: (request) => answerList(context, request, { about: 'mesh', read: () => [] }, true),
+        handle: (request) => answerList(context, request, { subject: 'mesh', read: () => [] }, true),
       }),
     ),
   ];

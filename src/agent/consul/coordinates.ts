@@ -34,7 +34,7 @@ export function coordinateRoutes(context: ConsulContext): readonly Route[] {
     summary,
     handle: (request) =>
       refusing(async () => {
-        const { headers } = await answerList(context, request, { about: 'coordinates', read: () => null });
+        const { headers } = await answerList(context, request, { subject: 'coordinates', read: () => null });
         const datacenter = datacenterIn(request.query);
         const all = (await coordinatesOf(context)).filter(
           ({ Node }) => !datacenter || catalog.datacenterOf(Node) === datacenter,

@@ -1,8 +1,8 @@
 import type { Instance, Member } from '../../index.ts';
 import type { Route } from '../http/port.ts';
-import { annexOf } from '../services/annex.ts';
+import { consulMetadataOf } from '../services/consul-metadata.ts';
 import { answerFiltered, type ConsulContext, FILTER, isChosenNode } from './asked.ts';
-import { aboutService, CHOICE, finder, sorted } from './catalog.ts';
+import { CHOICE, finder, serviceSubject, sorted } from './catalog.ts';
 import {
   type ConsulCheck,
   serviceIdOf,
@@ -22,7 +22,7 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
   const checksOfNode = (node: Member, instances: readonly Instance[], isStale = false): ConsulCheck[] => {
     const serf = toSerfCheck(node, isStale);
     if (node.isSelf) return [serf, ...services.checksOf('').map((running) => toCheck(running, node.name))];
-    const reason = instances.map((one) => annexOf(one).nodeMaintenance).find((one) => one !== undefined);
+    const reason = instances.map((one) => consulMetadataOf(one).nodeMaintenance).find((one) => one !== undefined);
     return reason === undefined ? [serf] : [serf, toMaintenanceCheck(node.name, reason)];
   };
 
@@ -57,7 +57,7 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
       const [wanted] = Object.values(request.params).map((name) => name.toLowerCase());
       const isAny = field === 'Status' && wanted === 'any';
       const read = () => allChecks(request.query).filter((check) => isAny || check[field].toLowerCase() === wanted);
-      return answerFiltered(context, request, { about: '', isPrefix: true, variant: request.path, read });
+      return answerFiltered(context, request, { subject: '', isPrefix: true, variant: request.path, read });
     },
   });
 
@@ -77,7 +77,7 @@ export function clusterHealthRoutes(context: ConsulContext): readonly Route[] {
             Checks: [...checksOfNode(node, [instance], instance.isStale), ...checksOfInstance(instance)],
           }));
         return answerFiltered(context, request, {
-          about: aboutService(request.params['service']),
+          subject: serviceSubject(request.params['service']),
           variant: 'health',
           read,
         });

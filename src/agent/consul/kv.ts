@@ -1,7 +1,7 @@
 import type { ClusterMap } from '../../index.ts';
 import type { Clock } from '../../util/clock.ts';
 import { refusing } from '../api/actions.ts';
-import { isEmptyList, type Question } from '../api/blocking.ts';
+import { type BlockingQuery, isEmptyList } from '../api/blocking.ts';
 import { HttpError, json } from '../http/answers.ts';
 import type { HttpRequest, Route } from '../http/port.ts';
 import { isOn, parameter } from '../http/query.ts';
@@ -122,16 +122,16 @@ function parseFlags(text: string): bigint | undefined {
   return /^\d{1,20}$/.test(text) && BigInt(text) < 2n ** 64n ? BigInt(text) : undefined;
 }
 
-function single(map: ClusterMap, key: string): Question<Listing> {
+function single(map: ClusterMap, key: string): BlockingQuery<Listing> {
   return {
-    about: `kv/${key}`,
+    subject: `kv/${key}`,
     read: () => ({ entries: [readEntry(map, key) ?? []].flat() }),
     indexOf: ({ entries }) => entries[0]?.modifiedAt,
     toJson,
   };
 }
 
-function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearchParams): Question<Listing> {
+function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearchParams): BlockingQuery<Listing> {
   const read = (): Listing => {
     const entries = entriesBelow(map, prefix);
     if (isOn(query, 'keys'))
@@ -140,9 +140,9 @@ function listed(map: ClusterMap, index: KvIndex, prefix: string, query: URLSearc
     return { entries, isTooLarge: bytes > ANSWER_BYTES_MAX };
   };
   return {
-    about: `kv/${prefix}`,
+    subject: `kv/${prefix}`,
     // Spring Cloud watches several prefixes in turn, and counts on this to get past the empty ones.
-    aboutWhenEmpty: 'kv/',
+    subjectWhenEmpty: 'kv/',
     isPrefix: true,
     read,
     indexOf: ({ entries }) =>

@@ -6,7 +6,7 @@ import type { Route } from '../http/port.ts';
 import { NOT_SAVED, warningHeaders } from '../system/saved-files.ts';
 import { localRoutes } from './agent.ts';
 import type { ConsulContext } from './asked.ts';
-import { aboutService, catalogRoutes } from './catalog.ts';
+import { catalogRoutes, serviceSubject } from './catalog.ts';
 import { coordinateRoutes } from './coordinates.ts';
 import { clusterHealthRoutes } from './health.ts';
 import { kvRoutes } from './kv.ts';
@@ -84,7 +84,7 @@ function refusals(path: string, why: string): readonly Route[] {
 /** Wakes the requests that wait for something that has changed. */
 function follow({ catalog, cluster, services, blocking }: ConsulContext): void {
   services.follow(() => blocking.notice('local'));
-  void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(aboutService(name))));
+  void catalog.whenOpened.then((registry) => registry.follow((name) => blocking.notice(serviceSubject(name))));
   void (async () => {
     for await (const event of cluster.events({ capacity: 1024 }))
       if ('member' in event) blocking.notice(`node/${event.member.name}`);

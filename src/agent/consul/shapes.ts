@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Instance, Member } from '../../index.ts';
 import { keyOf } from '../../registry/record.ts';
-import { annexOf } from '../services/annex.ts';
+import { consulMetadataOf } from '../services/consul-metadata.ts';
 import type { CheckDefinition, CheckStatus, ServiceDefinition } from '../services/definition.ts';
 import { maintenanceCheck } from '../services/local-services.ts';
 
@@ -50,7 +50,7 @@ export function serviceIdOf({ id, member, name, port }: Instance): string {
 
 export function toService(instance: Instance) {
   const { name, host, port, tags, weight, since } = instance;
-  const { meta, taggedAddresses = {}, enableTagOverride = false } = annexOf(instance);
+  const { meta, taggedAddresses = {}, enableTagOverride = false } = consulMetadataOf(instance);
   return {
     ID: serviceIdOf(instance),
     Service: name,
@@ -165,7 +165,7 @@ export function toServiceChecks(instance: Instance, output: string, way?: CheckD
     member,
     instance,
   );
-  const { maintenance } = annexOf(instance);
+  const { maintenance } = consulMetadataOf(instance);
   return maintenance === undefined ? [summary] : [toMaintenanceCheck(member, maintenance, instance), summary];
 }
 

@@ -90,7 +90,7 @@ export class AnswerWriter {
   }
 
   /** A name without pointers, as some types of data need it. `encoded` is that of encodeName(). */
-  wholeName(name: string, encoded: Uint8Array): void {
+  fullName(name: string, encoded: Uint8Array): void {
     if (!this.#names.has(name)) this.#note(name);
     this.raw(encoded);
   }

@@ -15,7 +15,7 @@ export class Budget {
   }
 
   /** The longest answer that this address may get now. */
-  room(host: string, nowMs: number): number {
+  bytesAllowed(host: string, nowMs: number): number {
     if (this.#isLocal(host)) return DATAGRAM_BYTES;
     if (nowMs >= this.#endsMs) {
       this.#spent.clear();

@@ -1,4 +1,4 @@
-import { systemClock } from '../../cluster/link/system-clock.ts';
+import { systemClock } from '../../cluster/bridge/system-clock.ts';
 import { formatHostPort } from '../../util/address.ts';
 import type { AgentContext } from '../context.ts';
 import { addressOf } from '../settings/http-settings.ts';

@@ -52,10 +52,10 @@ export class Responder {
    * The answer to a packet; undefined when it must get none. `room`: the longest answer that this client may
    * get now. With 0 it only hears that it shall ask over TCP.
    */
-  answer(packet: Uint8Array, isStream: boolean, room: number = STREAM_BYTES): Buffer | undefined {
+  answer(packet: Uint8Array, isStream: boolean, bytesMax: number = STREAM_BYTES): Buffer | undefined {
     const query = readQuery(packet);
     if (!query) return undefined;
-    this.#writer.begin(packet, query, Math.min(room, isStream ? STREAM_BYTES : query.answerBytes));
+    this.#writer.begin(packet, query, Math.min(bytesMax, isStream ? STREAM_BYTES : query.answerBytes));
     const result = query.problem || this.#write(query);
     this.#results.set(result, (this.#results.get(result) ?? 0) + 1);
     return this.#writer.end(query, result);
@@ -122,7 +122,7 @@ export class Responder {
         writer.u16(PRIORITY);
         writer.u16(instance.weight);
         writer.u16(instance.port);
-        writer.wholeName(target.name, target.encoded);
+        writer.fullName(target.name, target.encoded);
       });
       if (!isWritten) return;
       if (target.ip) addresses.set(target.name, target.ip);

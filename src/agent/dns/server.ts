@@ -9,7 +9,7 @@ import { QUERY_BYTES_MAX } from './format.ts';
 import { DNS_LIMITS } from './limits.ts';
 
 /** Makes the answer to a packet; undefined when there must be none. */
-export type Answer = (packet: Uint8Array, isStream: boolean, room?: number) => Buffer | undefined;
+export type Answer = (packet: Uint8Array, isStream: boolean, bytesMax?: number) => Buffer | undefined;
 
 export interface DnsServerOptions {
   /** An IP, or a name such as localhost. */
@@ -90,16 +90,16 @@ export class DnsServer {
   #answerPacket(packet: Buffer, { address, port }: RemoteInfo): void {
     // Nobody can be reached there.
     if (port === 0) return;
-    const answer = this.#answer(packet, false, this.#budget.room(address, performance.now()));
+    const answer = this.#answer(packet, false, this.#budget.bytesAllowed(address, performance.now()));
     if (!answer) return;
     this.#budget.spend(address, answer.length);
     if (this.#udp.getSendQueueSize() > DNS_LIMITS.unsentBytes) return;
     this.#udp.send(answer, port, address, ignoreLoss);
   }
 
-  #answer(packet: Uint8Array, isStream: boolean, room?: number): Buffer | undefined {
+  #answer(packet: Uint8Array, isStream: boolean, bytesMax?: number): Buffer | undefined {
     try {
-      return this.#options.answer(packet, isStream, room);
+      return this.#options.answer(packet, isStream, bytesMax);
     } catch (error) {
       this.#options.onFault(error);
       return undefined;

@@ -1,21 +1,21 @@
 import type { Member } from '../../index.ts';
-import type { Occasion } from './lane.ts';
+import type { Trigger } from './lane.ts';
 
 // What Serf gives to its event handlers: scripts that were written for it run unchanged.
 
 /** Variables for a script. Secrets of the agent are not handed on. */
-export function environment(inherited: NodeJS.ProcessEnv, self: Member, occasion: Occasion): NodeJS.ProcessEnv {
+export function environment(inherited: NodeJS.ProcessEnv, self: Member, trigger: Trigger): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(inherited)) {
     if (!/^HEARSAY_.*(KEY|TOKEN)/.test(name)) env[name] = value;
   }
   for (const [tag, value] of Object.entries(self.tags))
     env[`SERF_TAG_${tag.toUpperCase().replace(/[^A-Z0-9_]/g, '_')}`] = text(value);
-  env['SERF_EVENT'] = occasion.event;
+  env['SERF_EVENT'] = trigger.event;
   env['SERF_SELF_NAME'] = text(self.name);
   env['SERF_SELF_ROLE'] = text(self.tags['role'] ?? '');
-  if (occasion.event === 'user') {
-    env['SERF_USER_EVENT'] = occasion.user.name;
+  if (trigger.event === 'user') {
+    env['SERF_USER_EVENT'] = trigger.user.name;
     // Serf's logical time. hearsay has none, but the clock also grows from event to event.
     env['SERF_USER_LTIME'] = String(Date.now());
   }
@@ -26,9 +26,9 @@ export function environment(inherited: NodeJS.ProcessEnv, self: Member, occasion
  * Standard input of a script: a member in each line with its name, address, role and tags, or the payload of
  * an event.
  */
-export function input(occasion: Occasion): string | Uint8Array {
-  if (occasion.event !== 'user') return occasion.members.map(line).join('');
-  const { payload } = occasion.user;
+export function input(trigger: Trigger): string | Uint8Array {
+  if (trigger.event !== 'user') return trigger.members.map(line).join('');
+  const { payload } = trigger.user;
   // read of a shell wants a whole line.
   return payload.length === 0 || payload.at(-1) === 10 ? payload : Buffer.concat([payload, Buffer.from('\n')]);
 }

@@ -3,7 +3,7 @@ import { counter, gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
 import { environment, input } from './contract.ts';
 import type { Handler, MemberEvent } from './handler.ts';
-import { Lane, type Occasion } from './lane.ts';
+import { Lane, type Trigger } from './lane.ts';
 import { runScript } from './run-script.ts';
 import { toUserEvent } from './user-event.ts';
 
@@ -124,22 +124,22 @@ export class Handlers {
     // Members that join together are one event: the first run begins when all that has come by now is there.
     await new Promise((resolve) => setImmediate(resolve));
     for (let next = lane.take(); next.length > 0; next = lane.take()) {
-      for (const occasion of next) {
-        if (!this.#isClosed && this.#lanes.includes(lane)) await this.#runScript(lane.handler, occasion);
+      for (const trigger of next) {
+        if (!this.#isClosed && this.#lanes.includes(lane)) await this.#runScript(lane.handler, trigger);
       }
     }
     this.#running.delete(lane);
   }
 
-  async #runScript({ text, script }: Handler, occasion: Occasion): Promise<void> {
+  async #runScript({ text, script }: Handler, trigger: Trigger): Promise<void> {
     const { problem, stdout, stderr } = await runScript(script, {
-      env: environment(process.env, this.#self, occasion),
-      input: input(occasion),
+      env: environment(process.env, this.#self, trigger),
+      input: input(trigger),
       timeoutMs: SCRIPT_MS,
       signal: this.#killed.signal,
     });
     this.#runs[problem === undefined ? 'done' : 'failed']++;
-    const fields = { handler: text, event: occasion.event, output: `${stdout}${stderr}`.trimEnd() };
+    const fields = { handler: text, event: trigger.event, output: `${stdout}${stderr}`.trimEnd() };
     if (problem === undefined) this.#log.debug(fields, 'a handler has run');
     else this.#log.warn({ ...fields, problem }, 'a handler failed');
   }

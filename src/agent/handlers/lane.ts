@@ -6,7 +6,7 @@ import type { UserEvent } from './user-event.ts';
 export const USER_EVENTS_MAX = 1024;
 
 /** What one run of a script is about. */
-export type Occasion =
+export type Trigger =
   | { readonly event: MemberEvent; readonly members: readonly Member[] }
   | { readonly event: 'user'; readonly user: UserEvent };
 
@@ -50,7 +50,7 @@ export class Lane {
   }
 
   /** Takes out what is next: one run for each kind of event. Empty when nothing waits. */
-  take(): Occasion[] {
+  take(): Trigger[] {
     const next = this.#waiting.shift();
     if (next === undefined) return [];
     if (!(next instanceof Map)) {

@@ -102,7 +102,7 @@ export class NodeServer implements ServerFace {
     if (!viewers?.size) return;
     // One frame for all, in one write each: a thousand viewers get it in half the time that ws needs.
     const frame = textFrame(text);
-    for (const [viewer, socket] of viewers) if (this.#hasRoom(viewer)) socket.write(frame);
+    for (const [viewer, socket] of viewers) if (this.#isWritable(viewer)) socket.write(frame);
   }
 
   viewers(path: string): number {
@@ -174,7 +174,7 @@ export class NodeServer implements ServerFace {
     }
     response.writeHead(status, headers);
     response.flushHeaders();
-    await pump(body, (piece) => roomAfter(response, piece, stallMs), caller.signal);
+    await pump(body, (piece) => writeAndDrain(response, piece, stallMs), caller.signal);
     response.end();
   }
 
@@ -188,9 +188,9 @@ export class NodeServer implements ServerFace {
         this.#viewers.set(channel.path, viewers.set(client, socket));
         const viewer: Viewer = {
           send: (text) => {
-            const hasRoom = this.#hasRoom(client);
-            if (hasRoom) client.send(text);
-            return hasRoom;
+            const isWritable = this.#isWritable(client);
+            if (isWritable) client.send(text);
+            return isWritable;
           },
           close: (code, reason) => client.close(code, reason),
         };
@@ -209,7 +209,7 @@ export class NodeServer implements ServerFace {
     }
   }
 
-  #hasRoom(client: WebSocket): boolean {
+  #isWritable(client: WebSocket): boolean {
     return client.readyState === client.OPEN && client.bufferedAmount <= this.#dispatcher.limits.viewerBytes;
   }
 
@@ -248,7 +248,7 @@ function textFrame(text: string): Buffer {
 }
 
 /** Writes a piece, and waits until the client has taken enough of it. */
-function roomAfter(response: ServerResponse, piece: string | Uint8Array, stallMs: number): Promise<void> {
+function writeAndDrain(response: ServerResponse, piece: string | Uint8Array, stallMs: number): Promise<void> {
   if (response.write(piece)) return Promise.resolve();
   return new Promise((resolve) => {
     const finish = (): void => {

@@ -201,7 +201,7 @@ class Client {
   #isOver = false;
   #end: () => void = () => undefined;
   #stall: NodeJS.Timeout | undefined;
-  #onRoom: () => void = () => undefined;
+  #onWritable: () => void = () => undefined;
 
   constructor(response: UwsResponse, head: RequestHead, stallMs: number) {
     this.#response = response;
@@ -259,7 +259,7 @@ class Client {
     const send = (offset: number): boolean => {
       const [isWritten, isDone] = this.#response.tryEnd(body.subarray(offset), body.length);
       if (isDone) this.#finish();
-      else this.#expectRoom();
+      else this.#awaitWritable();
       return isWritten;
     };
     this.#response.onWritable(send);
@@ -268,7 +268,7 @@ class Client {
 
   async #stream(body: AsyncIterable<string | Uint8Array>): Promise<void> {
     this.#response.onWritable(() => {
-      this.#onRoom();
+      this.#onWritable();
       return true;
     });
     await pump(body, (piece) => this.#writePiece(piece), this.caller.signal);
@@ -277,15 +277,15 @@ class Client {
 
   /** Resolves when the client has taken enough of it. */
   #writePiece(piece: string | Uint8Array): Promise<void> {
-    let hasRoom = true;
+    let isWritable = true;
     this.#response.cork(() => {
       // A piece without bytes would mean the end.
-      if (piece.length > 0) hasRoom = this.#response.write(piece);
+      if (piece.length > 0) isWritable = this.#response.write(piece);
     });
-    if (hasRoom) return Promise.resolve();
-    this.#expectRoom();
+    if (isWritable) return Promise.resolve();
+    this.#awaitWritable();
     return new Promise((resolve) => {
-      this.#onRoom = () => {
+      this.#onWritable = () => {
         clearTimeout(this.#stall);
         resolve();
       };
@@ -293,7 +293,7 @@ class Client {
   }
 
   /** Disconnects a client that takes nothing for too long. */
-  #expectRoom(): void {
+  #awaitWritable(): void {
     clearTimeout(this.#stall);
     this.#stall = setTimeout(() => this.#response.close(), this.#stallMs);
   }
@@ -308,7 +308,7 @@ class Client {
     if (this.#isOver) return;
     this.#isOver = true;
     clearTimeout(this.#stall);
-    this.#onRoom();
+    this.#onWritable();
     this.#end();
   }
 }

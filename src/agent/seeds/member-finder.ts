@@ -53,8 +53,8 @@ export class MemberFinder {
     const found = await Promise.all(this.#sources.map((source) => this.#ask(source)));
     if (this.#isStopped) return;
     const known = new Set(this.#cluster.members().map(({ address }) => address));
-    const strangers = [...new Set(found.flat())].filter((address) => !known.has(address));
-    await this.#join(shuffled(strangers).slice(0, ADDRESSES_PER_JOIN));
+    const unknown = [...new Set(found.flat())].filter((address) => !known.has(address));
+    await this.#join(shuffled(unknown).slice(0, ADDRESSES_PER_JOIN));
     if (this.#isStopped) return;
     const isAlone = this.#cluster.members().length === 1;
     const pauseMs = isAlone ? this.#pauseMs : PAUSE_MS;

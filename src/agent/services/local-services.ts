@@ -7,7 +7,7 @@ import { CheckHost, RunningCheck } from '../checks/running-check.ts';
 import type { AgentLog } from '../log.ts';
 import { withOneTimer } from '../one-timer.ts';
 import type { SavedFile } from '../system/saved-files.ts';
-import { announcementOf } from './annex.ts';
+import { announcementOf } from './consul-metadata.ts';
 import type { CheckDefinition, CheckStatus, CheckWay, ServiceDefinition } from './definition.ts';
 
 /** Who has defined something: a program over HTTP, or a configuration file. */
@@ -124,7 +124,7 @@ export class LocalServices {
 
   async #register(definition: ServiceDefinition, origin: Origin, keepsChecks: boolean): Promise<void> {
     const { id, name, port } = definition;
-    this.#assertRoomFor(definition.checks);
+    this.#assertCapacity(definition.checks);
     const before = this.#services.get(id);
     const announcement = this.#announcementOf(definition);
     const status = worstOf([
@@ -142,7 +142,7 @@ export class LocalServices {
     for (const check of definition.checks) this.#add(check, origin);
     this.#update(id, true);
     if (!before) this.#log.info({ id, name, port }, 'a service was registered');
-    this.#tell();
+    this.#notify();
   }
 
   async #deregister(id: string): Promise<boolean> {
@@ -152,17 +152,17 @@ export class LocalServices {
     for (const check of this.#idsOf(id)) this.#remove(check);
     await service.registration.close();
     this.#log.info({ id }, 'a service was deregistered');
-    this.#tell();
+    this.#notify();
     return true;
   }
 
   /** False when it belongs to a service that is not here. Throws ERR_ARGUMENT_INVALID. */
   registerCheck(definition: CheckDefinition, origin: Origin): boolean {
     if (definition.serviceId !== '' && !this.#services.has(definition.serviceId)) return false;
-    this.#assertRoomFor([definition]);
+    this.#assertCapacity([definition]);
     this.#add(definition, origin);
     this.#update(definition.serviceId, true);
-    this.#tell();
+    this.#notify();
     return true;
   }
 
@@ -171,7 +171,7 @@ export class LocalServices {
     if (!check) return false;
     this.#remove(id);
     this.#update(check.running.definition.serviceId, true);
-    this.#tell();
+    this.#notify();
     return true;
   }
 
@@ -200,7 +200,7 @@ export class LocalServices {
     for (const { running } of this.#checks.values()) running.stop();
   }
 
-  #assertRoomFor(checks: readonly CheckDefinition[]): void {
+  #assertCapacity(checks: readonly CheckDefinition[]): void {
     const added = checks.filter(({ id }) => !this.#checks.has(id)).length;
     if (this.#checks.size + added <= CHECKS_MAX) return;
     throw new HearsayError(
@@ -209,7 +209,7 @@ export class LocalServices {
     );
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const follower of this.#followers) follower();
   }
 
@@ -263,7 +263,7 @@ export class LocalServices {
       registration.set(worstOf(checks), problems.join('; '));
       if (isNew) registration.replace(this.#announcementOf(definition));
     }
-    if (isNew) this.#tell();
+    if (isNew) this.#notify();
   }
 
   #announcementOf(definition: ServiceDefinition): Announcement {

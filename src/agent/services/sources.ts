@@ -1,6 +1,6 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from '../../cluster/features/whole-file.ts';
+import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 import { HearsayError } from '../../index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Settings } from '../settings/table.ts';
@@ -56,7 +56,9 @@ export class ServiceSources {
       throw new HearsayError('ERR_CONFIG_INVALID', `dataDir: ${cause.message}`, { cause });
     });
     kv.open((map) => new KvFiles(folder, map, files, log)).catch(() => undefined);
-    const file = files.add(join(folder, FILE), (path) => writeWhole(path, [Buffer.from(JSON.stringify(this.#kept))]));
+    const file = files.add(join(folder, FILE), (path) =>
+      writeAtomically(path, [Buffer.from(JSON.stringify(this.#kept))]),
+    );
     await this.#restore(file, settings);
     this.#services.keepIn(file);
   }

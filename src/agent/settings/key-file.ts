@@ -1,4 +1,4 @@
-import { writeWhole } from '../../cluster/features/whole-file.ts';
+import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 import type { Cluster, ClusterOptions, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../log.ts';
 import { parseSource } from '../seeds/sources.ts';
@@ -60,7 +60,7 @@ export async function keepKeys(
   { cluster, files, log }: { readonly cluster: Cluster; readonly files: SavedFiles; readonly log: AgentLog },
 ): Promise<void> {
   let keys = saved;
-  const file = files.add(path, () => writeWhole(path, [Buffer.from(`${JSON.stringify(keys, undefined, 2)}\n`)]));
+  const file = files.add(path, () => writeAtomically(path, [Buffer.from(`${JSON.stringify(keys, undefined, 2)}\n`)]));
   const save = async (next: readonly Uint8Array[]): Promise<boolean> => {
     const texts = next.map((key) => Buffer.from(key).toString('base64'));
     if (texts.join() !== keys.join()) {

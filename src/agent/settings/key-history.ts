@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { writeWhole } from '../../cluster/features/whole-file.ts';
+import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 
 // The SHA-256 of every key that a keys file has held, one on each line. It tells a key of the settings that a
 // rotation has retired from one that a rotation has brought while the agent was away. The keys file itself
@@ -27,7 +27,7 @@ export async function recordKeys(
   const history = readHistory(keysFile);
   const digests = new Set([...(history ?? mayBeRetired.map(digestOf)), ...keys.map(digestOf)]);
   if (digests.size !== history?.length)
-    await writeWhole(historyPath(keysFile), [Buffer.from(`${[HEADER, ...digests].join('\n')}\n`)]);
+    await writeAtomically(historyPath(keysFile), [Buffer.from(`${[HEADER, ...digests].join('\n')}\n`)]);
 }
 
 function readHistory(keysFile: string): string[] | undefined {

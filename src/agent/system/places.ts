@@ -37,20 +37,20 @@ export function runtimeFolder(env: NodeJS.ProcessEnv = process.env): string {
 /** Path of the socket of the agent with this name. */
 export function socketPath(name: string, folder: string = runtimeFolder()): string {
   if (process.platform === 'win32') return `\\\\.\\pipe\\hearsay-${fileName(name)}`;
-  return join(folder, `${fileName(name, roomIn(folder))}${SUFFIX}`);
+  return join(folder, `${fileName(name, nameBytesMaxIn(folder))}${SUFFIX}`);
 }
 
 /** Bytes that a folder leaves for the name of a socket. */
-function roomIn(folder: string): number {
+function nameBytesMaxIn(folder: string): number {
   return PATH_BYTES_MAX - Buffer.byteLength(join(folder, SUFFIX));
 }
 
 /** A member's name as far as a file can have it. */
-function fileName(name: string, room = Number.POSITIVE_INFINITY): string {
+function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   const plain = name.replace(/[^\w.-]/g, '_').slice(0, NAME_CHARACTERS);
-  if (plain === name && name.length <= room) return name;
+  if (plain === name && name.length <= bytesMax) return name;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, HASH_CHARACTERS);
-  return `${plain.slice(0, Math.max(0, room - HASH_CHARACTERS - 1))}-${hash}`;
+  return `${plain.slice(0, Math.max(0, bytesMax - HASH_CHARACTERS - 1))}-${hash}`;
 }
 
 /** Throws when the folder of a socket has left no room even for a shortened name. */

@@ -37,38 +37,38 @@ export class Systemd {
   /** The agent has started. From now on systemd gets the beats of the watchdog, and the number of members. */
   ready({ cluster }: Pick<AgentContext, 'cluster'>): void {
     if (!this.#send) return;
-    this.#tell('READY=1');
-    const beat = (): void => {
-      if (this.#watchdogMs > 0) this.#tell('WATCHDOG=1');
+    this.#notify('READY=1');
+    const heartbeat = (): void => {
+      if (this.#watchdogMs > 0) this.#notify('WATCHDOG=1');
       const status = `STATUS=members: ${cluster.members().length}`;
-      if (status !== this.#status) this.#tell(status);
+      if (status !== this.#status) this.#notify(status);
       this.#status = status;
     };
-    beat();
+    heartbeat();
     // systemd waits for twice as long, so a beat may come late.
-    this.#timer = setInterval(beat, Math.min(STATUS_MS, this.#watchdogMs / 2 || STATUS_MS)).unref();
+    this.#timer = setInterval(heartbeat, Math.min(STATUS_MS, this.#watchdogMs / 2 || STATUS_MS)).unref();
   }
 
   /** The agent reads its settings again. Call reloaded() when that is done. */
   reloading(): void {
     // systemd compares the time with that of its signal (Type=notify-reload).
-    this.#tell(`RELOADING=1\nMONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`);
+    this.#notify(`RELOADING=1\nMONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`);
   }
 
   reloaded(): void {
-    this.#tell('READY=1');
+    this.#notify('READY=1');
   }
 
   /** The agent leaves the cluster. The watchdog gets its beats until stop(). */
   stopping(): void {
-    this.#tell('STOPPING=1');
+    this.#notify('STOPPING=1');
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  #tell(message: string): void {
+  #notify(message: string): void {
     const status = this.#send?.(this.#socket, bytesOf(message)) ?? 0;
     if (status < 0 && !this.#hasFailed) this.#log.warn({ errno: -status }, 'systemd did not take a message');
     this.#hasFailed = status < 0;

@@ -29,7 +29,7 @@ export type MemberChange = Pick<Change, 'added' | 'dictionaries' | 'states' | 'u
 class Dictionary {
   readonly texts: string[] = [''];
   readonly #places = new Map([['', 0]]);
-  #told = 1;
+  #sentCount = 1;
 
   place(text: string): number {
     const known = this.#places.get(text);
@@ -39,10 +39,10 @@ class Dictionary {
   }
 
   /** What is new since the last call. */
-  news(): readonly string[] {
-    const news = this.texts.slice(this.#told);
-    this.#told = this.texts.length;
-    return news;
+  takeNew(): readonly string[] {
+    const takeNew = this.texts.slice(this.#sentCount);
+    this.#sentCount = this.texts.length;
+    return takeNew;
   }
 }
 
@@ -200,8 +200,10 @@ export class Columns {
   }
 
   #newWords(): Pick<Change, 'dictionaries'> {
-    const news = Object.entries(this.#dictionaries).map(([name, dictionary]) => [name, dictionary.news()] as const);
-    const filled = news.filter(([, words]) => words.length > 0);
+    const takeNew = Object.entries(this.#dictionaries).map(
+      ([name, dictionary]) => [name, dictionary.takeNew()] as const,
+    );
+    const filled = takeNew.filter(([, words]) => words.length > 0);
     return filled.length > 0 ? { dictionaries: Object.fromEntries(filled) } : {};
   }
 }

@@ -23,7 +23,7 @@ export class Inquiries {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
   readonly #isWatched: () => boolean;
-  readonly #onNews: () => void;
+  readonly #onUpdate: () => void;
   readonly #living: () => number;
   /** How many members lived when they were asked whether they agree. */
   #askedOf = 0;
@@ -31,18 +31,18 @@ export class Inquiries {
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
   /** How far each suspicion had come when it was told, by member and time. */
-  #told = new Map<string, string>();
+  #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];
   /** Suspicions that had not ended when the engine was asked last. */
   waiting: readonly SuspicionReport[] = [];
 
   /** `onNews`: something is there to be taken. `living`: the number of living members. */
-  constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onNews: () => void, living: () => number) {
+  constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onUpdate: () => void, living: () => number) {
     this.#living = living;
     this.#cluster = cluster;
     this.#clock = clock;
     this.#isWatched = isWatched;
-    this.#onNews = onNews;
+    this.#onUpdate = onUpdate;
   }
 
   /** The agreement is about other members than there are now. */
@@ -65,7 +65,7 @@ export class Inquiries {
     this.health = stats?.health ?? this.health;
     this.#trips = trips;
     if (agreement) [this.agreement, this.#askedOf] = [{ ...agreement, at: this.#clock.wallMs() }, living];
-    this.#onNews();
+    this.#onUpdate();
   }
 
   /** Somebody is suspected, or it ended; or a new viewer knows nothing yet. */
@@ -74,14 +74,14 @@ export class Inquiries {
     this.#isAskingForSuspicions = true;
     const all = (await this.#answerOf(this.#cluster.admin.suspicions())) ?? [];
     this.#isAskingForSuspicions = false;
-    const before = this.#told;
-    this.#told = new Map(all.map((one) => [`${one.startedAt} ${one.name}`, `${one.outcome} ${one.steps.length}`]));
+    const before = this.#lastSent;
+    this.#lastSent = new Map(all.map((one) => [`${one.startedAt} ${one.name}`, `${one.outcome} ${one.steps.length}`]));
     const changed = all.filter(({ name, startedAt }) => {
       const key = `${startedAt} ${name}`;
-      return before.get(key) !== this.#told.get(key);
+      return before.get(key) !== this.#lastSent.get(key);
     });
     this.#suspicions.push(...changed);
-    if (changed.length > 0) this.#onNews();
+    if (changed.length > 0) this.#onUpdate();
     this.waiting = all.filter(({ outcome }) => outcome === 'waiting');
     if (this.waiting.length > 0) this.#clock.after(WAITING_MS, () => void this.lookAtSuspicions());
   }
@@ -99,7 +99,7 @@ export class Inquiries {
   }
 
   /** undefined when the cluster has stopped meanwhile. */
-  #answerOf<T>(question: Promise<T>): Promise<T | undefined> {
-    return question.catch(() => undefined);
+  #answerOf<T>(request: Promise<T>): Promise<T | undefined> {
+    return request.catch(() => undefined);
   }
 }

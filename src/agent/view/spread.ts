@@ -5,19 +5,19 @@ import type { Spread } from './messages.ts';
 /** Members that are asked when they heard of a change of a member. */
 const SAMPLE = 256;
 /** News of which all members are asked. */
-const SENT: readonly NewsKind[] = ['rumor', 'broadcast'];
+const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];
 /** Test rumors are sent at most so often, whoever asks for them. */
 const RUMOR_MS = 2000;
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 250;
 /** News that took so many times longer than it should arrives no more. */
-const PATIENCE = 3;
+const TIMEOUT_FACTOR = 3;
 /** Points of the expected curve. */
 const POINTS = 40;
 /** Euler's constant: 1 + 1/2 + ... + 1/n is about ln n + this. */
 const EULER = 0.5772;
 
-export type NewsKind = Spread['news'];
+export type SpreadKind = Spread['news'];
 
 /** Follows how news reaches the members. However many viewers ask, the members are asked once. */
 export class SpreadWatch {
@@ -26,7 +26,7 @@ export class SpreadWatch {
   readonly #idOf: (name: string) => number;
   #rumor: News | undefined;
   #rumorAt = Number.NEGATIVE_INFINITY;
-  readonly #answers = new Map<NewsKind, { readonly askedAt: number; readonly answer: Promise<Spread | undefined> }>();
+  readonly #answers = new Map<SpreadKind, { readonly askedAt: number; readonly answer: Promise<Spread | undefined> }>();
 
   constructor(cluster: Cluster, clock: Clock, idOf: (name: string) => number) {
     this.#cluster = cluster;
@@ -43,7 +43,7 @@ export class SpreadWatch {
   }
 
   /** The latest news of this kind; undefined when there was none. */
-  latest(kind: NewsKind): Promise<Spread | undefined> {
+  latest(kind: SpreadKind): Promise<Spread | undefined> {
     const now = this.#clock.now();
     const known = this.#answers.get(kind);
     if (known && now - known.askedAt < FRESH_MS) return known.answer;
@@ -52,24 +52,24 @@ export class SpreadWatch {
     return answer;
   }
 
-  async #ask(kind: NewsKind): Promise<Spread | undefined> {
+  async #ask(kind: SpreadKind): Promise<Spread | undefined> {
     const { admin } = this.#cluster;
-    const news = kind === 'rumor' ? this.#rumor : (await admin.news()).find((one) => one.kind === kind);
-    if (!news) return undefined;
+    const update = kind === 'rumor' ? this.#rumor : (await admin.news()).find((one) => one.kind === kind);
+    if (!update) return undefined;
     const [spread, { newsMs }] = await Promise.all([
-      admin.spread(news, SENT.includes(kind) ? {} : { ask: SAMPLE }),
+      admin.spread(update, SENT.includes(kind) ? {} : { ask: SAMPLE }),
       admin.agreement({ ask: 1 }),
     ]);
-    return this.#describe(news, spread, newsMs);
+    return this.#describe(update, spread, newsMs);
   }
 
-  #describe(news: News, { arrivals, unaware, silent }: Arrivals, newsMs: number): Spread {
-    const startedAt = news.heardAt - (arrivals.get(this.#cluster.name) ?? 0);
+  #describe(update: News, { arrivals, unaware, silent }: Arrivals, newsMs: number): Spread {
+    const startedAt = update.heardAt - (arrivals.get(this.#cluster.name) ?? 0);
     const asked = arrivals.size + unaware.length + silent.length;
-    const isOver = this.#clock.wallMs() - startedAt > PATIENCE * newsMs;
+    const isOver = this.#clock.wallMs() - startedAt > TIMEOUT_FACTOR * newsMs;
     return {
-      news: news.kind as NewsKind,
-      about: news.about,
+      news: update.kind as SpreadKind,
+      about: update.about,
       startedAt,
       asked,
       arrivals: [...arrivals].map(([name, afterMs]) => [this.#idOf(name), Math.round(afterMs)]),

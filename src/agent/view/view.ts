@@ -37,7 +37,7 @@ const RECENT_MAX = 64;
 /** Members that do not agree, and services that are down, of which viewers hear the names. */
 const NAMED_MAX = 16;
 
-const ABOUT_SUSPICIONS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
+const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answered', 'failed', 'left']);
 
 const compress = promisify(gzip);
 
@@ -95,7 +95,7 @@ export class View implements Channel {
       agent.cluster,
       clock,
       () => this.#viewers > 0,
-      () => this.#scheduleNews(),
+      () => this.#scheduleUpdate(),
       () => this.#living(),
     );
     agent.catalog.health.follow(
@@ -106,7 +106,7 @@ export class View implements Channel {
           name: instance.member,
           text: instanceText(instance),
         }),
-      () => this.#scheduleNews(),
+      () => this.#scheduleUpdate(),
     );
     agent.shards.onEvent = (event) => this.#add({ at: clock.wallMs(), ...event });
     void this.#follow();
@@ -185,7 +185,7 @@ export class View implements Channel {
       if ('zone' in event) {
         if (event.type === 'zoneUnreachable') this.#lostZones.add(event.zone);
         else this.#lostZones.delete(event.zone);
-        this.#scheduleNews();
+        this.#scheduleUpdate();
         continue;
       }
       if (event.type === 'message') {
@@ -205,12 +205,12 @@ export class View implements Channel {
 
   #add(event: Happening): void {
     this.#events.push(event);
-    if (ABOUT_SUSPICIONS.has(event.kind)) void this.#inquiries.lookAtSuspicions();
-    this.#scheduleNews();
+    if (SUSPICION_EVENTS.has(event.kind)) void this.#inquiries.lookAtSuspicions();
+    this.#scheduleUpdate();
   }
 
   /** There is something to tell: at once after a quiet time, else together with what comes next. */
-  #scheduleNews(): void {
+  #scheduleUpdate(): void {
     const waitMs = this.#viewers > 0 ? CHANGE_MS : UNWATCHED_MS;
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
   }
@@ -246,7 +246,7 @@ export class View implements Channel {
       void this.#inquiries.look();
       void this.#agent.shards.refresh();
     }
-    const news: Omit<Change, 'run' | 'number' | 'at'> = {
+    const update: Omit<Change, 'run' | 'number' | 'at'> = {
       ...members,
       ...(trips.length > 0 ? { trips } : {}),
       ...(isDeepStrictEqual(summary, this.#summary) ? {} : { summary }),
@@ -254,12 +254,12 @@ export class View implements Channel {
       ...(suspicions.length > 0 ? { suspicions: suspicions.map((one) => this.withId(one)) } : {}),
     };
     this.#summary = summary;
-    const isNews = Object.keys(news).length > 0;
+    const hasUpdate = Object.keys(update).length > 0;
     // A heartbeat, and what was found by asking, do not hold up the next change.
     if (Object.keys(members).length + events.length > 0) this.#changedAt = this.#clock.now();
-    if (!isNews && this.#viewers === 0) return;
-    this.#isOutdated ||= isNews;
-    this.#publish({ run: this.#run, number: ++this.#number, at, ...news });
+    if (!hasUpdate && this.#viewers === 0) return;
+    this.#isOutdated ||= hasUpdate;
+    this.#publish({ run: this.#run, number: ++this.#number, at, ...update });
     if (this.#columns.isWasteful) this.#beginAnew();
   }
 

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
-import { isDeathNotice, type QuestionLayer } from '../features/questions.ts';
+import { isDeathNotice, type RequestLayer } from '../features/requests.ts';
 import { Subscriptions, treeEventOf } from '../features/topics.ts';
 import { zoneEventOf } from '../features/zones.ts';
 import { toMember } from '../members/member.ts';
@@ -20,7 +20,7 @@ export interface Receivers {
   zone(zone: string, isLost: boolean): void;
   maps(from: string, data: Uint8Array): void;
   leaves(data: Uint8Array): void;
-  question(layer: QuestionLayer, from: string, data: Uint8Array): void;
+  request(layer: RequestLayer, from: string, data: Uint8Array): void;
 }
 
 type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
@@ -108,7 +108,7 @@ export class Dispatch {
       this.streams.publish(cluster.name, event);
       cluster.emit(event.type, event.zone);
     } else if (layer === 'messages' && isDeathNotice(data)) this.#rejoined();
-    else if (layer === 'messages') this.#receivers.question(layer, from, data);
+    else if (layer === 'messages') this.#receivers.request(layer, from, data);
     else {
       const message = { layer, from, data };
       this.streams.publish(cluster.name, { type: 'layer', message });
@@ -118,7 +118,7 @@ export class Dispatch {
 
   #deliverOfTree(layer: 'broadcast' | 'topics', from: string, data: Uint8Array): void {
     const progress = progressOf(from, data);
-    if (!progress) this.#receivers.question(layer, from, data);
+    if (!progress) this.#receivers.request(layer, from, data);
     else if (layer === 'broadcast') this.#cluster.emit('progress', progress);
   }
 

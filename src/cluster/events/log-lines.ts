@@ -1,6 +1,6 @@
+import type { ClusterSettings } from '../bridge/attachment.ts';
+import type { RuntimeHello } from '../bridge/bridge.ts';
 import type { zoneEventOf } from '../features/zones.ts';
-import type { ClusterSettings } from '../link/attachment.ts';
-import type { HostHello } from '../link/link.ts';
 import type { Member } from '../members/member.ts';
 import type { ClusterEvent, Conflict } from './events.ts';
 import type { Logger, LogLevel } from './logger.ts';
@@ -40,7 +40,7 @@ export function logZone(logger: Logger, cluster: string, { type, zone }: ReturnT
 export function logStart(
   logger: Logger,
   { keys, label }: ClusterSettings,
-  { name, backend, packets }: HostHello,
+  { name, backend, packets }: RuntimeHello,
   address: string,
 ): void {
   const { name: kernels, reason } = backend;

@@ -6,6 +6,8 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../../util/options.ts';
+import type { Bridge } from '../bridge/bridge.ts';
+import type { SuspicionReport } from '../bridge/suspicion-report.ts';
 import {
   booleanArgument,
   functionArgument,
@@ -16,18 +18,16 @@ import {
   targetsArgument,
 } from '../input/arguments.ts';
 import { describe, invalidValue } from '../input/describe.ts';
-import type { HostLink } from '../link/link.ts';
-import type { SuspicionReport } from '../link/suspicion-report.ts';
 import type { Member } from '../members/member.ts';
 import { pairsOf } from './nearest.ts';
 import {
   answerOperator,
   isSuspicionReport,
-  type OperatorHost,
-  type OperatorQuestion,
+  type OperatorPort,
+  type OperatorRequest,
   type OperatorShards,
-} from './operator-questions.ts';
-import type { Questions } from './questions.ts';
+} from './operator-requests.ts';
+import type { Requests } from './requests.ts';
 
 export { type Coordinate, distance } from '../../layers/coordinates/vivaldi.ts';
 export type { Agreement } from '../../layers/reports/reports.ts';
@@ -111,17 +111,17 @@ type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
  * suspicionAt(), mapNames() and the drains need the application thread of the member that is asked.
  */
 export class ClusterAdmin {
-  readonly #call: HostLink['call'];
+  readonly #call: Bridge['call'];
   readonly #clock: () => Clock;
-  readonly #questions: Questions;
+  readonly #requests: Requests;
   readonly #shards: Overview;
 
-  constructor(call: HostLink['call'], clock: () => Clock, questions: Questions, host: OperatorHost, shards: Overview) {
+  constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
     this.#shards = shards;
     this.#call = call;
     this.#clock = clock;
-    this.#questions = questions;
-    questions.operator = (question) => answerOperator(host, shards, () => this.suspicions(), question);
+    this.#requests = requests;
+    requests.operator = (request) => answerOperator(port, shards, () => this.suspicions(), request);
   }
 
   /**
@@ -139,7 +139,7 @@ export class ClusterAdmin {
    * The last 64 changes of members and the last 64 broadcasts that this node has received, the latest first.
    */
   async news(): Promise<News[]> {
-    return ((await this.#call('layer', 'reports', 'news')) as AgedUpdate[]).map((news) => this.#dated(news));
+    return ((await this.#call('layer', 'reports', 'news')) as AgedUpdate[]).map((update) => this.#dated(update));
   }
 
   /**
@@ -153,10 +153,10 @@ export class ClusterAdmin {
    * When did the members receive this update? `news` comes from news() or rumor(). Asks all members that run
    * hearsay, or `ask` random ones. No clocks are compared: each member tells how long ago it was.
    */
-  async spread(news: News, options: AskOptions = {}): Promise<Spread> {
-    const kind = KINDS_BACK[news?.kind];
-    if (kind === undefined) throw invalid(invalidValue('news', news, 'what news() or rumor() gave'));
-    const { about, id, heardAt } = news;
+  async spread(update: News, options: AskOptions = {}): Promise<Spread> {
+    const kind = KINDS_BACK[update?.kind];
+    if (kind === undefined) throw invalid(invalidValue('news', update, 'what news() or rumor() gave'));
+    const { about, id, heardAt } = update;
     const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
     const request = { ...askArguments(options, undefined), news: aged };
     const { names, afterMs, unaware, silent } = (await this.#call('layer', 'reports', 'spread', request)) as Arrivals;
@@ -212,7 +212,7 @@ export class ClusterAdmin {
     return this.#drain(targetArgument('member', member), { what: 'drainShards' });
   }
 
-  async #drain(name: string, request: OperatorQuestion): Promise<number> {
+  async #drain(name: string, request: OperatorRequest): Promise<number> {
     const answers = await this.#ask([name], request);
     const count = answers.get(name);
     if (typeof count === 'string')
@@ -225,8 +225,8 @@ export class ClusterAdmin {
     );
   }
 
-  #ask(to: readonly string[], question: OperatorQuestion): Promise<Map<string, unknown>> {
-    return this.#clock().during(this.#questions.askOperator(to, question, TIMEOUT_MS));
+  #ask(to: readonly string[], request: OperatorRequest): Promise<Map<string, unknown>> {
+    return this.#clock().during(this.#requests.askOperator(to, request, TIMEOUT_MS));
   }
 
   /** Pings all living members, also those of memberlist and Serf: 2,000 per second, each up to five times. */

@@ -1,7 +1,7 @@
 import { SERVICE } from '../../calls/request.ts';
-import { ASKS_MAX, type AskRequest, type AskResult, OUTCOME } from '../../layers/messages/questions.ts';
+import { ASKS_MAX, type AskRequest, type AskResult, OUTCOME } from '../../layers/messages/requests.ts';
 import type { Clock } from '../../util/clock.ts';
-import { stopped } from '../link/abort.ts';
+import { stopped } from '../bridge/abort.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
 /**
@@ -24,20 +24,20 @@ export class AskRouter {
   }
 
   async ask(request: AskRequest): Promise<AskResult> {
-    const { to, about, timeoutMs } = request;
+    const { to, requestKind, timeoutMs } = request;
     const name = to[0] as string;
     const endMs = this.#clock.now() + timeoutMs;
-    const body = prefixed(about, request.data);
+    const body = prefixed(requestKind, request.data);
     const data = body.subarray(1);
     if (to.length !== 1 || !this.#links.mayReach(name))
-      return this.#queue({ to, about, data }, timeoutMs, () => timeoutMs);
-    const reply = await this.#links.request(name, SERVICE.questions, body, timeoutMs);
+      return this.#queue({ to, requestKind, data }, timeoutMs, () => timeoutMs);
+    const reply = await this.#links.request(name, SERVICE.requests, body, timeoutMs);
     if (reply instanceof Uint8Array)
       return { answers: [{ name, outcome: reply[0] ?? OUTCOME.error, data: reply.slice(1) }], silent: [] };
     if (this.#links.isStopped) throw stopped();
     const leftMs = (): number => Math.round(endMs - this.#clock.now());
     if (reply.isSent || !this.#links.mayReach(name) || leftMs() < 1) return { answers: [], silent: to };
-    return this.#queue({ to, about, data }, leftMs(), () => Math.max(1, leftMs()));
+    return this.#queue({ to, requestKind, data }, leftMs(), () => Math.max(1, leftMs()));
   }
 
   /** Waits up to `waitMs` for a place in the layer, and then up to `timeoutMs()` for the replies. */

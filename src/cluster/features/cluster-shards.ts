@@ -14,9 +14,9 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError, type WarningCode } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
+import { stopped } from '../bridge/abort.ts';
 import { functionArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
-import { stopped } from '../link/abort.ts';
 import { isLiving, type Member } from '../members/member.ts';
 import type { ClusterMap } from './map.ts';
 import type { MemberCalls } from './member-calls.ts';
@@ -94,7 +94,7 @@ export class ClusterShards {
   }
 
   handler(service: number): Handler | undefined {
-    return this.#groups ? this.#groups.handler(service) : absentHandler(service, this.#life);
+    return this.#groups ? this.#groups.handler(service) : absentHandler(service, this.#bootId);
   }
 
   onMemberChange(member: { readonly name: string }): void {
@@ -143,7 +143,7 @@ export class ClusterShards {
     return this.#openGroups.reduce((sum, { context }) => sum + context.counters.statesLost, 0);
   }
 
-  get #life(): number {
+  get #bootId(): number {
     return this.#cluster.member(this.#cluster.name)?.startedAt ?? 0;
   }
 
@@ -189,7 +189,7 @@ export class ClusterShards {
     if (cluster.isStopped) throw stopped();
     this.#groups ??= new Groups({
       node: cluster.name,
-      life: this.#life,
+      life: this.#bootId,
       clock: this.#clock,
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,

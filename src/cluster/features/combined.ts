@@ -1,6 +1,6 @@
 import { answersOf, COMBINE, LIMIT_MAX, numberOf, numbersOf } from '../../layers/broadcast/combine.ts';
 import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
-import { ASKED } from '../../layers/broadcast/question.ts';
+import { ASKED } from '../../layers/broadcast/request.ts';
 import type { Tally } from '../../layers/broadcast/tally.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -56,19 +56,19 @@ export interface Combined {
 }
 
 /** Checks the options of a question to all. Throws ERR_ARGUMENT_INVALID. */
-export function combineArguments(question: unknown, options: CombineOptions): TreeAskRequest {
+export function combineArguments(request: unknown, options: CombineOptions): TreeAskRequest {
   const {
     combine,
     limit = LIMIT_DEFAULT,
     timeoutMs,
     topic,
   } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS, topic: AS_IS });
-  const text = framedArgument('question', question, topic);
+  const text = framedArgument('question', request, topic);
   const kind = Object.hasOwn(COMBINE, combine as string) ? COMBINE[combine as Combine] : undefined;
   if (kind === undefined) throw invalid(invalidValue('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))
     throw invalid(invalidValue('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
-  return { kind, limit, about: ASKED.program, text, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
+  return { kind, limit, requestKind: ASKED.program, text, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
 }
 
 export function combinedAnswer<C extends Combine>(combine: C, tally: Tally): Combined[C] {

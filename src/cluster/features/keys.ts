@@ -1,20 +1,20 @@
 import { BOOLEAN } from '../../util/options.ts';
+import type { Bridge } from '../bridge/bridge.ts';
+import type { KeyChangeOptions, KeyRotation, KeySurvey } from '../bridge/key-rotation.ts';
 import { booleanArgument, functionArgument, keyArgument, optionsArgument } from '../input/arguments.ts';
-import type { KeyChangeOptions, KeyRotation, KeySurvey } from '../link/key-rotation.ts';
-import type { HostLink } from '../link/link.ts';
-import type { Questions } from './questions.ts';
+import type { Requests } from './requests.ts';
 
 /**
  * The keys of a cluster. A key has 16, 24 or 32 bytes, as an array or as base64. Anything else is refused
  * with ERR_KEY_INVALID.
  */
 export class ClusterKeys {
-  readonly #call: HostLink['call'];
-  readonly #questions: Pick<Questions, 'keySaver'>;
+  readonly #call: Bridge['call'];
+  readonly #requests: Pick<Requests, 'keySaver'>;
 
-  constructor(call: HostLink['call'], questions: Pick<Questions, 'keySaver'>) {
+  constructor(call: Bridge['call'], requests: Pick<Requests, 'keySaver'>) {
     this.#call = call;
-    this.#questions = questions;
+    this.#requests = requests;
     // Programs may take these off the object.
     for (const name of ['rotate', 'change', 'survey', 'add', 'use', 'remove', 'list', 'onChange'] as const)
       Object.defineProperty(this, name, { value: this[name].bind(this), writable: true, configurable: true });
@@ -56,13 +56,13 @@ export class ClusterKeys {
    */
   async add(key: Uint8Array | string): Promise<void> {
     await this.#call('addKey', keyArgument(key));
-    await this.#questions.keySaver?.();
+    await this.#requests.keySaver?.();
   }
 
   /** Makes this node encrypt with this key. It must have been added before. */
   async use(key: Uint8Array | string): Promise<void> {
     await this.#call('useKey', keyArgument(key));
-    await this.#questions.keySaver?.();
+    await this.#requests.keySaver?.();
   }
 
   /**
@@ -71,7 +71,7 @@ export class ClusterKeys {
    */
   async remove(key: Uint8Array | string): Promise<void> {
     await this.#call('removeKey', keyArgument(key));
-    await this.#questions.keySaver?.();
+    await this.#requests.keySaver?.();
   }
 
   /** All keys of this node, the primary first. */
@@ -86,7 +86,7 @@ export class ClusterKeys {
    */
   async onChange(save: ((keys: readonly Uint8Array[]) => void | Promise<void>) | undefined): Promise<void> {
     const handler = functionArgument('save', save);
-    this.#questions.keySaver = handler && (async () => handler(await this.list()));
+    this.#requests.keySaver = handler && (async () => handler(await this.list()));
     await this.#call('layer', 'messages', 'savesKeys', handler !== undefined);
   }
 }

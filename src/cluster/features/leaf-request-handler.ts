@@ -3,12 +3,12 @@ import { OUTCOME } from '../../layers/leaves/message.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { encodeMixed, type LeafQuestion, parseMixed } from '../leaf/question.ts';
+import { encodeMixed, type LeafRequest, parseMixed } from '../leaf/request.ts';
 import { LeafServices } from './leaf-services.ts';
 import type { ClusterMap } from './map.ts';
 import type { ClusterNode } from './node.ts';
-import type { Answers } from './questions.ts';
-import { SERVICES_MAP } from './registry-host.ts';
+import { SERVICES_MAP } from './registry-port.ts';
+import type { Answers } from './requests.ts';
 
 /** Longest list of entries for a leaf, in bytes of keys and values. */
 export const ENTRIES_BYTES_MAX = 1024 * 1024;
@@ -37,12 +37,12 @@ export class LeafRequestHandler {
 
   /** Answers a question, which comes as an event of the layer `leaves`. */
   async answer(event: Uint8Array): Promise<void> {
-    const question = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
-    const answer: LeafAnswer = await this.#answerTo(question, event.subarray(8)).then(
-      (data) => ({ question, outcome: OUTCOME.done, data }),
+    const requestId = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
+    const answer: LeafAnswer = await this.#answerTo(requestId, event.subarray(8)).then(
+      (data) => ({ requestId, outcome: OUTCOME.done, data }),
       (error: unknown) => {
         const code = error instanceof HearsayError ? error.code : 'ERR_ARGUMENT_INVALID';
-        return { question, outcome: OUTCOME.failed, data: bytesOf(`${code} ${(error as Error).message}`) };
+        return { requestId, outcome: OUTCOME.failed, data: bytesOf(`${code} ${(error as Error).message}`) };
       },
     );
     // When the node stops, nobody waits for the answer.
@@ -51,37 +51,37 @@ export class LeafRequestHandler {
 
   async #answerTo(number: number, data: Uint8Array): Promise<Uint8Array> {
     const { head, bytes } = parseMixed(data);
-    const question = head as LeafQuestion;
-    switch (question.do) {
+    const request = head as LeafRequest;
+    switch (request.do) {
       case 'get': {
-        const value = (await this.#map(question.map)).get(question.key);
+        const value = (await this.#map(request.map)).get(request.key);
         return encodeMixed(value !== undefined, ...(value ? [value] : []));
       }
       case 'set': {
-        const { map, key, ttlMs } = question;
+        const { map, key, ttlMs } = request;
         (await this.#map(map)).set(key, bytes, ttlMs === undefined ? {} : { ttlMs });
         return encodeMixed(true);
       }
       case 'delete':
-        return encodeMixed((await this.#map(question.map)).delete(question.key));
+        return encodeMixed((await this.#map(request.map)).delete(request.key));
       case 'entries':
-        return entriesOf(await this.#map(question.map), question.prefix);
+        return entriesOf(await this.#map(request.map), request.prefix);
       case 'services':
         return encodeMixed((await this.#registry()).names);
       case 'instances': {
-        const { service, tag } = question;
+        const { service, tag } = request;
         return encodeMixed((await this.#registry()).instances(service, tag === undefined ? {} : { tag }));
       }
       case 'offer':
       case 'withdraw': {
         const asker = (await this.#cluster.callLayer('leaves', 'asker', number)) as Asker | undefined;
         if (asker === undefined) return encodeMixed(false);
-        if (question.do === 'offer') await this.#services.offer(asker, question, await this.#registry());
-        else await this.#services.withdraw(asker, question.service);
+        if (request.do === 'offer') await this.#services.offer(asker, request, await this.#registry());
+        else await this.#services.withdraw(asker, request.service);
         return encodeMixed(true);
       }
       case 'ask': {
-        const { members, timeoutMs } = question;
+        const { members, timeoutMs } = request;
         const { answers, errors, silent, unable } = await this.#cluster.ask(members, bytes, { timeoutMs });
         const lengths = [...answers].map(([name, { length }]) => [name, length]);
         return encodeMixed({ lengths, errors: [...errors], silent, unable }, ...answers.values());

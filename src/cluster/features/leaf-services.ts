@@ -4,7 +4,7 @@ import type { Registration } from '../../registry/registration.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { invalidValue } from '../input/describe.ts';
-import type { LeafQuestion, LeafService } from '../leaf/question.ts';
+import type { LeafRequest, LeafService } from '../leaf/request.ts';
 
 /** Most services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
@@ -29,7 +29,7 @@ export class LeafServices {
   /** Announces a service, or what has changed about it. */
   async offer(
     { session, name, host }: Asker,
-    { service, status, reason }: Extract<LeafQuestion, { readonly do: 'offer' }>,
+    { service, status, reason }: Extract<LeafRequest, { readonly do: 'offer' }>,
     registry: Registry,
   ): Promise<void> {
     if (!NAME.test(service.name))

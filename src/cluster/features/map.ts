@@ -19,7 +19,7 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
-import { readStart, writeWhole } from './whole-file.ts';
+import { readStart, writeAtomically } from './atomic-file.ts';
 
 const BUFFER_DEFAULT = 1024;
 /** An exchange is given up after this time, ms. Normally the conversation itself ends earlier. */
@@ -320,7 +320,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
       try {
         const problem = newerVersionProblem(await readStart(file, MAGIC_BYTES_MAX));
         if (problem !== undefined) throw new Error(problem);
-        return await writeWhole(file, this.#map.snapshot(chosen));
+        return await writeAtomically(file, this.#map.snapshot(chosen));
       } catch (cause) {
         throw failed('write', file, cause);
       }

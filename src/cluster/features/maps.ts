@@ -3,7 +3,7 @@ import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
-import type { ClusterSettings } from '../link/attachment.ts';
+import type { ClusterSettings } from '../bridge/attachment.ts';
 import { ClusterMap } from './map.ts';
 
 /** Maps that one member opens for leaves. */

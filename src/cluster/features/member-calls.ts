@@ -5,8 +5,8 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { type LinkEvent, RECORD_DATA_BYTES } from '../../util/link-port.ts';
 import { STATUS } from '../../wire/constants.ts';
-import { stopped } from '../link/abort.ts';
-import type { HostLink } from '../link/link.ts';
+import { stopped } from '../bridge/abort.ts';
+import type { Bridge } from '../bridge/bridge.ts';
 import type { Member } from '../members/member.ts';
 import { Mailbox } from './mailbox.ts';
 
@@ -16,7 +16,7 @@ const GOODBYE_MS = 1000;
 /** What the links need from their Cluster. */
 export interface MemberCallsPort {
   readonly clock: Clock;
-  link(): HostLink;
+  bridge(): Bridge;
   member(name: string): Member | undefined;
   handler(service: number): Handler | undefined;
   events(events: readonly GossipEvent[], taken: () => void): void;
@@ -77,7 +77,7 @@ export class MemberCalls {
     hasTopic: boolean,
     otherwise: (data: Uint8Array) => Promise<unknown>,
   ): Promise<unknown> {
-    if (data.length > RECORD_DATA_BYTES || !this.mayReach(to) || to === this.#port.link().hello.name)
+    if (data.length > RECORD_DATA_BYTES || !this.mayReach(to) || to === this.#port.bridge().hello.name)
       return otherwise(data);
     const body = prefixed(hasTopic ? 1 : 0, data);
     const outcome = await this.request(to, SERVICE.messages, body);
@@ -129,14 +129,14 @@ export class MemberCalls {
 
   #open(): Calls {
     const { clock, handler, events, warn } = this.#port;
-    const link = this.#port.link();
+    const bridge = this.#port.bridge();
     const mailbox = new Mailbox(clock, events);
     this.#mailbox = mailbox;
     return new Calls({
-      name: link.hello.name,
+      name: bridge.hello.name,
       clock,
-      drive: (commands) => link.drivePeerLinks(commands),
-      nextPass: (run) => (link.nextPass ? link.nextPass(run) : clock.soon(run)),
+      drive: (commands) => bridge.drivePeerLinks(commands),
+      nextPass: (run) => (bridge.nextPass ? bridge.nextPass(run) : clock.soon(run)),
       handler,
       message: (from, address, body, taken) => mailbox.add({ from, address, body, taken }),
       warn,

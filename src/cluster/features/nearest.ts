@@ -1,5 +1,5 @@
 import type { Distances } from '../../layers/coordinates/coordinates.ts';
-import type { ZoneLine } from '../../layers/zones/index.ts';
+import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -46,7 +46,7 @@ export function nearestArguments(count: number, options: NearestOptions): Choose
 /** Round trips to the other zones, ms, by name. Empty for a member without a zone. */
 async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> {
   if (zoneOf(cluster.self.meta) === undefined) return new Map();
-  const lines = (await cluster.callLayer('zones', 'lines')) as readonly ZoneLine[];
+  const lines = (await cluster.callLayer('zones', 'lines')) as readonly ZoneLinkStatus[];
   return new Map(
     lines.flatMap(({ zone, report }) => (report?.roundTripMs === undefined ? [] : [[zone, report.roundTripMs]])),
   );

@@ -5,7 +5,7 @@ import { REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState } from '../../wire/serf.ts';
 
 /** Agents that get an intent of ours in one round, and that get a relayed one. They gossip it further. */
-const TOLD = 32;
+const NOTIFIED_MAX = 32;
 const RELAYED = 3;
 /** Most intents per second that the network can make us send. Push/pull repairs what is left out. */
 const REACTIONS_MAX = 64;
@@ -121,7 +121,7 @@ export class SerfPool {
     const intent = encodeIntent({ name: this.#name, time: this.#time++, isLeave: true });
     const rounds = 2 + Math.ceil(Math.log10(this.#agents.size));
     for (let round = 0; round < rounds && !this.#isStopped; round++) {
-      this.#send(intent, TOLD);
+      this.#send(intent, NOTIFIED_MAX);
       await this.#pause(Math.min(ROUND_MS, limitMs / rounds));
     }
   }
@@ -164,7 +164,7 @@ export class SerfPool {
   #announce(): void {
     if (this.#isLeaving || this.#agents.size === 0 || !this.#mayReact()) return;
     this.#joinTime = this.#time++;
-    this.#send(encodeIntent({ name: this.#name, time: this.#joinTime, isLeave: false }), TOLD);
+    this.#send(encodeIntent({ name: this.#name, time: this.#joinTime, isLeave: false }), NOTIFIED_MAX);
   }
 
   /** Does nothing unless the member has failed. */

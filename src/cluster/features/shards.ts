@@ -5,9 +5,9 @@ import { surveyStatus } from '../../shards/status.ts';
 import type { Drained, ShardsStatus } from '../../shards/types.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
+import { stopped, whenAborted } from '../bridge/abort.ts';
 import { dataArgument, msArgument, optionsArgument, signalArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
-import { stopped, whenAborted } from '../link/abort.ts';
 
 export const SHARD_COUNT_DEFAULT = 256;
 const CALL_TIMEOUT_MS = 5000;

@@ -2,10 +2,10 @@ import type { Registration } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, BOOLEAN, MS } from '../../util/options.ts';
+import type { LeaveOptions } from '../bridge/abort.ts';
 import { booleanArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { hasMethods } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
-import type { LeaveOptions } from '../link/abort.ts';
 
 /** Default time for `close`, ms. Keep-alive connections can delay a server's close() by 5 s. */
 const CLOSE_TIMEOUT_MS = 10_000;
@@ -24,7 +24,7 @@ export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
 }
 
 /** What a shutdown needs from its node. */
-export interface ShutdownHost {
+export interface ShutdownPort {
   readonly instances: readonly Registration[];
   drainShards(): Promise<unknown>;
   leave(options: LeaveOptions): Promise<void>;
@@ -66,14 +66,14 @@ export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number):
 }
 
 /** Drains, closes and leaves. A step that fails does not stop the later ones; its error is thrown last. */
-export async function shutDown(plan: ShutdownPlan, clock: Clock, host: ShutdownHost): Promise<void> {
+export async function shutDown(plan: ShutdownPlan, clock: Clock, port: ShutdownPort): Promise<void> {
   const errors: unknown[] = [];
   const note = (error: unknown): void => void errors.push(error);
   // Instances that this member announces for leaves run elsewhere, and go on running.
-  const own = host.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
-  await Promise.all([host.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
+  const own = port.instances.filter(({ key, name, port }) => key === `${name}:${port}`);
+  await Promise.all([port.drainShards(), ...own.map((instance) => instance.drain())].map((step) => step.catch(note)));
   await closeAll(clock, plan, note);
-  await host.leave({ rejectOnLoss: plan.rejectOnLoss }).catch(note);
+  await port.leave({ rejectOnLoss: plan.rejectOnLoss }).catch(note);
   if (errors.length > 1) throw new AggregateError(errors, `shutdown: ${errors.map(String).join('; ')}`);
   if (errors.length > 0) throw errors[0];
 }

@@ -1,4 +1,4 @@
-import type { ZoneLine } from '../../layers/zones/index.ts';
+import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
 import { textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS } from '../../util/options.ts';
@@ -25,11 +25,11 @@ export interface ZoneInfo {
    */
   readonly lagMs: number | undefined;
   /** What the three oldest members of our zone send there and get from there. */
-  readonly traffic: LineTraffic | undefined;
+  readonly traffic: ZoneLinkTraffic | undefined;
 }
 
 /** Bytes of packets, and of the streams that were opened on our side. */
-export interface LineTraffic {
+export interface ZoneLinkTraffic {
   readonly sent: number;
   readonly received: number;
   /** The average of the last ten seconds. */
@@ -97,13 +97,13 @@ export function oldestOf(all: readonly Member[], options: OldestOptions): Member
     name,
     typeof value === 'string' ? value : value === undefined,
   ]);
-  const question = JSON.stringify([zone, wanted]);
-  if (!oldest.has(question)) {
+  const request = JSON.stringify([zone, wanted]);
+  if (!oldest.has(request)) {
     if (oldest.size >= ANSWERS_MAX) oldest.clear();
     const chosen = withTags(living, tag).filter((member) => zone === undefined || placeOf(member)?.name === zone);
-    oldest.set(question, chosen.length === 0 ? undefined : chosen.reduce(older));
+    oldest.set(request, chosen.length === 0 ? undefined : chosen.reduce(older));
   }
-  return oldest.get(question);
+  return oldest.get(request);
 }
 
 function older(a: Member, b: Member): Member {
@@ -141,18 +141,18 @@ export async function zonesOf(all: readonly Member[], askLayer: () => Promise<un
   const census = censusOf(all);
   census.zones ??= countZones(census.living);
   const { own, counts } = census.zones;
-  const lines = own === undefined ? [] : ((await askLayer()) as readonly ZoneLine[]);
+  const links = own === undefined ? [] : ((await askLayer()) as readonly ZoneLinkStatus[]);
   return counts.map(([name, count]) => {
-    const line = lines.find(({ zone }) => zone === name);
-    const { roundTripMs, lagMs, sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = line?.report ?? {};
+    const link = links.find(({ zone }) => zone === name);
+    const { roundTripMs, lagMs, sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = link?.report ?? {};
     return {
       name,
       members: count,
       isOwn: name === own,
-      isReachable: line?.isReachable !== false,
+      isReachable: link?.isReachable !== false,
       roundTripMs,
       lagMs,
-      traffic: line?.report && { sent, received, sentPerSecond, receivedPerSecond },
+      traffic: link?.report && { sent, received, sentPerSecond, receivedPerSecond },
     };
   });
 }

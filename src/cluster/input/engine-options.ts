@@ -1,9 +1,9 @@
 import { type EngineOptions, PROFILES } from '../../protocol/base/config.ts';
 import type { Address } from '../../util/address.ts';
-import type { HostSettings } from '../options.ts';
+import type { RuntimeSettings } from '../options.ts';
 
 /** What the options of a program say about the engine: the changes to its profile. */
-export function engineOptions(settings: HostSettings, address: Address): EngineOptions {
+export function engineOptions(settings: RuntimeSettings, address: Address): EngineOptions {
   return {
     ...settings.tuning,
     name: settings.name,
@@ -23,6 +23,6 @@ export function engineOptions(settings: HostSettings, address: Address): EngineO
 }
 
 /** Time limit for a whole stream exchange, from the tuning or the profile. */
-export function streamTimeoutMs({ profile, tuning }: Pick<HostSettings, 'profile' | 'tuning'>): number {
+export function streamTimeoutMs({ profile, tuning }: Pick<RuntimeSettings, 'profile' | 'tuning'>): number {
   return PROFILES[profile]({ ...tuning, name: '', address: { ip: new Uint8Array(4), port: 0 } }).tcpTimeoutMs;
 }

@@ -20,7 +20,7 @@ import { META_BYTES_MAX, NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
-import type { ClusterOptions, HostHooks, HostSettings, ProfileName, Tuning } from '../options.ts';
+import type { ClusterOptions, ProfileName, RuntimeHooks, RuntimeSettings, Tuning } from '../options.ts';
 import {
   dataProblem,
   hasMethods,
@@ -52,8 +52,8 @@ const MODULE = "the address of a module: new URL('./my-layer.js', import.meta.ur
 const BIND = '"host:port", "host", ":port" or { host, port }';
 
 export interface ResolvedOptions {
-  readonly settings: HostSettings;
-  readonly hooks: HostHooks;
+  readonly settings: RuntimeSettings;
+  readonly hooks: RuntimeHooks;
   readonly thread: 'worker' | 'inline';
   readonly requireJoin: boolean;
   readonly signal: ClusterOptions['signal'];
@@ -100,7 +100,7 @@ class OptionReader {
     const serfPool = this.#boolean('serfPool', false);
     if (serfPool && (hooks.localState || hooks.mergeRemoteState))
       this.#problems.push('serfPool: expected no localState and no mergeRemoteState, because Serf uses that state');
-    const settings: HostSettings = {
+    const settings: RuntimeSettings = {
       name,
       naming: this.#given['name'] === undefined ? 'host' : 'given',
       bind,
@@ -175,7 +175,7 @@ class OptionReader {
     return fallback;
   }
 
-  #addresses(): Pick<HostSettings, 'bind' | 'advertise'> {
+  #addresses(): Pick<RuntimeSettings, 'bind' | 'advertise'> {
     const bind = this.#bind();
     const advertise = this.#given['advertise'];
     if (advertise === undefined) return { bind, advertise };
@@ -305,7 +305,7 @@ class OptionReader {
     return [...cidrs];
   }
 
-  #delegateVersions(fallback: HostSettings['delegateVersions']): HostSettings['delegateVersions'] {
+  #delegateVersions(fallback: RuntimeSettings['delegateVersions']): RuntimeSettings['delegateVersions'] {
     const versions = this.#given['delegateVersions'];
     if (versions === undefined) return fallback;
     if (!isRecord(versions)) {
@@ -342,7 +342,7 @@ class OptionReader {
     return Object.fromEntries(sound.map(([field]) => [field, tuning[field]]));
   }
 
-  #hooks(thread: 'worker' | 'inline'): HostHooks {
+  #hooks(thread: 'worker' | 'inline'): RuntimeHooks {
     const hooks: Record<string, unknown> = {};
     for (const field of INLINE_ONLY) {
       const value = this.#given[field];
@@ -361,10 +361,10 @@ class OptionReader {
         this.#refuse('transport', transport, "thread: 'inline' (objects cannot cross to the engine's thread)");
       hooks['transport'] = transport;
     }
-    return hooks as HostHooks;
+    return hooks as RuntimeHooks;
   }
 
-  #namedTransport(): HostSettings['transport'] {
+  #namedTransport(): RuntimeSettings['transport'] {
     const value = this.#given['transport'];
     const named = value === undefined ? 'auto' : TRANSPORTS.find((name) => name === value);
     if (named === undefined) this.#refuse('transport', value, oneOf([...TRANSPORTS.map(quoted), 'a Transport']));
@@ -388,7 +388,7 @@ class OptionReader {
   }
 
   /** The engine checks the ranges of its numbers. Its messages get the option names that the program used. */
-  #askTheEngine(settings: HostSettings): void {
+  #askTheEngine(settings: RuntimeSettings): void {
     // Replace everything that the engine should not check here, or that was checked above, by valid values.
     const sound = {
       ...settings,

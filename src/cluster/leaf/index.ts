@@ -7,5 +7,5 @@ export { Leaf, type LeafEventMap, type LeafMessage } from './leaf.ts';
 export type { LeafMap } from './map.ts';
 export type { LeafRegistration } from './offers.ts';
 export type { LeafOptions } from './options.ts';
-export type { LeafService } from './question.ts';
 export type { LeafRegistry } from './registry.ts';
+export type { LeafService } from './request.ts';

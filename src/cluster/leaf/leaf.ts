@@ -11,18 +11,18 @@ import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
 import { PacketSeal } from '../../wire/packet.ts';
+import { aborted, stopped, whenAborted } from '../bridge/abort.ts';
+import { checkLeafMessage, type Delivery } from '../bridge/delivery.ts';
 import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
-import type { Answers } from '../features/questions.ts';
-import { findSeeds } from '../host/seeds.ts';
+import type { Answers } from '../features/requests.ts';
 import { dataArgument, msArgument, optionsArgument, targetArgument, targetsArgument } from '../input/arguments.ts';
-import { aborted, stopped, whenAborted } from '../link/abort.ts';
-import { checkLeafMessage, type Delivery } from '../link/delivery.ts';
+import { findSeeds } from '../runtime/seeds.ts';
 import { type AskCore, LeafMap } from './map.ts';
 import { LeafOffers } from './offers.ts';
 import { type LeafOptions, type LeafSettings, leafSettings } from './options.ts';
-import { encodeMixed, parseMixed, piecesOf } from './question.ts';
 import { LeafRegistry } from './registry.ts';
+import { encodeMixed, parseMixed, piecesOf } from './request.ts';
 
 /**
  * How long start() waits for a core member, ms. When another leaf has the name, that one may be gone soon.
@@ -76,7 +76,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   /** Ends the wait of start(). */
   #endStart: () => void = () => {};
   readonly #offers = new LeafOffers(
-    (home, question) => this.#request(FRAME.ask, [encodeMixed(question)], home),
+    (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core),
     () => this.#engine.homes,
   );
   readonly #resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
@@ -214,8 +214,8 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     options: { readonly timeoutMs?: number } = {},
   ): Promise<Answers> {
     const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, ASK_TIMEOUT_MS);
-    const question = { do: 'ask', members: targetsArgument('members', members), timeoutMs } as const;
-    const fields = [encodeMixed(question, messageArgument('ask', data))];
+    const request = { do: 'ask', members: targetsArgument('members', members), timeoutMs } as const;
+    const fields = [encodeMixed(request, messageArgument('ask', data))];
     const waitMs = ANSWER_MS + Math.max(0, timeoutMs - ASK_TIMEOUT_MS);
     const reply = await this.#wait((nowMs, done) => this.#engine.requestOnce(nowMs, FRAME.ask, fields, waitMs, done));
     const { head, bytes } = parseMixed(reply);
@@ -274,12 +274,12 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     this.#settings.logger[level]({ leaf: this.name, ...fields }, message);
   }
 
-  readonly #askCore: AskCore = (question, data = new Uint8Array(0)) =>
-    this.#request(FRAME.ask, [encodeMixed(question, data)]);
+  readonly #askCore: AskCore = (request, data = new Uint8Array(0)) =>
+    this.#request(FRAME.ask, [encodeMixed(request, data)]);
 
   /** Without `home`, any core member may answer. */
-  #request(type: number, fields: readonly Uint8Array[], home?: number): Promise<Uint8Array> {
-    return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, home));
+  #request(type: number, fields: readonly Uint8Array[], core?: number): Promise<Uint8Array> {
+    return this.#wait((nowMs, done) => this.#engine.request(nowMs, type, fields, ANSWER_MS, done, core));
   }
 
   /** Waits for the answer of a core member. */

@@ -1,10 +1,10 @@
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import { AS_IS, MS, readOptions } from '../../util/options.ts';
 import { dataArgument, msArgument, optionsArgument } from '../input/arguments.ts';
-import { type LeafQuestion, parseMixed, piecesOf } from './question.ts';
+import { type LeafRequest, parseMixed, piecesOf } from './request.ts';
 
 /** Asks the program of a core member. */
-export type AskCore = (question: LeafQuestion, data?: Uint8Array) => Promise<Uint8Array>;
+export type AskCore = (request: LeafRequest, data?: Uint8Array) => Promise<Uint8Array>;
 
 /**
  * A replicated map (docs/maps.md) as a leaf sees it: each call asks a core member. The program of the core
@@ -34,9 +34,9 @@ export class LeafMap {
 
   async set(key: string, value: Uint8Array | string, options: { readonly ttlMs?: number } = {}): Promise<void> {
     const { ttlMs } = optionsArgument(options, { ttlMs: MS });
-    const question = { do: 'set', map: this.name, key } as const;
+    const request = { do: 'set', map: this.name, key } as const;
     const data = dataArgument('value', value);
-    await this.#ask(ttlMs === undefined ? question : { ...question, ttlMs: msArgument('ttlMs', ttlMs, 0) }, data);
+    await this.#ask(ttlMs === undefined ? request : { ...request, ttlMs: msArgument('ttlMs', ttlMs, 0) }, data);
   }
 
   async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number }): Promise<void> {

@@ -1,18 +1,18 @@
 import type { ServiceStatus } from '../../registry/types.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { stopped } from '../link/abort.ts';
-import type { LeafQuestion, LeafService } from './question.ts';
+import { stopped } from '../bridge/abort.ts';
+import type { LeafRequest, LeafService } from './request.ts';
 
 /** How long register() waits for a core member, ms. */
 const ACCEPT_MS = 10_000;
 
 /** Asks one core member, named by its session. Rejects with ERR_TIMEOUT when it does not answer. */
-type AskHome = (home: number, question: LeafQuestion) => Promise<unknown>;
+type AskCore = (core: number, request: LeafRequest) => Promise<unknown>;
 
 /** What one core member knows of a service. */
-interface Home {
+interface CoreOffers {
   /** The version that it has, or has refused. */
-  told: number;
+  sentVersion: number;
   isBusy: boolean;
 }
 
@@ -21,10 +21,10 @@ export class LeafRegistration implements AsyncDisposable {
   readonly name: string;
   readonly port: number;
   readonly #service: LeafService;
-  readonly #ask: AskHome;
+  readonly #ask: AskCore;
   readonly #renewAll: () => void;
   readonly #forget: () => void;
-  readonly #homes = new Map<number, Home>();
+  readonly #cores = new Map<number, CoreOffers>();
   #status: ServiceStatus = 'passing';
   #reason = '';
   #isClosed = false;
@@ -35,7 +35,7 @@ export class LeafRegistration implements AsyncDisposable {
   #waiting: (() => void)[] = [];
 
   /** @internal Created by LeafRegistry.register(). */
-  constructor(service: LeafService, ask: AskHome, renewAll: () => void, forget: () => void) {
+  constructor(service: LeafService, ask: AskCore, renewAll: () => void, forget: () => void) {
     this.name = service.name;
     this.port = service.port;
     // A copy, because each later core member is sent it too.
@@ -64,7 +64,7 @@ export class LeafRegistration implements AsyncDisposable {
     if (this.#status === 'draining' || this.#isClosed) return;
     this.#status = 'draining';
     this.#change();
-    await this.#told();
+    await this.#untilSent();
   }
 
   /** Removes the instance from the registry. */
@@ -72,7 +72,7 @@ export class LeafRegistration implements AsyncDisposable {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#change();
-    await this.#told();
+    await this.#untilSent();
     this.#forget();
   }
 
@@ -83,7 +83,11 @@ export class LeafRegistration implements AsyncDisposable {
 
   /** For the leaf: resolves when a core member offers the service. Rejects when one refuses it. */
   async accepted(): Promise<void> {
-    while (this.#problem === undefined && ![...this.#homes.values()].some(({ told }) => told > 0)) await this.#next();
+    while (
+      this.#problem === undefined &&
+      ![...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent > 0)
+    )
+      await this.#next();
     if (this.#problem !== undefined) throw this.#problem;
   }
 
@@ -94,32 +98,32 @@ export class LeafRegistration implements AsyncDisposable {
   }
 
   /** For the leaf: these are its core members now. */
-  renew(homes: readonly number[]): void {
-    for (const home of this.#homes.keys()) if (!homes.includes(home)) this.#homes.delete(home);
-    for (const home of homes) {
-      const known = this.#homes.get(home) ?? { told: 0, isBusy: false };
-      this.#homes.set(home, known);
-      if (!known.isBusy && known.told < this.#version) void this.#tell(home, known);
+  renew(cores: readonly number[]): void {
+    for (const core of this.#cores.keys()) if (!cores.includes(core)) this.#cores.delete(core);
+    for (const core of cores) {
+      const known = this.#cores.get(core) ?? { sentVersion: 0, isBusy: false };
+      this.#cores.set(core, known);
+      if (!known.isBusy && known.sentVersion < this.#version) void this.#sendOffers(core, known);
     }
     this.#wake();
   }
 
-  async #tell(home: number, known: Home): Promise<void> {
+  async #sendOffers(core: number, known: CoreOffers): Promise<void> {
     const version = this.#version;
     const [service, status, reason] = [this.#service, this.#status, this.#reason];
     known.isBusy = true;
     try {
-      await this.#ask(home, this.#isClosed ? { do: 'withdraw', service } : { do: 'offer', service, status, reason });
-      known.told = version;
+      await this.#ask(core, this.#isClosed ? { do: 'withdraw', service } : { do: 'offer', service, status, reason });
+      known.sentVersion = version;
     } catch (error) {
       // Without an answer it is asked again, if it is still our core member.
       if ((error as HearsayError).code !== 'ERR_TIMEOUT') {
-        known.told = version;
+        known.sentVersion = version;
         this.#problem = error;
       }
     }
     known.isBusy = false;
-    if (known.told === version) this.#renewAll();
+    if (known.sentVersion === version) this.#renewAll();
   }
 
   #change(): void {
@@ -128,8 +132,9 @@ export class LeafRegistration implements AsyncDisposable {
   }
 
   /** Resolves when all core members know the latest. */
-  async #told(): Promise<void> {
-    while ([...this.#homes.values()].some(({ told }) => told < this.#version)) await this.#next();
+  async #untilSent(): Promise<void> {
+    while ([...this.#cores.values()].some(({ sentVersion: untilSent }) => untilSent < this.#version))
+      await this.#next();
   }
 
   #next(): Promise<void> {
@@ -143,14 +148,14 @@ export class LeafRegistration implements AsyncDisposable {
 
 /** The services of a leaf. Its core members announce them; a new core member hears of all. */
 export class LeafOffers {
-  readonly #ask: AskHome;
-  readonly #homes: () => readonly number[];
+  readonly #ask: AskCore;
+  readonly #cores: () => readonly number[];
   readonly #own = new Map<string, LeafRegistration>();
   #isOver = false;
 
-  constructor(ask: AskHome, homes: () => readonly number[]) {
+  constructor(ask: AskCore, cores: () => readonly number[]) {
     this.#ask = ask;
-    this.#homes = homes;
+    this.#cores = cores;
   }
 
   async register(service: LeafService): Promise<LeafRegistration> {
@@ -180,8 +185,8 @@ export class LeafOffers {
   /** Core members may have changed. */
   renew(): void {
     if (this.#own.size === 0) return;
-    const homes = this.#homes();
-    for (const registration of this.#own.values()) registration.renew(homes);
+    const cores = this.#cores();
+    for (const registration of this.#own.values()) registration.renew(cores);
   }
 
   /** The leaf has stopped. */

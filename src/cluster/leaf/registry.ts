@@ -2,7 +2,7 @@ import type { Instance, Meta } from '../../registry/types.ts';
 import { AS_IS, LIST, NUMBER, readOptions } from '../../util/options.ts';
 import type { AskCore } from './map.ts';
 import type { LeafOffers, LeafRegistration } from './offers.ts';
-import { type LeafService, parseMixed } from './question.ts';
+import { type LeafService, parseMixed } from './request.ts';
 
 /** The services of the cluster (docs/services.md) as a leaf sees them: each call asks a core member. */
 export class LeafRegistry {

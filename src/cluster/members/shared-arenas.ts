@@ -20,6 +20,6 @@ export function arenasOf({ table, names, profiles }: EngineKernels): SharedArena
     profiles: profiles.arena,
     rowsOffset: table.rowsOffset,
     orderOffset: table.orderOffset,
-    home: table.u32[HEADER.home / 4] as number,
+    home: table.u32[HEADER.arenaEpoch / 4] as number,
   };
 }

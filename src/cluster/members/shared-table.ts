@@ -62,7 +62,7 @@ export class SharedTableReader {
 
   /** True when the engine uses larger arenas now, so that this data no longer changes. */
   get isStale(): boolean {
-    return Atomics.load(this.#copier.table, HEADER.home / 4) >>> 0 !== this.#arenas.home;
+    return Atomics.load(this.#copier.table, HEADER.arenaEpoch / 4) >>> 0 !== this.#arenas.home;
   }
 
   /** All rows in the order of the probe list, with dead and left members. The same array until a change. */

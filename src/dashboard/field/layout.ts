@@ -58,10 +58,13 @@ export function layField(all: readonly Group[], space: Space): FieldLayout {
   const width = space.width - gutters[0] - gutters[1];
   const measure = (cell: number): Measured => measureBlocks(groups, { cell, width, isNarrow, hasRows });
   const step = 1 / space.ratio; // whole pixels of the screen, or the grid shimmers
-  const room = Math.max(space.height, measure(CELL_MIN).height);
+  const availableHeight = Math.max(space.height, measure(CELL_MIN).height);
   let cell = CELL_MAX;
   let measured = measure(cell);
-  while (cell - step >= CELL_MIN && (measured.height > room || (hasRows && cell > WRAP_BELOW && measured.wraps))) {
+  while (
+    cell - step >= CELL_MIN &&
+    (measured.height > availableHeight || (hasRows && cell > WRAP_BELOW && measured.wraps))
+  ) {
     cell -= step;
     measured = measure(cell);
   }

@@ -56,7 +56,7 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
 };
 
 /** The sentence of an event, without its subject. */
-export function tell({ kind, text }: LiveEvent): string {
+export function describeEvent({ kind, text }: LiveEvent): string {
   if (kind === 'log') return text ?? '';
   return text === undefined ? LONG_WORDS[kind] : `${LONG_WORDS[kind]}: ${text}`;
 }

@@ -4,7 +4,7 @@ import type { AgentInfo, Change, LiveEvent, Snapshot, Summary, Suspicion } from 
 import { Members, renewed } from './members.ts';
 
 const EVENTS_KEPT = 1500;
-const STORIES_KEPT = 500;
+const TIMELINES_KEPT = 500;
 const MINUTE = 60_000;
 
 /** Names one suspicion of one member. */
@@ -30,7 +30,7 @@ export class Picture {
   /** Those that wait for an answer, by id of the member. */
   readonly suspicions = new Map<number, Suspicion>();
   /** All that were heard of since the snapshot, also those that are over. */
-  readonly stories = new Map<string, Suspicion>();
+  readonly timelines = new Map<string, Suspicion>();
   number: number;
   summary: Summary;
   /** By the agent's clock: when the last message left it. */
@@ -80,12 +80,12 @@ export class Picture {
   }
 }
 
-function note({ suspicions, stories }: Picture, suspicion: Suspicion): void {
+function note({ suspicions, timelines }: Picture, suspicion: Suspicion): void {
   if (suspicion.outcome === 'waiting') suspicions.set(suspicion.id, suspicion);
   else suspicions.delete(suspicion.id);
-  stories.set(keyOf(suspicion), suspicion);
-  const [oldest] = stories.keys();
-  if (stories.size > STORIES_KEPT && oldest !== undefined) stories.delete(oldest);
+  timelines.set(keyOf(suspicion), suspicion);
+  const [oldest] = timelines.keys();
+  if (timelines.size > TIMELINES_KEPT && oldest !== undefined) timelines.delete(oldest);
 }
 
 function minuteAt({ minutesTo }: Picture, at: number): number {

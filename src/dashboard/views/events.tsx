@@ -4,7 +4,7 @@ import { Glyph } from '../parts/glyph.tsx';
 import { Line } from '../parts/lines.tsx';
 import { Picks } from '../parts/picks.tsx';
 import { Search } from '../parts/search.tsx';
-import { tell } from '../parts/words.ts';
+import { describeEvent } from '../parts/words.ts';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { go, search } from '../state/shell.ts';
@@ -80,7 +80,7 @@ export function EventsView({ picture }: { readonly picture: Picture }) {
                     </a>
                   )}
                 </span>
-                <span class="soft">{tell(event)}</span>
+                <span class="soft">{describeEvent(event)}</span>
               </li>
             ))}
         </ul>

@@ -9,7 +9,7 @@ import { nameGroup } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import { keyOf, type Picture } from '../state/picture.ts';
 import { go, route } from '../state/shell.ts';
-import { Story } from './story.tsx';
+import { Timeline } from './timeline.tsx';
 
 const HOUR = 3_600_000;
 const ROWS_MAX = 24;
@@ -30,15 +30,15 @@ export function FailuresView({ picture }: { readonly picture: Picture }) {
   const asked = useAnswer<readonly Suspicion[]>('suspicions', () => 0, picture.run);
   return (
     <Part what="The list of suspicions" answer={asked}>
-      {(old) => <Stories picture={picture} old={old} />}
+      {(old) => <Timelines picture={picture} old={old} />}
     </Part>
   );
 }
 
-function Stories({ picture, old }: { readonly picture: Picture; readonly old: readonly Suspicion[] }) {
-  const { members, stories } = picture;
+function Timelines({ picture, old }: { readonly picture: Picture; readonly old: readonly Suspicion[] }) {
+  const { members, timelines } = picture;
   const all = useMemo(
-    () => [...new Map([...old.map((story) => [keyOf(story), story] as const), ...stories]).values()],
+    () => [...new Map([...old.map((timeline) => [keyOf(timeline), timeline] as const), ...timelines]).values()],
     [old, picture.number],
   ).filter(({ startedAt }) => now.value - startedAt < HOUR);
   const groups = together(
@@ -49,7 +49,7 @@ function Stories({ picture, old }: { readonly picture: Picture; readonly old: re
   const { item } = route.value;
   const open =
     all.filter(({ name }) => name === item).sort((a, b) => b.startedAt - a.startedAt)[0] ??
-    all.find((story) => keyOf(story) === first.value) ??
+    all.find((timeline) => keyOf(timeline) === first.value) ??
     groups.find(([{ outcome }]) => outcome === 'failed')?.[0] ??
     groups[0]?.[0];
   useEffect(() => {
@@ -87,7 +87,7 @@ function Stories({ picture, old }: { readonly picture: Picture; readonly old: re
           </>
         )}
       </div>
-      <div ref={box}>{open && width && <Story picture={picture} story={open} all={all} width={width} />}</div>
+      <div ref={box}>{open && width && <Timeline picture={picture} timeline={open} all={all} width={width} />}</div>
     </div>
   );
 }

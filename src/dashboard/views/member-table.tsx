@@ -1,8 +1,8 @@
 import { useRef } from 'preact/hooks';
 import { orderMembers } from '../field/order.ts';
 import { Glyph, SHAPE_OF } from '../parts/glyph.tsx';
-import { LifeLine, lifeLength, lifeOf } from '../parts/life.tsx';
 import { useRowsInWindow } from '../parts/rows.ts';
+import { StatusTimeline, statusHistoryOf, timelineSpan } from '../parts/status-timeline.tsx';
 import { STATE_WORDS } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -44,7 +44,7 @@ export function MemberTable({ picture, isWanted }: TableProps) {
           <th class="num">Round trip</th>
           {isFew ? (
             <th class="wide hour-axis">
-              <span>{age(lifeLength(picture.agent.startedAt, now.value))} ago</span> <span>now</span>
+              <span>{age(timelineSpan(picture.agent.startedAt, now.value))} ago</span> <span>now</span>
             </th>
           ) : (
             <th class="wide">Address</th>
@@ -79,7 +79,7 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
   const since = members.since[id] ?? 0;
   // Only members of this release say when they started. Others may have been there before the agent.
   const isAtLeast = state === 'a' && members.versions[id] !== 'hearsay' && since < agent.startedAt + JOIN_MS;
-  const length = lifeLength(agent.startedAt, now.value);
+  const length = timelineSpan(agent.startedAt, now.value);
   return (
     <tr aria-rowindex={index}>
       <td>
@@ -100,8 +100,14 @@ function Row({ picture, id, index, isFew, isMixed }: RowProps) {
       </td>
       {isFew ? (
         <td class="wide">
-          <LifeLine
-            life={lifeOf(events, id, members.isUp(id), Math.max(agent.startedAt, now.value - length), now.value)}
+          <StatusTimeline
+            statusHistory={statusHistoryOf(
+              events,
+              id,
+              members.isUp(id),
+              Math.max(agent.startedAt, now.value - length),
+              now.value,
+            )}
             length={length}
             now={now.value}
           />

@@ -17,7 +17,7 @@ import type { Members } from '../state/members.ts';
 import type { Picture } from '../state/picture.ts';
 import { go, only, route, search } from '../state/shell.ts';
 import { num, short } from '../text.ts';
-import { About } from './about.tsx';
+import { MemberFacts } from './member-facts.tsx';
 import { FEW, MemberTable } from './member-table.tsx';
 import { Latest, WorthALook } from './side.tsx';
 
@@ -55,7 +55,7 @@ export function MembersView({ picture }: { readonly picture: Picture }) {
       </div>
       <aside>
         {chosen >= 0 ? (
-          <About picture={picture} id={chosen} />
+          <MemberFacts picture={picture} id={chosen} />
         ) : (
           <>
             <WorthALook picture={picture} />

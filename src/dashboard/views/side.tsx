@@ -99,9 +99,11 @@ export function WorthALook({ picture }: { readonly picture: Picture }) {
 /** The latest events, those of one cause in one line. */
 export function Latest({ picture }: { readonly picture: Picture }) {
   const { members, events } = picture;
-  const about = events.filter(({ id, kind }) => id >= 0 && kind !== 'log' && kind !== 'message').slice(-LATEST_FROM);
+  const ofMembers = events
+    .filter(({ id, kind }) => id >= 0 && kind !== 'log' && kind !== 'message')
+    .slice(-LATEST_FROM);
   const groups = together(
-    about,
+    ofMembers,
     ({ at }) => at,
     ({ kind, id }) => `${kind} ${members.zones[id]}`,
   );

@@ -15,8 +15,8 @@ import { Curve } from './curve.tsx';
 import { FEW } from './member-table.tsx';
 import { classesAt, knownBy, NOT_ASKED, type Wave, waveOf } from './wave.ts';
 
-const NEWS = { rumor: 'A test rumor', broadcast: 'The last broadcast', failed: 'The last failure' } as const;
-const NONE: Readonly<Record<keyof typeof NEWS, string>> = {
+const KIND_TITLES = { rumor: 'A test rumor', broadcast: 'The last broadcast', failed: 'The last failure' } as const;
+const NONE: Readonly<Record<keyof typeof KIND_TITLES, string>> = {
   rumor: 'No test rumor was sent yet.',
   broadcast: 'No program has sent a broadcast since this member started.',
   failed: 'Nobody has failed since this member started.',
@@ -26,7 +26,7 @@ const SLOWER = 2.5;
 /** Until all answers are there. */
 const POLL_MS = 500;
 
-const news = signal<keyof typeof NEWS>('rumor');
+const spreadKind = signal<keyof typeof KIND_TITLES>('rumor');
 /** A moment of the wave, ms after the first member heard; Infinity: its end. */
 const moment = signal(Number.POSITIVE_INFINITY);
 const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
@@ -35,7 +35,7 @@ const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
 export function SpreadView({ picture }: { readonly picture: Picture }) {
   const { members } = picture;
   const { alive } = members.counts();
-  const answer = useAnswer<Spread | null>(`spread?news=${news.value}`, (value) =>
+  const answer = useAnswer<Spread | null>(`spread?news=${spreadKind.value}`, (value) =>
     value?.isComplete === false ? POLL_MS : 0,
   );
   const spread = answer.value ?? undefined;
@@ -55,10 +55,10 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
 
   const send = async (): Promise<void> => {
     refusal.value = '';
-    before.value = news.value === 'rumor' ? (spread?.startedAt ?? 0) : 0;
+    before.value = spreadKind.value === 'rumor' ? (spread?.startedAt ?? 0) : 0;
     try {
       await ask('spread', { method: 'POST' });
-      news.value = 'rumor';
+      spreadKind.value = 'rumor';
       answer.again();
     } catch (error) {
       before.value = -1;
@@ -72,10 +72,10 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
         <div class="bar">
           <Picks
             label="Which update"
-            options={NEWS}
-            chosen={news.value}
+            options={KIND_TITLES}
+            chosen={spreadKind.value}
             choose={(next) => {
-              news.value = next;
+              spreadKind.value = next;
               stop();
               moment.value = Number.POSITIVE_INFINITY;
             }}
@@ -113,7 +113,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
               <Facts wave={wave} isAll={wave.times.length >= alive} isGossip={spread.news !== 'broadcast'} />
             </>
           )}
-          {answer.value === null && <p>{NONE[news.value]}</p>}
+          {answer.value === null && <p>{NONE[spreadKind.value]}</p>}
           {answer.trouble && <p class="warn">The request failed: {answer.trouble} Trying again in 5 s.</p>}
           {isWaiting && <p class="soft">Asking the members when they heard it …</p>}
         </section>
@@ -173,9 +173,9 @@ function shareOf({ after }: Wave, { group }: Block, zones: readonly string[]): s
   return answered === 0 ? 'not asked' : `${Math.floor((heard / answered) * 100)} %`;
 }
 
-function titleOf({ news: kind, about }: Spread): string {
-  if (kind === 'rumor') return `A test rumor, sent by ${about}`;
-  return kind === 'broadcast' ? `A broadcast, sent by ${about}` : `${about} ${kind}`;
+function titleOf({ news: kind, about: subject }: Spread): string {
+  if (kind === 'rumor') return `A test rumor, sent by ${subject}`;
+  return kind === 'broadcast' ? `A broadcast, sent by ${subject}` : `${subject} ${kind}`;
 }
 
 interface FactsProps {

@@ -157,6 +157,6 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
  * Tells readers on other threads that the table and its interners have moved to other arenas, and that their
  * copies no longer change. `before` and `after` are views of the old and the new arena of the table.
  */
-export function raiseHome(before: Uint32Array, after: Uint32Array): void {
-  Atomics.store(after, HEADER.home / 4, Atomics.add(before, HEADER.home / 4, 1) + 1);
+export function bumpArenaEpoch(before: Uint32Array, after: Uint32Array): void {
+  Atomics.store(after, HEADER.arenaEpoch / 4, Atomics.add(before, HEADER.arenaEpoch / 4, 1) + 1);
 }

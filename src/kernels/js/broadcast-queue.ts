@@ -124,17 +124,17 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     const members = jsTable(table);
     this.u32[FINISHED_COUNT] = 0;
     const count = table.u32[TABLE.outCount >>> 2] as number;
-    const room = Math.min(this.inBytes, BLOCK_BYTES_MAX);
+    const capacity = Math.min(this.inBytes, BLOCK_BYTES_MAX);
     if (mayEvict && first < count) this.#evictFor(count - first);
     for (let i = first; i < count; i++) {
       const change = (table.outOffset + i * CHANGE.stride) >>> 2;
-      const news = table.u32[change + (CHANGE.news >>> 2)] as number;
-      if (news === 0) continue;
-      const length = members.encodeNews(codec, i, this.u8, this.inOffset, room);
+      const update = table.u32[change + (CHANGE.update >>> 2)] as number;
+      if (update === 0) continue;
+      const length = members.encodeUpdate(codec, i, this.u8, this.inOffset, capacity);
       if (length === 0) continue;
       const nameId = table.u32[change + (CHANGE.nameId >>> 2)] as number;
       if (!mayEvict && !this.#fits(nameId, length)) return i;
-      this.#enqueueMessage(nameId, 0, length, 0, 0, LANE.membership, news - 1);
+      this.#enqueueMessage(nameId, 0, length, 0, 0, LANE.membership, update - 1);
     }
     return count;
   }
@@ -220,7 +220,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
       this.#remove(old);
       u32[INVALIDATED_COUNT] = (u32[INVALIDATED_COUNT] as number) + 1;
     }
-    if (!this.#makeRoom(lane, length)) return false;
+    if (!this.#ensureCapacity(lane, length)) return false;
 
     const entry = this.#newEntry();
     const at = this.#entries + entry * ENTRY_WORDS;
@@ -247,7 +247,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
    * Evicts entries until a message of `length` fits: the last of the user lane, else the last of the same
    * lane. Returns false, and evicts nothing, when a user message cannot fit beside the membership lane.
    */
-  #makeRoom(lane: number, length: number): boolean {
+  #ensureCapacity(lane: number, length: number): boolean {
     const u32 = this.u32;
     const budget = this.#budget;
     if (lane === LANE.user) {
@@ -291,16 +291,16 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     const leadOffset = u32[request + (QUEUE_REQUEST.leadOffset >> 2)] as number;
     const leadLength = u32[request + (QUEUE_REQUEST.leadLength >> 2)] as number;
     const flags = u32[request + (QUEUE_REQUEST.flags >> 2)] as number;
-    const room = this.outBytes - top;
+    const capacity = this.outBytes - top;
     u32[packet] = 0;
     u32[packet + 1] = 0;
     u32[packet + 2] = 0;
     u32[packet + 3] = 0;
-    if (leadLength > 0 && (leadLength > room || leadOffset + leadLength > this.inBytes)) return 0;
+    if (leadLength > 0 && (leadLength > capacity || leadOffset + leadLength > this.inBytes)) return 0;
 
     // Type byte and count, and the lead message's own length field.
     const framing = leadLength > 0 ? 2 + PART_OVERHEAD : 2;
-    let limit = Math.min(u32[request + (QUEUE_REQUEST.limit >> 2)] as number, room - leadLength - framing);
+    let limit = Math.min(u32[request + (QUEUE_REQUEST.limit >> 2)] as number, capacity - leadLength - framing);
     if (leadLength > 0xffff) limit = 0;
     this.#choose(limit, leadLength > 0 ? COMPOUND_PARTS_MAX - 1 : COMPOUND_PARTS_MAX, userShare);
 

@@ -47,13 +47,13 @@ export class MemberOrder {
     const rows = this.#rows;
     const u32 = rows.u32;
     const picks = rows.sections.picksOffset >>> 2;
-    const room = rows.sections.pickCapacity;
+    const capacity = rows.sections.pickCapacity;
     const live = rows.live;
-    const wanted = Math.min(count, room);
+    const wanted = Math.min(count, capacity);
     let found = 0;
     if (wanted <= 0 || live === 0) return 0;
     if ((mask & PICK.heardFirst) !== 0) return this.#sampleHeardFirst(nowMs, wanted, mask, deadForMs, exceptSlot);
-    if (live < 3 * wanted && live <= room) {
+    if (live < 3 * wanted && live <= capacity) {
       // Shuffles a copy of the list and looks at each member (§14.4), until there are enough. Chosen members
       // are written to the front of the copy, which the shuffle has already passed.
       for (let i = 0; i < live; i++) u32[picks + i] = rows.slotAt(i);

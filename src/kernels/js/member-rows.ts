@@ -195,7 +195,7 @@ export class MemberRows {
     u32[(to + CHANGE.record) >>> 2] = record;
     u32[(to + CHANGE.nameId) >>> 2] = u32[(at + ROW.nameId) >>> 2] as number;
     u32[(to + CHANGE.ext) >>> 2] = u32[(at + ROW.ext) >>> 2] as number;
-    u32[(to + CHANGE.news) >>> 2] = 0;
+    u32[(to + CHANGE.update) >>> 2] = 0;
     this.setWord(TABLE.outCount, count + 1);
     if (kind !== CHANGE_KIND.confirm && kind !== CHANGE_KIND.conflict) this.markChanged();
   }

@@ -25,16 +25,16 @@ import { isOlder, MemberOrder } from './member-order.ts';
 import { MemberRows } from './member-rows.ts';
 import { nodeStateSize, writeAccusation, writeAlive, writeNodeState } from './node-state.ts';
 import {
-  areOtherLives,
+  areDifferentBoots,
   countedIncarnation,
   extContradicts,
   extSupersedes,
-  isOldNews,
+  isStaleUpdate,
   layersContradict,
-  NEWS,
+  PRECEDENCE,
   refutingIncarnation,
   supersedes,
-  VERDICT,
+  UPDATE_FLAG,
 } from './precedence.ts';
 import {
   hasMeta,
@@ -49,7 +49,7 @@ import {
 import { RowCopier } from './row-copier.ts';
 
 /** More than the keys and numbers of a message need. */
-const NEWS_FIXED_BYTES = 128;
+const UPDATE_FIXED_BYTES = 128;
 
 /** The TypeScript twin of the member table. native/kernels/member_table.hpp follows it byte for byte. */
 export class JsMemberTable extends WithSections<MemberTableSections> implements MemberTable {
@@ -169,7 +169,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
    * Writes the message that passes on change `index` of the list, and returns its length. Returns 0 when
    * `room` may not be enough, or when the record of an accusation is gone.
    */
-  encodeNews(codec: PacketCodec, index: number, out: Uint8Array, at: number, room: number): number {
+  encodeUpdate(codec: PacketCodec, index: number, out: Uint8Array, at: number, capacity: number): number {
     const { names, profiles } = this;
     const rows = this.#rows;
     const { u32 } = rows;
@@ -178,10 +178,10 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const slot = u32[(change + CHANGE.slot) >>> 2] as number;
     const nameId = u32[(change + CHANGE.nameId) >>> 2] as number;
     const incarnation = u32[(change + CHANGE.incarnation) >>> 2] as number;
-    const bytes = NEWS_FIXED_BYTES + names.lengthOf(nameId);
+    const bytes = UPDATE_FIXED_BYTES + names.lengthOf(nameId);
     if (kind === CHANGE_KIND.alive || kind === CHANGE_KIND.ext) {
       const profileId = u32[(rows.at(slot) + ROW.profileId) >>> 2] as number;
-      if (bytes + profiles.lengthOf(profileId) > room) return 0;
+      if (bytes + profiles.lengthOf(profileId) > capacity) return 0;
       return writeAlive(rows, names, profiles, slot, nameId, incarnation, out, at) - at;
     }
     const record = u32[(change + CHANGE.record) >>> 2] as number;
@@ -189,7 +189,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const span = (codec.recordsOffset + record * RECORD.stride + RECORD.fromOffset) >>> 2;
     const from = codec.u32[span] as number;
     const fromLength = codec.u32[span + 1] as number;
-    if (from + fromLength > codec.u8.length || bytes + fromLength > room) return 0;
+    if (from + fromLength > codec.u8.length || bytes + fromLength > capacity) return 0;
     const type = kind === CHANGE_KIND.dead ? MESSAGE.dead : MESSAGE.suspect;
     const evidence = (codec.u32[span + ((RECORD.ext - RECORD.fromOffset) >>> 2)] as number) & ROW_FLAG.evidence;
     return writeAccusation(type, codec.u8, from, fromLength, evidence, incarnation, names, nameId, out, at) - at;
@@ -251,11 +251,11 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
    * True when the member of the draft can talk to us. memberlist refuses every list that contains a member
    * that cannot.
    */
-  #canTalkToUs(): boolean {
+  #isCompatibleWithUs(): boolean {
     const rows = this.#rows;
     const selfSlot = rows.word(TABLE.selfSlot);
     if (selfSlot === 0) return true;
-    return this.#draft.canTalkTo(rows.u32[(rows.at(selfSlot - 1) + ROW.profileId) >>> 2] as number);
+    return this.#draft.isCompatibleWith(rows.u32[(rows.at(selfSlot - 1) + ROW.profileId) >>> 2] as number);
   }
 
   /** Applies an alive message (§9.2). The numbers below are the steps of the protocol. */
@@ -281,7 +281,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const dataLength = u32[(at + RECORD.dataLength) >>> 2] as number;
     if ((ipLength !== 4 && ipLength !== 16) || ipOffset + ipLength > u8.length) return NEED.none;
     if (dataLength > META_BYTES_MAX || dataOffset + dataLength > u8.length) return NEED.none;
-    const told = u32[(at + RECORD.number) >>> 2] as number;
+    const received = u32[(at + RECORD.number) >>> 2] as number;
     const ext = u32[(at + RECORD.ext) >>> 2] as number;
     const isCreated = knownSlot < 0;
     // A shortcut: nearly everything in a push/pull is known already. The steps below would have the same
@@ -289,7 +289,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if (!isCreated && !isSelf) {
       const known = rows.at(knownSlot) >>> 2;
       const profileId = rows.u32[known + (ROW.profileId >>> 2)] as number;
-      const isOld = isOldNews(rows.u32[known + (ROW.incarnation >>> 2)] as number, told);
+      const isOld = isStaleUpdate(rows.u32[known + (ROW.incarnation >>> 2)] as number, received);
       if (isOld && isRecordAt(codec, at, rows.word(TABLE.defaultPort), this.profiles, profileId))
         return this.#addDetails(knownSlot, codec, at, index);
     }
@@ -298,7 +298,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     // 4. An unknown name.
     let slot = knownSlot;
     if (isCreated) {
-      if (!isSelf && !this.#canTalkToUs()) return NEED.none;
+      if (!isSelf && !this.#isCompatibleWithUs()) return NEED.none;
       const need = this.#createRow(codec, at);
       if (need < 0) return -need;
       slot = need;
@@ -308,7 +308,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const profileWord = word + (ROW.profileId >>> 2);
     const status = rows.u8[row + ROW.status] as number;
     const knownIncarnation = rows.u32[word + (ROW.incarnation >>> 2)] as number;
-    let news = (isSelf ? NEWS.self : 0) | (isBootstrap ? NEWS.bootstrap : 0);
+    let updateFlags = (isSelf ? UPDATE_FLAG.self : 0) | (isBootstrap ? UPDATE_FLAG.bootstrap : 0);
     let changeFlags: number = isCreated ? CHANGE_FLAG.created : 0;
 
     // 5. A new address.
@@ -317,42 +317,42 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      news |= NEWS.addressUpdate;
+      updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
 
     // 6, 7, 9. Believe any incarnation of an unknown member, and of our own start.
-    const incarnation = isCreated || isBootstrap ? told : countedIncarnation(knownIncarnation, told);
-    const isLeap = incarnation !== told;
+    const incarnation = isCreated || isBootstrap ? received : countedIncarnation(knownIncarnation, received);
+    const isLeap = incarnation !== received;
     if (isLeap && this.#isLeapTooSoon(nowMs)) return NEED.none;
-    const verdict = supersedes(status, knownIncarnation, STATUS.alive, incarnation, news);
+    const precedence = supersedes(status, knownIncarnation, STATUS.alive, incarnation, updateFlags);
     // A new row counts as one change, also when it stays dead.
-    if (isCreated && verdict !== VERDICT.accept) rows.markChanged();
+    if (isCreated && precedence !== PRECEDENCE.accept) rows.markChanged();
     if (
-      verdict === VERDICT.refute ||
-      (verdict === VERDICT.refuteIfDifferent && this.#isOfEarlierLife(row, codec, at))
+      precedence === PRECEDENCE.refute ||
+      (precedence === PRECEDENCE.refuteIfDifferent && this.#isOfEarlierBoot(row, codec, at))
     ) {
       if (isLeap) this.#noteLeap(nowMs);
       this.#refute(slot, incarnation, index);
       return NEED.none;
     }
-    if (verdict !== VERDICT.accept) return NEED.none;
+    if (precedence !== PRECEDENCE.accept) return NEED.none;
 
     const isBack = status === STATUS.dead || status === STATUS.left;
     if (!isCreated) {
       const knownProfile = rows.u32[profileWord] as number;
-      if (!isSelf && this.#draft.hasVersions && !this.#canTalkToUs()) return NEED.none;
+      if (!isSelf && this.#draft.hasVersions && !this.#isCompatibleWithUs()) return NEED.none;
       this.#draft.keepVersions(knownProfile);
       if (!isBack) this.#draft.keepDetails(knownProfile, ext !== 0);
-      if (areOtherLives(knownStart(this.profiles, knownProfile), this.#draft.startMs))
-        changeFlags |= CHANGE_FLAG.newLife;
+      if (areDifferentBoots(knownStart(this.profiles, knownProfile), this.#draft.startMs))
+        changeFlags |= CHANGE_FLAG.restarted;
       if (!this.#draft.isSameMeta(knownProfile)) changeFlags |= CHANGE_FLAG.metaChanged;
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }
     // 8. From here on the record is applied.
     if (isLeap) this.#noteLeap(nowMs);
-    if ((changeFlags & CHANGE_FLAG.newLife) !== 0) rows.nextGeneration(slot);
+    if ((changeFlags & CHANGE_FLAG.restarted) !== 0) rows.nextGeneration(slot);
     changeFlags |= rows.endSuspicion(slot);
     rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) & ~ROW_FLAG.disputed;
     rows.u32[word + (ROW.incarnation >>> 2)] = incarnation;
@@ -374,13 +374,13 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /** True when an alive message about us, at our own incarnation, differs from what we announce. */
-  #isOfEarlierLife(row: number, codec: PacketCodec, at: number): boolean {
+  #isOfEarlierBoot(row: number, codec: PacketCodec, at: number): boolean {
     const { u32 } = this.#rows;
     const ownExt = u32[(row + ROW.ext) >>> 2] as number;
     const profileId = u32[(row + ROW.profileId) >>> 2] as number;
     return (
       !this.#draft.isSameContent(profileId) ||
-      areOtherLives(knownStart(this.profiles, profileId), this.#draft.startMs) ||
+      areDifferentBoots(knownStart(this.profiles, profileId), this.#draft.startMs) ||
       extContradicts(ownExt, codec.u32[(at + RECORD.ext) >>> 2] as number) ||
       layersContradict(ownExt, layersOf(this.profiles, profileId), codec.u32[(at + RECORD.layers) >>> 2] as number)
     );
@@ -404,7 +404,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const startMs = startIn(codec, at);
     const knownLayers = layersOf(this.profiles, profileId);
     const knownMs = knownStart(this.profiles, profileId);
-    if (incarnation === known && (!hasMeta(codec, at, this.profiles, profileId) || areOtherLives(knownMs, startMs)))
+    if (incarnation === known && (!hasMeta(codec, at, this.profiles, profileId) || areDifferentBoots(knownMs, startMs)))
       rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.disputed;
     const isNewer = layers !== 0 && incarnation === known && status <= STATUS.suspect;
     const bringsStart = (knownLayers & START_BIT) !== 0 && knownMs === 0 && startMs !== 0;
@@ -414,8 +414,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       const need = this.#setProfile(profileWord);
       if (need !== NEED.none) return need;
     }
-    const isTold = this.#updateExt(slot, ext, incarnation, record, CHANGE_FLAG.rebroadcast);
-    if (bringsDetails && !isTold) rows.listChange(CHANGE_KIND.ext, slot, status, known, record, 0);
+    const isExtNew = this.#updateExt(slot, ext, incarnation, record, CHANGE_FLAG.rebroadcast);
+    if (bringsDetails && !isExtNew) rows.listChange(CHANGE_KIND.ext, slot, status, known, record, 0);
     return NEED.none;
   }
 
@@ -458,30 +458,30 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /** Applies suspect, dead or left to a known member (§9.3, §9.4). */
-  #accuseRow(nowMs: number, slot: number, newStatus: number, told: number, record: number, evidence: number): void {
+  #accuseRow(nowMs: number, slot: number, newStatus: number, received: number, record: number, evidence: number): void {
     const rows = this.#rows;
     const row = rows.at(slot);
     const incarnationWord = (row + ROW.incarnation) >>> 2;
-    const incarnation = countedIncarnation(rows.u32[incarnationWord] as number, told);
-    const isLeap = incarnation !== told;
+    const incarnation = countedIncarnation(rows.u32[incarnationWord] as number, received);
+    const isLeap = incarnation !== received;
     if (isLeap && this.#isLeapTooSoon(nowMs)) return;
     const status = rows.u8[row + ROW.status] as number;
     const isSuspicion = ((rows.u8[row + ROW.flags] as number) & ROW_FLAG.suspicion) !== 0;
-    const news =
-      (rows.word(TABLE.selfSlot) === slot + 1 ? NEWS.self : 0) |
-      (isSuspicion ? NEWS.suspicion : 0) |
-      (rows.u32[(row + ROW.ext) >>> 2] !== 0 ? NEWS.extended : 0) |
-      (rows.word(TABLE.leaving) !== 0 ? NEWS.leaving : 0);
-    const verdict = supersedes(status, rows.u32[incarnationWord] as number, newStatus, incarnation, news);
-    if (isLeap && verdict !== VERDICT.ignore) this.#noteLeap(nowMs);
-    switch (verdict) {
-      case VERDICT.confirm:
+    const updateFlags =
+      (rows.word(TABLE.selfSlot) === slot + 1 ? UPDATE_FLAG.self : 0) |
+      (isSuspicion ? UPDATE_FLAG.suspicion : 0) |
+      (rows.u32[(row + ROW.ext) >>> 2] !== 0 ? UPDATE_FLAG.extended : 0) |
+      (rows.word(TABLE.leaving) !== 0 ? UPDATE_FLAG.leaving : 0);
+    const precedence = supersedes(status, rows.u32[incarnationWord] as number, newStatus, incarnation, updateFlags);
+    if (isLeap && precedence !== PRECEDENCE.ignore) this.#noteLeap(nowMs);
+    switch (precedence) {
+      case PRECEDENCE.confirm:
         rows.listChange(CHANGE_KIND.confirm, slot, status, incarnation, record, 0);
         break;
-      case VERDICT.refute:
+      case PRECEDENCE.refute:
         this.#refute(slot, incarnation, record);
         break;
-      case VERDICT.accept: {
+      case PRECEDENCE.accept: {
         const isSuspect = newStatus === STATUS.suspect;
         const ended = isSuspect ? 0 : rows.endSuspicion(slot);
         rows.u32[incarnationWord] = incarnation;

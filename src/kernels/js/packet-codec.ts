@@ -211,13 +211,13 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
     if (code !== REJECT.none) return code;
     if (decoder.algo !== 0) return REJECT.fieldInvalid;
     const start = decoder.scratchTop;
-    const room = u8.subarray(start, this.scratchOffset + this.scratchBytes);
-    const length = lzwDecompress(u8.subarray(decoder.bufOffset, decoder.bufOffset + decoder.bufLength), room);
+    const capacity = u8.subarray(start, this.scratchOffset + this.scratchBytes);
+    const length = lzwDecompress(u8.subarray(decoder.bufOffset, decoder.bufOffset + decoder.bufLength), capacity);
     if (length < 0) {
       // The decoder does not say how much it wrote before it failed, so clear the most that it can have
       // written: a code has at least 9 bits, and writes at most one byte more than the code before it.
       const codes = Math.ceil((8 * decoder.bufLength) / 9);
-      room.fill(0, 0, Math.min(room.length, (codes * (codes + 1)) / 2));
+      capacity.fill(0, 0, Math.min(capacity.length, (codes * (codes + 1)) / 2));
       return -length;
     }
     decoder.scratchTop = start + length;

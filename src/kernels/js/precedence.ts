@@ -6,7 +6,7 @@ import { EXT, LEAP_MAX, STATUS } from '../../wire/constants.ts';
  */
 
 /** What to do with an update about a member. */
-export const VERDICT = {
+export const PRECEDENCE = {
   /** Ignore it: it is old or has no effect. */
   ignore: 0,
   /** Accept it and pass it on. */
@@ -21,10 +21,10 @@ export const VERDICT = {
    */
   refuteIfDifferent: 4,
 } as const;
-export type Verdict = (typeof VERDICT)[keyof typeof VERDICT];
+export type Precedence = (typeof PRECEDENCE)[keyof typeof PRECEDENCE];
 
 /** Circumstances that change a verdict. */
-export const NEWS = {
+export const UPDATE_FLAG = {
   /** The update is about the local member. */
   self: 1,
   /** A suspicion of this member is running. */
@@ -55,7 +55,7 @@ export function countedIncarnation(knownIncarnation: number, newIncarnation: num
  * True when an alive message about another member is old. Only a higher incarnation is new, because only the
  * member itself can raise it.
  */
-export function isOldNews(knownIncarnation: number, newIncarnation: number): boolean {
+export function isStaleUpdate(knownIncarnation: number, newIncarnation: number): boolean {
   return newIncarnation <= knownIncarnation;
 }
 
@@ -69,42 +69,42 @@ export function supersedes(
   knownIncarnation: number,
   newStatus: number,
   newIncarnation: number,
-  news: number,
-): Verdict {
-  const isSelf = (news & NEWS.self) !== 0;
+  updateFlags: number,
+): Precedence {
+  const isSelf = (updateFlags & UPDATE_FLAG.self) !== 0;
   switch (newStatus) {
     case STATUS.alive:
       if (isSelf) {
-        if ((news & NEWS.leaving) !== 0 || newIncarnation < knownIncarnation) return VERDICT.ignore;
-        if ((news & NEWS.bootstrap) !== 0) return VERDICT.accept;
-        return newIncarnation === knownIncarnation ? VERDICT.refuteIfDifferent : VERDICT.refute;
+        if ((updateFlags & UPDATE_FLAG.leaving) !== 0 || newIncarnation < knownIncarnation) return PRECEDENCE.ignore;
+        if ((updateFlags & UPDATE_FLAG.bootstrap) !== 0) return PRECEDENCE.accept;
+        return newIncarnation === knownIncarnation ? PRECEDENCE.refuteIfDifferent : PRECEDENCE.refute;
       }
       // An alive message at the same incarnation does not end a suspicion. Only the accused member can end
       // it, by raising its incarnation.
-      return isOldNews(knownIncarnation, newIncarnation) && (news & NEWS.addressUpdate) === 0
-        ? VERDICT.ignore
-        : VERDICT.accept;
+      return isStaleUpdate(knownIncarnation, newIncarnation) && (updateFlags & UPDATE_FLAG.addressUpdate) === 0
+        ? PRECEDENCE.ignore
+        : PRECEDENCE.accept;
     case STATUS.suspect:
-      if (newIncarnation < knownIncarnation) return VERDICT.ignore;
-      if ((news & NEWS.suspicion) !== 0) return VERDICT.confirm;
-      if (knownStatus !== STATUS.alive) return VERDICT.ignore;
+      if (newIncarnation < knownIncarnation) return PRECEDENCE.ignore;
+      if ((updateFlags & UPDATE_FLAG.suspicion) !== 0) return PRECEDENCE.confirm;
+      if (knownStatus !== STATUS.alive) return PRECEDENCE.ignore;
       // Refute even while we are leaving. Otherwise the accuser could declare us dead before our leave
       // message arrives.
-      return isSelf ? VERDICT.refute : VERDICT.accept;
+      return isSelf ? PRECEDENCE.refute : PRECEDENCE.accept;
     case STATUS.dead:
     case STATUS.left:
-      if (newIncarnation < knownIncarnation) return VERDICT.ignore;
+      if (newIncarnation < knownIncarnation) return PRECEDENCE.ignore;
       // A member that was declared dead may in fact have left, or an operator may give it up. No other
       // updates replaces "dead" at the same incarnation.
       if (knownStatus === STATUS.dead) {
         // It has come back and died again. A late update about its return must not bring it back (§19.23).
-        const isLater = newIncarnation > knownIncarnation && (news & NEWS.extended) !== 0;
-        return newStatus === STATUS.left || isLater ? VERDICT.accept : VERDICT.ignore;
+        const isLater = newIncarnation > knownIncarnation && (updateFlags & UPDATE_FLAG.extended) !== 0;
+        return newStatus === STATUS.left || isLater ? PRECEDENCE.accept : PRECEDENCE.ignore;
       }
-      if (knownStatus === STATUS.left) return VERDICT.ignore;
-      return isSelf && (news & NEWS.leaving) === 0 ? VERDICT.refute : VERDICT.accept;
+      if (knownStatus === STATUS.left) return PRECEDENCE.ignore;
+      return isSelf && (updateFlags & UPDATE_FLAG.leaving) === 0 ? PRECEDENCE.refute : PRECEDENCE.accept;
     default:
-      return VERDICT.ignore;
+      return PRECEDENCE.ignore;
   }
 }
 
@@ -152,6 +152,6 @@ export function layersContradict(ownExt: number, ownLayers: number, claimedLayer
 /**
  * True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
  */
-export function areOtherLives(startMs: number, otherMs: number): boolean {
+export function areDifferentBoots(startMs: number, otherMs: number): boolean {
   return startMs !== 0 && otherMs !== 0 && startMs !== otherMs;
 }

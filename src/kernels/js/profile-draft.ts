@@ -80,7 +80,7 @@ export class ProfileDraft {
   }
 
   /** True when this member and the member of the given profile understand each other's versions (§16). */
-  canTalkTo(profileId: number): boolean {
+  isCompatibleWith(profileId: number): boolean {
     const a = this.#bytes;
     const b = this.#profiles.u8;
     const from = this.#profiles.offsetOf(profileId);

@@ -1,4 +1,4 @@
-import { COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
+import { allocUnsafe, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { PART_BYTES, type Part, partCount } from './part.ts';
 
 /** Unfinished messages of a member, together. */
@@ -112,7 +112,7 @@ export class Assembly {
 }
 
 function copyParts(one: Unfinished): void {
-  one.whole ??= roomFor(one.size);
+  one.whole ??= allocUnsafe(one.size);
   for (const [index, part] of one.parts.entries()) {
     if (part === undefined || part === COPIED) continue;
     one.whole.set(part, index * PART_BYTES);

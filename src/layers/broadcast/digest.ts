@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
-import { countOf, idOf, lifeOf } from './id.ts';
+import { bootIdOf, countOf, idOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 
 /**
@@ -20,31 +20,31 @@ export const WANTED_MAX = 32;
 interface Known {
   readonly startMs: number;
   /** undefined for a message that is no question. */
-  readonly question: unknown;
+  readonly request: unknown;
 }
 
 /** undefined when there was no message lately. */
 export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>): Uint8Array | undefined {
   if (messages.size === 0) return undefined;
   const last = new Map<number, number>();
-  for (const [id, { startMs, question }] of messages) {
-    if (nowMs - startMs > AGE_MS_MAX || question !== undefined) continue;
-    const life = lifeOf(id);
-    last.set(life, Math.max(last.get(life) ?? 0, countOf(id)));
+  for (const [id, { startMs, request }] of messages) {
+    if (nowMs - startMs > AGE_MS_MAX || request !== undefined) continue;
+    const bootId = bootIdOf(id);
+    last.set(bootId, Math.max(last.get(bootId) ?? 0, countOf(id)));
   }
   if (last.size === 0) return undefined;
   const senders = [...last].slice(-SENDERS_MAX);
   const out = new ByteWriter(senders.length * ENTRY_BYTES);
-  for (const [life, count] of senders) {
+  for (const [bootId, count] of senders) {
     let before = 0;
-    let ageMs = nowMs - (messages.get(idOf(life, count))?.startMs ?? nowMs);
+    let ageMs = nowMs - (messages.get(idOf(bootId, count))?.startMs ?? nowMs);
     for (; before < WANTED_MAX; before++) {
-      const earlier = messages.get(idOf(life, count - before - 1));
+      const earlier = messages.get(idOf(bootId, count - before - 1));
       if (earlier === undefined || nowMs - earlier.startMs > AGE_MS_MAX) break;
       ageMs = Math.max(ageMs, nowMs - earlier.startMs);
     }
     out
-      .u32(life)
+      .u32(bootId)
       .u32(count)
       .u8(before)
       .u8(Math.ceil(ageMs / AGE_UNIT_MS));
@@ -64,13 +64,13 @@ export class Transfers {
   readonly #last = new Map<number, { readonly count: number; readonly atMs: number }>();
 
   note(nowMs: number, id: string): void {
-    this.#last.delete(lifeOf(id));
+    this.#last.delete(bootIdOf(id));
     if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);
-    this.#last.set(lifeOf(id), { count: countOf(id), atMs: nowMs });
+    this.#last.set(bootIdOf(id), { count: countOf(id), atMs: nowMs });
   }
 
   mayBeUnderWay(nowMs: number, id: string): boolean {
-    const last = this.#last.get(lifeOf(id));
+    const last = this.#last.get(bootIdOf(id));
     return last !== undefined && nowMs - last.atMs < TRANSFER_MS && ((last.count - countOf(id)) | 0) < PARTS_MAX;
   }
 }
@@ -82,10 +82,10 @@ export function missingFrom(nowMs: number, digest: Uint8Array, messages: Readonl
   const input = new ByteReader(digest);
   const missing: string[] = [];
   while (input.left >= ENTRY_BYTES) {
-    const [life, count, earlier, age] = [input.u32(), input.u32(), input.u8(), input.u8()];
+    const [bootId, count, earlier, age] = [input.u32(), input.u32(), input.u8(), input.u8()];
     if (age * AGE_UNIT_MS > nowMs) continue;
     for (let before = Math.min(WANTED_MAX, earlier); before >= 0; before--) {
-      const id = idOf(life, count - before);
+      const id = idOf(bootId, count - before);
       if (!messages.has(id) && missing.length < WANTED_MAX) missing.push(id);
     }
   }

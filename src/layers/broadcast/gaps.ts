@@ -1,6 +1,6 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { type Transfers, WANTED_MAX } from './digest.ts';
-import { idOf, lifeOf } from './id.ts';
+import { bootIdOf, idOf } from './id.ts';
 import { ALONE } from './interval.ts';
 import { encodeShort, KIND } from './message.ts';
 import { type Gap, ORDER_MS, ORDERED_MAX, type OrderedReceiver } from './order.ts';
@@ -42,18 +42,18 @@ export class GapRepair {
   /** An ordered message has arrived. */
   note(nowMs: number, id: string, source: MemberRef): void {
     if (!this.#ordered.hasWaiting || source.name === '') return;
-    const repair = this.#repairs.get(lifeOf(id)) ?? { before: undefined, pauseMs: 0, dueMs: nowMs + this.#roundMs };
-    this.#repairs.set(lifeOf(id), { ...repair, source });
+    const repair = this.#repairs.get(bootIdOf(id)) ?? { before: undefined, pauseMs: 0, dueMs: nowMs + this.#roundMs };
+    this.#repairs.set(bootIdOf(id), { ...repair, source });
     this.dueMs = Math.min(this.dueMs, nowMs + ROUND_MS);
   }
 
   tick(nowMs: number): void {
     if (nowMs < this.dueMs) return;
     const gaps = this.#ordered.gaps();
-    for (const [life, repair] of this.#repairs) {
-      const gap = gaps.get(life);
-      if (gap === undefined) this.#repairs.delete(life);
-      else if (nowMs >= repair.dueMs) this.#request(nowMs, life, gap, repair);
+    for (const [bootId, repair] of this.#repairs) {
+      const gap = gaps.get(bootId);
+      if (gap === undefined) this.#repairs.delete(bootId);
+      else if (nowMs >= repair.dueMs) this.#request(nowMs, bootId, gap, repair);
     }
     this.dueMs = this.#repairs.size > 0 ? nowMs + ROUND_MS : Number.POSITIVE_INFINITY;
   }
@@ -63,16 +63,16 @@ export class GapRepair {
   }
 
   /** Works backwards, because only a message tells how old the one before it is. */
-  #request(nowMs: number, life: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
+  #request(nowMs: number, bootId: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
     const missing: string[] = [];
     for (let i = 0; i < Math.min((before - last) >>> 0, ORDERED_MAX) && missing.length < WANTED_MAX; i++) {
-      const id = idOf(life, before - i);
+      const id = idOf(bootId, before - i);
       if (!this.#relays.has(id)) missing.push(id);
     }
     // A few messages on streams are more likely slow than lost.
-    const mayBeSlow = missing.length <= PARTS_MAX && this.#transfers.mayBeUnderWay(nowMs, idOf(life, before));
+    const mayBeSlow = missing.length <= PARTS_MAX && this.#transfers.mayBeUnderWay(nowMs, idOf(bootId, before));
     if (missing.length === 0 || (mayBeSlow && repair.before === undefined)) return;
-    const sentMs = (this.#relays.get(idOf(life, count))?.startMs ?? nowMs) - agoMs;
+    const sentMs = (this.#relays.get(idOf(bootId, count))?.startMs ?? nowMs) - agoMs;
     if (repair.before !== undefined && nowMs - sentMs > ORDER_MS) skip();
     else for (const id of missing) this.#port.send(repair.source, encodeShort(KIND.want, id, ALONE));
     repair.pauseMs = before === repair.before ? 2 * repair.pauseMs : this.#roundMs;

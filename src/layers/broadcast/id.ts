@@ -4,11 +4,11 @@
  */
 export const ID_BYTES = 8;
 
-export function idOf(life: number, count: number): string {
-  return textOf(life) + textOf(count);
+export function idOf(bootId: number, count: number): string {
+  return textOf(bootId) + textOf(count);
 }
 
-export function lifeOf(id: string): number {
+export function bootIdOf(id: string): number {
   return numberAt(id, 0);
 }
 

@@ -8,9 +8,9 @@ import { ALONE } from './interval.ts';
 import { encodeShort, KIND, PACKET_BYTES_MAX, parse, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedReceiver } from './order.ts';
 import { Outgoing, type OwnMessage } from './outgoing.ts';
-import { ASKED, parseQuestion, type TreeQuestion } from './question.ts';
 import { type ProgramQueue, Receiver, type TreeAnswerRequest } from './receiver.ts';
 import { Relay, type RelayParts } from './relay.ts';
+import { ASKED, parseRequest, type TreeRequest } from './request.ts';
 import { Silence } from './silence.ts';
 import type { Tally } from './tally.ts';
 import { Timeouts } from './timeouts.ts';
@@ -49,7 +49,7 @@ export interface BroadcastResult extends Tally {
 }
 
 /** Arguments of the command `ask`. */
-export interface TreeAskRequest extends TreeQuestion {
+export interface TreeAskRequest extends TreeRequest {
   readonly timeoutMs: number;
 }
 
@@ -88,7 +88,7 @@ export class Broadcast implements Layer {
   #nowMs = 0;
   #bytes = 0;
   /** Questions of our program that have no result yet. */
-  #questions = 0;
+  #requests = 0;
   /** Bytes that others have asked for in the second that began at #askedFromMs. */
   #askedBytes = 0;
   #askedFromMs = 0;
@@ -119,12 +119,12 @@ export class Broadcast implements Layer {
     this.#nowMs = nowMs;
     if (name === 'send') this.#send(args as BroadcastRequest, answer);
     else if (name === 'ask') {
-      const { timeoutMs, ...question } = args as TreeAskRequest;
-      this.#ask(question, timeoutMs, answer);
+      const { timeoutMs, ...request } = args as TreeAskRequest;
+      this.#ask(request, timeoutMs, answer);
     } else if (name === 'agreement') {
       const { timeoutMs } = args as { readonly timeoutMs: number };
-      const question = { kind: COMBINE.count, limit: 0, about: ASKED.members, text: new Uint8Array(0) };
-      this.#ask(question, timeoutMs, (result) =>
+      const request = { kind: COMBINE.count, limit: 0, requestKind: ASKED.members, text: new Uint8Array(0) };
+      this.#ask(request, timeoutMs, (result) =>
         answer(result instanceof Error ? result : agreementOf(this.#nowMs, this.#port.view, result)),
       );
     } else if (name === 'answer') {
@@ -139,7 +139,7 @@ export class Broadcast implements Layer {
     if (leaf) {
       // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
       // member gets it once. It is network input, so it is refused rather than queued.
-      if (!this.#relays.has(leaf.id) && !this.#makeRoom(data.length)) answer(new Error(FULL));
+      if (!this.#relays.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
       else this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, answer);
       return;
     }
@@ -160,14 +160,14 @@ export class Broadcast implements Layer {
     });
   }
 
-  #ask(question: TreeQuestion, timeoutMs: number, answer: (result: Tally | Error) => void): void {
-    if (this.#questions >= BROADCASTS_MAX) {
+  #ask(request: TreeRequest, timeoutMs: number, answer: (result: Tally | Error) => void): void {
+    if (this.#requests >= BROADCASTS_MAX) {
       answer(new Error(FULL));
       return;
     }
-    this.#questions++;
-    this.#outgoing.ask(question, timeoutMs, (tally) => {
-      this.#questions--;
+    this.#requests++;
+    this.#outgoing.ask(request, timeoutMs, (tally) => {
+      this.#requests--;
       answer(tally);
     });
   }
@@ -178,7 +178,7 @@ export class Broadcast implements Layer {
       kind: KIND.message,
       level: 0,
       attempt: 0,
-      isQuestion: false,
+      isRequest: false,
       isPart: false,
       place: undefined,
       waitMs: 0,
@@ -188,7 +188,7 @@ export class Broadcast implements Layer {
       ...own,
     };
     const known = this.#relays.get(message.id);
-    if (known === undefined) this.#makeRoom(message.data.length);
+    if (known === undefined) this.#ensureCapacity(message.data.length);
     const relay = known ?? this.#open(message);
     if (message.isPart) relay.handOver(this.#nowMs);
     else relay.cover(this.#nowMs, message);
@@ -200,7 +200,7 @@ export class Broadcast implements Layer {
   receive(nowMs: number, from: MemberRef, body: Uint8Array): void {
     this.#nowMs = nowMs;
     const message = parse(body);
-    const isWrong = message?.kind === KIND.message && message.isQuestion && parseQuestion(message.data) === undefined;
+    const isWrong = message?.kind === KIND.message && message.isRequest && parseRequest(message.data) === undefined;
     if (message === undefined || message.level > ALONE || isWrong) {
       this.#port.refuse();
       return;
@@ -212,7 +212,7 @@ export class Broadcast implements Layer {
       else if (!this.#backlog.add(nowMs, from, message)) this.#port.refuse();
     } else if (known !== undefined) {
       if (message.kind === KIND.report) known.reported(nowMs, from, message.level, message, message.attempt);
-      else if (message.kind === KIND.question) known.answer(from, message.level);
+      else if (message.kind === KIND.request) known.answer(from, message.level);
       else if (message.kind === KIND.want) {
         if (this.#maySendLong(known.bytes)) known.repeatTo(nowMs, from);
       } else known.acked(nowMs, from, message.level, message.attempt);
@@ -227,7 +227,7 @@ export class Broadcast implements Layer {
   /** Passes another member's message on, then to the program, and then tells that member the outcome. */
   #accept(from: MemberRef, message: TreeMessage): void {
     const known = this.#relays.get(message.id);
-    if (known === undefined && !this.#makeRoom(message.data.length)) {
+    if (known === undefined && !this.#ensureCapacity(message.data.length)) {
       this.#port.refuse();
       return;
     }
@@ -289,7 +289,7 @@ export class Broadcast implements Layer {
   }
 
   /** Forgets finished messages until a new one fits. Returns false when too many are under way. */
-  #makeRoom(bytes: number): boolean {
+  #ensureCapacity(bytes: number): boolean {
     const isFull = (): boolean => this.#relays.size >= BROADCASTS_MAX || this.#bytes + bytes > BROADCAST_BYTES_MAX;
     for (const relay of this.#idle) {
       if (!isFull()) break;

@@ -1,6 +1,6 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
-import { countOf, ID_BYTES, idOf, lifeOf } from './id.ts';
+import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
 
 /**
@@ -16,7 +16,7 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  *   question 3 | id (8 bytes) | level           "Have all reported to you?"
  *   want     4 | id (8 bytes) | level           "I lack this message"
  */
-export const KIND = { message: 0, ack: 1, report: 2, question: 3, want: 4 } as const;
+export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as const;
 
 /** A message with more data than this goes by stream, bytes. */
 export const PACKET_BYTES_MAX = 1200;
@@ -37,7 +37,7 @@ const FIELDS_BYTES = 6;
 /** The sender wants a report about all members that the receiver tells. */
 const FLAG_REPORT = 1;
 /** The data is a question: see question.ts. */
-const FLAG_QUESTION = 2;
+const FLAG_REQUEST = 2;
 /** The data is a part of a longer message: see part.ts. */
 const FLAG_PART = 4;
 /** The message has a place in the order of its sender. */
@@ -56,7 +56,7 @@ export interface TreeMessage {
    */
   readonly attempt: number;
   readonly wantsReport: boolean;
-  readonly isQuestion: boolean;
+  readonly isRequest: boolean;
   readonly isPart: boolean;
   /** If undefined, the message does not wait for an earlier one. */
   readonly place: Place | undefined;
@@ -82,7 +82,7 @@ export const AGO_MS_MAX = 0xffff;
 type Header = Pick<TreeMessage, 'id' | 'level' | 'attempt'>;
 
 interface Short {
-  readonly kind: typeof KIND.ack | typeof KIND.question | typeof KIND.want;
+  readonly kind: typeof KIND.ack | typeof KIND.request | typeof KIND.want;
   readonly id: string;
   readonly level: number;
   readonly attempt: number;
@@ -106,10 +106,10 @@ export function encodeMessage(message: Omit<TreeMessage, 'kind'>): Uint8Array {
   return out.text(origin).bytes(data).finish();
 }
 
-function flagsOf({ wantsReport, isQuestion, isPart, place }: Omit<TreeMessage, 'kind'>): number {
+function flagsOf({ wantsReport, isRequest, isPart, place }: Omit<TreeMessage, 'kind'>): number {
   return (
     (wantsReport ? FLAG_REPORT : 0) |
-    (isQuestion ? FLAG_QUESTION : 0) |
+    (isRequest ? FLAG_REQUEST : 0) |
     (isPart ? FLAG_PART : 0) |
     (place ? FLAG_ORDERED : 0)
   );
@@ -136,7 +136,7 @@ export function parse(body: Uint8Array): TreeMessage | Short | Report | undefine
   if (!input.isWhole) return undefined;
   if (kind === KIND.message) return parseMessage(input, header);
   if (kind === KIND.report) return parseReport(input, header);
-  return kind === KIND.ack || kind === KIND.question || kind === KIND.want ? { kind, ...header } : undefined;
+  return kind === KIND.ack || kind === KIND.request || kind === KIND.want ? { kind, ...header } : undefined;
 }
 
 function parseMessage(input: ByteReader, header: Header): TreeMessage | undefined {
@@ -146,7 +146,7 @@ function parseMessage(input: ByteReader, header: Header): TreeMessage | undefine
     kind: KIND.message,
     ...header,
     wantsReport: (flags & FLAG_REPORT) !== 0,
-    isQuestion: (flags & FLAG_QUESTION) !== 0,
+    isRequest: (flags & FLAG_REQUEST) !== 0,
     isPart: (flags & FLAG_PART) !== 0,
     waitMs: Math.min(WAIT_MS_MAX, waitMs),
     timeMs,
@@ -176,6 +176,6 @@ function fitting(names: readonly Uint8Array[]): Uint8Array[] {
 
 /** Writes the header of a message with `length` more bytes. */
 function begin(length: number, kind: number, id: string, level: number, attempt: number): ByteWriter {
-  const out = new ByteWriter(HEADER_BYTES + length).u8(kind).u32(lifeOf(id)).u32(countOf(id));
+  const out = new ByteWriter(HEADER_BYTES + length).u8(kind).u32(bootIdOf(id)).u32(countOf(id));
   return out.u8(level | (attempt << ATTEMPT_SHIFT));
 }

@@ -1,4 +1,4 @@
-import { countOf, lifeOf } from './id.ts';
+import { bootIdOf, countOf } from './id.ts';
 import { AGO_MS_MAX, type Place } from './message.ts';
 
 /** A message waits this long for an earlier one of the same sender. */
@@ -35,7 +35,7 @@ export interface Gap extends Place {
 }
 
 interface Waiting extends Place {
-  readonly life: number;
+  readonly bootId: number;
   readonly count: number;
   readonly untilMs: number;
   readonly bytes: number;
@@ -73,9 +73,9 @@ export class OrderedReceiver {
   gaps(): Map<number, Gap> {
     const gaps = new Map<number, Gap>();
     for (const one of this.#waiting) {
-      const [last, other] = [this.#last.get(one.life), gaps.get(one.life)];
+      const [last, other] = [this.#last.get(one.bootId), gaps.get(one.bootId)];
       if (last !== undefined && (other === undefined || isBefore(one.count, other.count)))
-        gaps.set(one.life, { ...one, last, skip: () => this.#stopWaiting(one) });
+        gaps.set(one.bootId, { ...one, last, skip: () => this.#stopWaiting(one) });
     }
     return gaps;
   }
@@ -84,15 +84,23 @@ export class OrderedReceiver {
    * Calls `pass` now or later. Returns false when the message comes too late. `bytes` is how many it keeps.
    */
   add(nowMs: number, id: string, { before, agoMs }: Place, bytes: number, pass: () => void): boolean {
-    const [life, count] = [lifeOf(id), countOf(id)];
-    const last = this.#last.get(life);
+    const [bootId, count] = [bootIdOf(id), countOf(id)];
+    const last = this.#last.get(bootId);
     if (last !== undefined && !isBefore(last, count)) return false;
     const isImpatient = last === undefined && this.#isAroundJoin(nowMs - agoMs);
-    const one = { life, count, before, agoMs, untilMs: nowMs + (isImpatient ? JOIN_ORDER_MS : ORDER_MS), bytes, pass };
+    const one = {
+      bootId,
+      count,
+      before,
+      agoMs,
+      untilMs: nowMs + (isImpatient ? JOIN_ORDER_MS : ORDER_MS),
+      bytes,
+      pass,
+    };
     if (isImpatient) this.#impatient.add(one);
     this.#waiting.add(one);
     this.#bytes += bytes;
-    this.#passReady(life);
+    this.#passReady(bootId);
     // What was sent long ago, or before our start, does not arrive any more.
     if (agoMs > ORDER_MS || (last === undefined && agoMs > nowMs)) this.#stopWaiting(one);
     while (this.#waiting.size > ORDERED_MAX || this.#bytes > ORDERED_BYTES_MAX) this.#stopWaitingForOldest();
@@ -120,17 +128,17 @@ export class OrderedReceiver {
     while (this.#waiting.has(one)) {
       let first = one;
       for (const other of this.#waiting)
-        if (other.life === one.life && isBefore(other.count, first.count)) first = other;
+        if (other.bootId === one.bootId && isBefore(other.count, first.count)) first = other;
       this.#pass(first);
-      this.#passReady(one.life);
+      this.#passReady(one.bootId);
     }
   }
 
   /** Passes on all messages of a sender that miss no earlier one. */
-  #passReady(life: number): void {
+  #passReady(bootId: number): void {
     const isReady = (one: Waiting): boolean => {
-      const last = this.#last.get(life);
-      return one.life === life && last !== undefined && !isBefore(last, one.before);
+      const last = this.#last.get(bootId);
+      return one.bootId === bootId && last !== undefined && !isBefore(last, one.before);
     };
     for (let one = this.#find(isReady); one !== undefined; one = this.#find(isReady)) this.#pass(one);
   }
@@ -144,9 +152,9 @@ export class OrderedReceiver {
     this.#waiting.delete(one);
     this.#impatient.delete(one);
     this.#bytes -= one.bytes;
-    this.#last.delete(one.life);
+    this.#last.delete(one.bootId);
     if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);
-    this.#last.set(one.life, one.count);
+    this.#last.set(one.bootId, one.count);
     one.pass();
   }
 }

@@ -5,8 +5,8 @@ import { idOf } from './id.ts';
 import { PACKET_BYTES_MAX, type Place, REPORT_MS, type TreeMessage } from './message.ts';
 import { OrderedSender } from './order.ts';
 import { encodePart, PART_BYTES, partCount } from './part.ts';
-import { ASKED, encodeQuestion, type TreeQuestion } from './question.ts';
 import type { Relay } from './relay.ts';
+import { ASKED, encodeRequest, type TreeRequest } from './request.ts';
 import type { Tally } from './tally.ts';
 import { PacketWindow, type Release, StreamWindow } from './windows.ts';
 
@@ -54,7 +54,7 @@ export class Outgoing {
   readonly #ordered = new Fifo<Post>();
   readonly #places = new OrderedSender();
   /** Of the ids of our messages. */
-  #life: number | undefined;
+  #bootId: number | undefined;
   #count = 0;
   /** When proceed() is due, if no report comes before. */
   dueMs = Number.POSITIVE_INFINITY;
@@ -77,13 +77,13 @@ export class Outgoing {
     if (!post.isOrdered || this.#ordered.size === 1) this.#enqueue(post);
   }
 
-  ask(question: TreeQuestion, timeoutMs: number, finished: (tally: Tally) => void): void {
-    const data = encodeQuestion(question);
+  ask(request: TreeRequest, timeoutMs: number, finished: (tally: Tally) => void): void {
+    const data = encodeRequest(request);
     const timeMs = Math.min(timeoutMs, REPORT_MS);
     this.#byPacket.push(() => {
       // Questions have random ids, because digests describe the ids of messages as a range without gaps.
       const id = idOf(this.#port.random(), this.#port.random());
-      this.#begin({ id, data, wantsReport: true, isQuestion: true, timeMs }, finished);
+      this.#begin({ id, data, wantsReport: true, isRequest: true, timeMs }, finished);
       return true;
     });
   }
@@ -91,8 +91,8 @@ export class Outgoing {
   /** Sends what the windows have room for. */
   proceed(nowMs: number): void {
     for (let left = STARTS_PER_TURN; left > 0; left--) {
-      const hasPacket = this.#byPacket.size > 0 && this.#packetWindow.hasRoom(nowMs);
-      const hasStream = this.#byStream.size > 0 && this.#streamWindow.hasRoom();
+      const hasPacket = this.#byPacket.size > 0 && this.#packetWindow.hasCapacity(nowMs);
+      const hasStream = this.#byStream.size > 0 && this.#streamWindow.hasCapacity();
       if (hasPacket && this.#byPacket.first?.()) this.#byPacket.shift();
       if (hasStream && this.#byStream.first?.()) this.#byStream.shift();
       if (hasPacket || hasStream) continue;
@@ -126,9 +126,13 @@ export class Outgoing {
     const onPartDone = (): void => {
       this.#port.progress(Math.round((data.length * ++done) / total), data.length);
       if (done < total) return;
-      const id = idOf(this.#life ?? 0, firstCount);
+      const id = idOf(this.#bootId ?? 0, firstCount);
       this.#port.uploaded(id, data);
-      this.ask({ kind: COMBINE.first, limit: 0, about: ASKED.message, text: bytesOf(id) }, REPORT_MS, post.finished);
+      this.ask(
+        { kind: COMBINE.first, limit: 0, requestKind: ASKED.message, text: bytesOf(id) },
+        REPORT_MS,
+        post.finished,
+      );
       // Receivers wait only some seconds for an earlier message, and an upload may take minutes.
       this.#admitNextAfter(post);
     };
@@ -151,7 +155,7 @@ export class Outgoing {
     const release: Release =
       length > PACKET_BYTES_MAX
         ? this.#streamWindow.take(nowMs, length)
-        : this.#packetWindow.take(nowMs, relay.fanout, message.isQuestion === true);
+        : this.#packetWindow.take(nowMs, relay.fanout, message.isRequest === true);
     relay.ask(0, (tally) => {
       release(this.#port.nowMs(), tally.silent === 0);
       finished(tally);
@@ -170,7 +174,7 @@ export class Outgoing {
   }
 
   #nextId(): string {
-    this.#life ??= this.#port.random();
-    return idOf(this.#life, this.#count++);
+    this.#bootId ??= this.#port.random();
+    return idOf(this.#bootId, this.#count++);
   }
 }

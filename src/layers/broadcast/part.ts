@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
-import { idOf, lifeOf } from './id.ts';
+import { bootIdOf, idOf } from './id.ts';
 
 /** A longer message travels in parts of this size. Each has a tree of its own. */
 export const PART_BYTES = 65_536;
@@ -39,5 +39,5 @@ export function parsePart(id: string, data: Uint8Array): Part | undefined {
   const [firstCount, index, size, bytes] = [input.u32(), input.u16(), input.u32(), input.rest()];
   // All parts but the last one are full.
   const isRight = size <= MESSAGE_BYTES_MAX && bytes.length === Math.min(PART_BYTES, size - index * PART_BYTES);
-  return isRight ? { first: idOf(lifeOf(id), firstCount), index, size, bytes } : undefined;
+  return isRight ? { first: idOf(bootIdOf(id), firstCount), index, size, bytes } : undefined;
 }

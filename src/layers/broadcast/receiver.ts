@@ -2,15 +2,15 @@ import type { LayerPort } from '../../protocol/layer.ts';
 import { textOf } from '../../util/bytes.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
 import { ByteWriter } from '../../wire/binary.ts';
-import { OUTCOME } from '../messages/questions.ts';
+import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
 import { combinedOf } from './combine.ts';
 import type { TreeMessage } from './message.ts';
 import type { OrderedReceiver } from './order.ts';
 import { parsePart } from './part.ts';
-import { ASKED, type TreeQuestion } from './question.ts';
 import type { Relay } from './relay.ts';
+import { ASKED, type TreeRequest } from './request.ts';
 import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
 /** What the program says to a question that came as an event. */
@@ -46,11 +46,11 @@ export class Receiver {
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
   /** Questions that the program has, by their numbers. */
-  readonly #questions = new Map<number, Relay>();
+  readonly #requests = new Map<number, Relay>();
   /** Who wants to know when a message is whole, by its id. */
   readonly #awaited = new Map<string, Relay>();
   #asked: RecentIds | undefined;
-  #questionCount = PROGRESS_EVENT;
+  #requestCount = PROGRESS_EVENT;
   #progressMs = 0;
 
   /** Without `queue` the program takes each event at once. */
@@ -73,16 +73,16 @@ export class Receiver {
 
   /** A new message, after all others were told. */
   receive(nowMs: number, relay: Relay, message: TreeMessage): void {
-    const { question } = relay;
-    if (question !== undefined) this.#ask(nowMs, relay, question, message.origin);
+    const { request } = relay;
+    if (request !== undefined) this.#ask(nowMs, relay, request, message.origin);
     else if (message.isPart) this.#addPart(nowMs, message);
     else this.#deliver(nowMs, message, message.id, message.data, (isDelivered) => this.#confirm(relay, isDelivered));
   }
 
   /** Returns the relay that has waited for this answer, if it still does. */
   answered({ id, outcome, data }: TreeAnswerRequest): Relay | undefined {
-    const relay = this.#questions.get(id);
-    this.#questions.delete(id);
+    const relay = this.#requests.get(id);
+    this.#requests.delete(id);
     if (relay === undefined) return undefined;
     if (outcome === OUTCOME.answer) this.#conclude(relay, data);
     else relay.answered(UNCONFIRMED);
@@ -90,8 +90,8 @@ export class Receiver {
   }
 
   forget(relay: Relay): void {
-    this.#questions.delete(relay.number);
-    if (relay.question?.about === ASKED.message) this.#awaited.delete(textOf(relay.question.text));
+    this.#requests.delete(relay.number);
+    if (relay.request?.requestKind === ASKED.message) this.#awaited.delete(textOf(relay.request.text));
   }
 
   /** Tells the program how far a message is. */
@@ -142,19 +142,19 @@ export class Receiver {
   #pass(id: string, origin: string, data: Uint8Array): boolean {
     // The program that sent a message gets no event for it.
     const queue = origin === this.#port.self.name ? undefined : this.#queue;
-    const hasRoom = queue?.reserve(data) ?? true;
+    const hasCapacity = queue?.reserve(data) ?? true;
     if (!this.#port.deliverBroadcast(id, origin, data)) queue?.cancel(data);
-    return hasRoom;
+    return hasCapacity;
   }
 
   #confirm(relay: Relay, isDelivered: boolean): void {
     relay.answered(isDelivered ? DELIVERED : silentTally(1, this.#port.self.name));
   }
 
-  #ask(nowMs: number, relay: Relay, question: TreeQuestion, origin: string): void {
-    if (question.about === ASKED.members) this.#conclude(relay, ownList(nowMs, this.#port.view));
-    else if (question.about === ASKED.message) {
-      const id = textOf(question.text);
+  #ask(nowMs: number, relay: Relay, request: TreeRequest, origin: string): void {
+    if (request.requestKind === ASKED.members) this.#conclude(relay, ownList(nowMs, this.#port.view));
+    else if (request.requestKind === ASKED.message) {
+      const id = textOf(request.text);
       const isDelivered = origin === this.#port.self.name || this.#assembly.finished(id)?.isDelivered;
       if (isDelivered === undefined) this.#awaited.set(id, relay);
       else this.#confirm(relay, isDelivered);
@@ -164,16 +164,16 @@ export class Receiver {
         this.#confirm(relay, false);
         return;
       }
-      relay.number = ++this.#questionCount;
-      const event = new ByteWriter(8 + question.text.length).f64(relay.number).bytes(question.text).finish();
-      this.#questions.set(relay.number, relay);
+      relay.number = ++this.#requestCount;
+      const event = new ByteWriter(8 + request.text.length).f64(relay.number).bytes(request.text).finish();
+      this.#requests.set(relay.number, relay);
       this.#port.emit(event, this.#port.find(origin));
     }
   }
 
   /** This member's own answer to a question. */
   #conclude(relay: Relay, data: Uint8Array): void {
-    const answer = combinedOf(relay.question as TreeQuestion, this.#port.self.name, data);
+    const answer = combinedOf(relay.request as TreeRequest, this.#port.self.name, data);
     relay.answered(answer === undefined ? UNCONFIRMED : { ...DELIVERED, answer });
   }
 }

@@ -11,7 +11,7 @@ import {
   REPORT_MS,
   type TreeMessage,
 } from './message.ts';
-import { parseQuestion, type TreeQuestion } from './question.ts';
+import { parseRequest, type TreeRequest } from './request.ts';
 import type { Silence } from './silence.ts';
 import { DELIVERED, membersOf, NAMES_MAX, NOBODY, silentTally, sumOf, type Tally, UNCONFIRMED } from './tally.ts';
 import { type Asked, askedOf, newTask, type Task } from './task.ts';
@@ -27,9 +27,9 @@ const ATTEMPTS_MIN = 4;
  * A member acknowledges first and reports later. If no report arrives within this many waits for an ack, we
  * ask for it, and then again after twice the time.
  */
-const PATIENCE = 1;
+const REPORT_WAIT_FACTOR = 1;
 /** After so many questions without an answer it is replaced. */
-const QUESTIONS_MAX = 2;
+const REQUESTS_MAX = 2;
 /** How much of the wait of the sender counts as ours. */
 const BELIEF = 0.75;
 /** Of so many members not all are dead. When none has answered, we wait for so many times longer. */
@@ -57,8 +57,8 @@ interface Asker {
   /** If undefined, it is our own program. */
   readonly from: MemberRef | undefined;
   readonly level: number;
-  readonly tell: (tally: Tally) => void;
-  isTold: boolean;
+  readonly report: (tally: Tally) => void;
+  isReported: boolean;
 }
 
 export interface RelayParts {
@@ -87,7 +87,7 @@ export class Relay {
   readonly #tasks: Task[] = [];
   readonly #askers: Asker[] = [];
   /** If the message is a question. */
-  readonly question: TreeQuestion | undefined;
+  readonly request: TreeRequest | undefined;
   /** Under which our program knows the question. */
   number = 0;
   /** Our own part of the result; undefined until our program has the message, or has answered it. */
@@ -109,7 +109,7 @@ export class Relay {
     this.startMs = nowMs - Math.max(0, REPORT_MS - message.timeMs);
     this.id = message.id;
     this.#endMs = nowMs + message.timeMs;
-    this.question = message.isQuestion ? parseQuestion(message.data) : undefined;
+    this.request = message.isRequest ? parseRequest(message.data) : undefined;
     this.#own = message.isPart ? DELIVERED : undefined;
   }
 
@@ -151,7 +151,7 @@ export class Relay {
   repeatTo(nowMs: number, member: MemberRef): void {
     const timeMs = Math.max(0, this.startMs + REPORT_MS - nowMs);
     const message = { ...this.#message, level: ALONE, attempt: 0, wantsReport: false, waitMs: 0, timeMs, avoided: [] };
-    if (!message.isQuestion)
+    if (!message.isRequest)
       this.#parts.port.send(member, encodeMessage(message), { isReliable: this.isLong, isDense: true });
   }
 
@@ -187,8 +187,8 @@ export class Relay {
   }
 
   /** Calls `tell` when the result for our interval of this level is complete. */
-  ask(level: number, tell: (tally: Tally) => void, from?: MemberRef): void {
-    const asker = { from, level, tell, isTold: false };
+  ask(level: number, report: (tally: Tally) => void, from?: MemberRef): void {
+    const asker = { from, level, report, isReported: false };
     this.#askers.push(asker);
     this.#answer(asker);
   }
@@ -201,7 +201,8 @@ export class Relay {
     asked.unanswered = 0;
     if (task.isAcked || task.isDone) return;
     task.isAcked = true;
-    if (this.#message.wantsReport) this.#plan(task, nowMs + PATIENCE * this.#waitMs(from) * 2 ** asked.questions);
+    if (this.#message.wantsReport)
+      this.#plan(task, nowMs + REPORT_WAIT_FACTOR * this.#waitMs(from) * 2 ** asked.requests);
     else this.#finish(task, NOBODY);
   }
 
@@ -210,7 +211,7 @@ export class Relay {
     if (task === undefined) return;
     const isRight =
       membersOf(tally) <= this.#mostOf(task) &&
-      (this.question ? isPlausible(this.question, tally.answer, tally.delivered) : tally.answer.length === 0);
+      (this.request ? isPlausible(this.request, tally.answer, tally.delivered) : tally.answer.length === 0);
     if (!isRight) {
       this.#parts.port.refuse();
       return;
@@ -287,13 +288,13 @@ export class Relay {
     const { port, silence, timeouts } = this.#parts;
     const { interval, single } = task;
     const asked = task.asked.at(-1);
-    const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < QUESTIONS_MAX);
+    const worker = task.asked.findLast(({ isWorking, unanswered }) => isWorking && unanswered < REQUESTS_MAX);
     if (worker) {
       // Its report may have been lost, or it has died.
       task.isAcked = false;
-      worker.questions++;
+      worker.requests++;
       worker.unanswered++;
-      port.send(worker.member, encodeShort(KIND.question, this.id, single ? ALONE : interval.level));
+      port.send(worker.member, encodeShort(KIND.request, this.id, single ? ALONE : interval.level));
       this.#plan(task, nowMs + this.#waitMs(worker.member));
       return;
     }
@@ -383,14 +384,16 @@ export class Relay {
 
   #silentIn(nowMs: number, interval: Interval): number[] {
     const own = this.#parts.silence.list(nowMs, (position) => isInside(interval, position));
-    const told = this.#message.avoided.filter((position) => isInside(interval, position) && !own.includes(position));
-    return [...told, ...own].slice(-AVOIDED_MAX);
+    const passedOn = this.#message.avoided.filter(
+      (position) => isInside(interval, position) && !own.includes(position),
+    );
+    return [...passedOn, ...own].slice(-AVOIDED_MAX);
   }
 
   /** Members without this layer get what fits in a packet. They answer no questions. */
   #sendPlain(to: MemberRef): void {
-    const { origin, data, isQuestion, isPart } = this.#message;
-    if (!isQuestion && !isPart && data.length <= PLAIN_BYTES_MAX)
+    const { origin, data, isRequest, isPart } = this.#message;
+    if (!isRequest && !isPart && data.length <= PLAIN_BYTES_MAX)
       this.#parts.port.sendPlainBroadcast(to, this.id, origin, data);
   }
 
@@ -515,14 +518,14 @@ export class Relay {
 
   #report({ from }: Task, tally: Tally): void {
     this.#open[from] = (this.#open[from] as number) - 1;
-    if (tally !== NOBODY) this.#results[from] = sumOf([this.#results[from] as Tally, tally], this.question);
+    if (tally !== NOBODY) this.#results[from] = sumOf([this.#results[from] as Tally, tally], this.request);
     for (const asker of this.#askers) this.#answer(asker);
   }
 
   #answer(asker: Asker): void {
-    if (asker.isTold || !this.#isReady(asker.level)) return;
-    asker.isTold = true;
-    asker.tell(this.#sum(asker.level));
+    if (asker.isReported || !this.#isReady(asker.level)) return;
+    asker.isReported = true;
+    asker.report(this.#sum(asker.level));
   }
 
   #isReady(level: number): boolean {
@@ -531,6 +534,6 @@ export class Relay {
 
   /** Ourselves, and all that others have reported. */
   #sum(level: number): Tally {
-    return sumOf([this.#own ?? NOBODY, ...this.#results.slice(level)], this.question);
+    return sumOf([this.#own ?? NOBODY, ...this.#results.slice(level)], this.request);
   }
 }

@@ -7,7 +7,7 @@ export interface Asked {
   /** When each attempt was made. */
   readonly sentMs: number[];
   /** How often it was asked for its report. */
-  questions: number;
+  requests: number;
   /** It has the message, and will report. */
   isWorking: boolean;
   /** Questions since its last answer. */
@@ -60,7 +60,7 @@ export function newTask(interval: Interval, from: number, single?: MemberRef): T
 export function askedOf(task: Task, member: MemberRef): Asked {
   const last = task.asked.at(-1);
   if (last?.member === member) return last;
-  const asked = { member, sentMs: [], isWorking: false, questions: 0, unanswered: 0, isStreaming: false };
+  const asked = { member, sentMs: [], isWorking: false, requests: 0, unanswered: 0, isStreaming: false };
   task.asked.push(asked);
   return asked;
 }

@@ -11,7 +11,7 @@ const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
 const MESSAGE_PACKETS_MIN = 8;
 /** A question leaves the window after this time, ms: by then it waits for programs, not for the network. */
-const QUESTION_MS = 500;
+const REQUEST_MS = 500;
 
 /** Ends a message's stay in a window. `isClean`: no member was silent. */
 export type Release = (nowMs: number, isClean: boolean) => void;
@@ -25,7 +25,7 @@ interface InFlight {
 export class PacketWindow {
   readonly #open = new Set<InFlight>();
   /** The questions among them, the oldest first. */
-  readonly #questions = new Set<InFlight>();
+  readonly #requests = new Set<InFlight>();
   #packets = 0;
   /** Of the last message that had no other one in front of it. */
   #latencyMs = 0;
@@ -37,24 +37,24 @@ export class PacketWindow {
 
   /** When there is more room, if no report comes before. */
   get dueMs(): number {
-    const [oldest] = this.#questions;
-    return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + QUESTION_MS;
+    const [oldest] = this.#requests;
+    return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + REQUEST_MS;
   }
 
-  hasRoom(nowMs: number): boolean {
-    for (const one of this.#questions) {
-      if (nowMs < one.sinceMs + QUESTION_MS) break;
+  hasCapacity(nowMs: number): boolean {
+    for (const one of this.#requests) {
+      if (nowMs < one.sinceMs + REQUEST_MS) break;
       this.#remove(one);
     }
     return this.#packets < Math.min(PACKETS_MAX, PACKETS_MIN + PACKETS_PER_MS * this.#latencyMs);
   }
 
   /** A message was sent to `members` members. */
-  take(sinceMs: number, members: number, isQuestion: boolean): Release {
+  take(sinceMs: number, members: number, isRequest: boolean): Release {
     const one = { sinceMs, packets: Math.max(MESSAGE_PACKETS_MIN, members) };
-    const isSample = this.#open.size === 0 && !isQuestion;
+    const isSample = this.#open.size === 0 && !isRequest;
     this.#open.add(one);
-    if (isQuestion) this.#questions.add(one);
+    if (isRequest) this.#requests.add(one);
     this.#packets += one.packets;
     return (nowMs, isClean) => {
       this.#remove(one);
@@ -63,7 +63,7 @@ export class PacketWindow {
   }
 
   #remove(one: InFlight): void {
-    this.#questions.delete(one);
+    this.#requests.delete(one);
     if (this.#open.delete(one)) this.#packets -= one.packets;
   }
 }
@@ -85,7 +85,7 @@ export class StreamWindow {
   #bytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return this.#bytes < this.#limit;
   }
 

@@ -39,7 +39,7 @@ const FRAMES_PER_TURN = 256;
 export interface AttachedLeaf {
   readonly name: string;
   /** A random number of the leaf's process, and one of its attempt to attach. */
-  readonly life: number;
+  readonly bootId: number;
   readonly attempt: number;
   /** It has got the broadcasts up to this number of the log from other core members. */
   readonly knownUpdates: number;
@@ -56,7 +56,7 @@ export interface AttachedLeaf {
   readonly farewells: (() => void)[];
 }
 
-export interface AttachedLeafHost {
+export interface AttachedLeafPort {
   /** A leaf has attached to this member, or has gone. */
   changed(nowMs: number, name: string, isHere: boolean): void;
   frame(nowMs: number, leaf: AttachedLeaf, frame: Frame): void;
@@ -70,7 +70,7 @@ export interface AttachedLeafHost {
  */
 export class AttachedLeaves {
   readonly #port: LayerPort;
-  readonly #host: AttachedLeafHost;
+  readonly #host: AttachedLeafPort;
   readonly #bySession = new Map<number, AttachedLeaf>();
   readonly #byName = new Map<string, AttachedLeaf>();
   readonly #byAddress = new Map<string, AttachedLeaf>();
@@ -79,7 +79,7 @@ export class AttachedLeaves {
   readonly #behind = new Set<AttachedLeaf>();
   #secret: Uint8Array | undefined;
   /** A random number of this process. A leaf may find us at two addresses, and recognizes us. */
-  #life: number | undefined;
+  #bootId: number | undefined;
   #sweepMs = Number.POSITIVE_INFINITY;
   /** The last check of leases was put off. */
   #wasLate = false;
@@ -87,7 +87,7 @@ export class AttachedLeaves {
   dueMs = Number.POSITIVE_INFINITY;
 
   /** Without a secret one is drawn from the port, which is good enough only for simulations. */
-  constructor(port: LayerPort, host: AttachedLeafHost, secret: Uint8Array | undefined) {
+  constructor(port: LayerPort, host: AttachedLeafPort, secret: Uint8Array | undefined) {
     this.#port = port;
     this.#host = host;
     this.#secret = secret;
@@ -126,7 +126,7 @@ export class AttachedLeaves {
       return;
     }
     leaf.heardMs = nowMs;
-    if (message.kind === LEAF_MESSAGE.beat) this.#beat(nowMs, leaf, message);
+    if (message.kind === LEAF_MESSAGE.beat) this.#heartbeat(nowMs, leaf, message);
     else if (message.kind === LEAF_MESSAGE.got) leaf.channel.onGot(nowMs, message);
     else if (message.kind === LEAF_MESSAGE.bye) this.#end(nowMs, leaf);
     else if (message.kind !== LEAF_MESSAGE.part || !leaf.channel.onPart(nowMs, message)) this.#port.refuse();
@@ -149,8 +149,8 @@ export class AttachedLeaves {
   }
 
   /** Passes a broadcast on to the leaves. */
-  addUpdate(nowMs: number, life: number, count: number, origin: string, data: Uint8Array): void {
-    this.#log.add({ atMs: nowMs, life, count, origin, data });
+  addUpdate(nowMs: number, bootId: number, count: number, origin: string, data: Uint8Array): void {
+    this.#log.add({ atMs: nowMs, bootId, count, origin, data });
     this.dueMs = Math.min(this.dueMs, this.#log.dueMs);
     for (const leaf of this.#bySession.values()) if (leaf.isEager) this.#behind.add(leaf);
     this.#passOn(nowMs);
@@ -177,7 +177,7 @@ export class AttachedLeaves {
   }
 
   #hello(nowMs: number, from: MemberRef, message: LeafMessage): void {
-    const [life, attempt, awayMs] = [message.word(0), message.word(1), message.word(2)];
+    const [bootId, attempt, awayMs] = [message.word(0), message.word(1), message.word(2)];
     const nameBytes = message.after(3);
     const name = textOf(nameBytes);
     if (name === '' || nameBytes.length > NAME_BYTES_MAX) {
@@ -190,23 +190,23 @@ export class AttachedLeaves {
       message.number !== 0 && [period, period - 1].some((at) => message.number === this.#cookie(address, at));
     if (!isProven) {
       // Drawn only now, so that leaves change nothing in the histories of simulations without them.
-      this.#life ??= Math.floor(this.#port.random() * 2 ** 32);
-      this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.proof, this.#cookie(address, period), [this.#life]), BARE);
+      this.#bootId ??= Math.floor(this.#port.random() * 2 ** 32);
+      this.#port.send(from, encodeLeafMessage(LEAF_MESSAGE.proof, this.#cookie(address, period), [this.#bootId]), BARE);
       return;
     }
-    const namesake = this.#byName.get(name);
+    const sameName = this.#byName.get(name);
     const known = this.#byAddress.get(address);
-    if (known && known === namesake && known.life === life && known.attempt === attempt) {
+    if (known && known === sameName && known.bootId === bootId && known.attempt === attempt) {
       // The answer was lost.
       this.#welcome(known);
       return;
     }
-    if (namesake && namesake.life !== life) this.#refuse(from, life, REFUSED.nameTaken);
-    else if (this.size >= ATTACHED_LEAVES_MAX && !known && !namesake) this.#refuse(from, life, REFUSED.full);
+    if (sameName && sameName.bootId !== bootId) this.#refuse(from, bootId, REFUSED.nameTaken);
+    else if (this.size >= ATTACHED_LEAVES_MAX && !known && !sameName) this.#refuse(from, bootId, REFUSED.full);
     else {
       if (known) this.#end(nowMs, known);
-      if (namesake && namesake !== known) this.#end(nowMs, namesake);
-      this.#add(nowMs, from, address, { name, life, attempt, knownUpdates: this.#log.before(nowMs - awayMs) });
+      if (sameName && sameName !== known) this.#end(nowMs, sameName);
+      this.#add(nowMs, from, address, { name, bootId, attempt, knownUpdates: this.#log.before(nowMs - awayMs) });
     }
   }
 
@@ -214,7 +214,7 @@ export class AttachedLeaves {
     nowMs: number,
     from: MemberRef,
     address: string,
-    who: Pick<AttachedLeaf, 'name' | 'life' | 'attempt' | 'knownUpdates'>,
+    who: Pick<AttachedLeaf, 'name' | 'bootId' | 'attempt' | 'knownUpdates'>,
   ): void {
     const session = this.#numberOf(`session ${address} ${who.attempt} ${nowMs}`);
     this.#port.vouch(from);
@@ -255,12 +255,12 @@ export class AttachedLeaves {
     this.#port.send(address, encodeLeafMessage(LEAF_MESSAGE.welcome, session, [knownUpdates]), BARE);
   }
 
-  #refuse(to: MemberRef, life: number, why: number): void {
+  #refuse(to: MemberRef, bootId: number, why: number): void {
     this.#port.refuse();
-    this.#port.send(to, encodeLeafMessage(LEAF_MESSAGE.refused, life, [why]), BARE);
+    this.#port.send(to, encodeLeafMessage(LEAF_MESSAGE.refused, bootId, [why]), BARE);
   }
 
-  #beat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
+  #heartbeat(nowMs: number, leaf: AttachedLeaf, message: LeafMessage): void {
     const flags = message.word(1);
     const isEager = (flags & HEARTBEAT.eager) !== 0;
     // What came before it asked, it learns from the ids.
@@ -272,8 +272,8 @@ export class AttachedLeaves {
     if ((flags & HEARTBEAT.ids) !== 0) {
       position = Math.min(position, Math.max(message.word(0), this.#log.first - 1));
       while (position < this.#log.last && ids.length < 2 * PULSE_IDS_MAX) {
-        const news = this.#log.at(++position);
-        if (news && news.origin !== leaf.name) ids.push(news.life, news.count);
+        const update = this.#log.at(++position);
+        if (update && update.origin !== leaf.name) ids.push(update.bootId, update.count);
       }
     }
     this.#port.send(leaf.address, encodeLeafMessage(LEAF_MESSAGE.pulse, leaf.session, [position, ...ids]), BARE);
@@ -293,9 +293,9 @@ export class AttachedLeaves {
       while (left > 0 && leaf.channel.size < FRAMES_MAX) {
         const number = leaf.wanted.shift() ?? this.#next(leaf);
         if (number === undefined) break;
-        const news = this.#log.at(number);
-        if (news === undefined || news.origin === leaf.name) continue;
-        this.post(nowMs, leaf, letterOf(news));
+        const update = this.#log.at(number);
+        if (update === undefined || update.origin === leaf.name) continue;
+        this.post(nowMs, leaf, letterOf(update));
         left--;
       }
       if (left === 0) break;

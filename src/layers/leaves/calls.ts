@@ -2,7 +2,7 @@ import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { ByteReader } from '../../wire/binary.ts';
 import { outcomeOf } from '../messages/answers.ts';
-import { Asker, OUTCOME } from '../messages/questions.ts';
+import { Asker, OUTCOME } from '../messages/requests.ts';
 import { CORE, words } from './message.ts';
 
 /** A question is given up after this time, ms. */
@@ -46,7 +46,7 @@ export class Calls {
     }
     this.#asker.ask(
       nowMs,
-      { to: [to.name], about: subject, data: concatBytes(fields), timeoutMs: TIMEOUT_MS },
+      { to: [to.name], requestKind: subject, data: concatBytes(fields), timeoutMs: TIMEOUT_MS },
       (result) => {
         if (result instanceof Error) this.#port.refuse();
         done(result instanceof Error ? undefined : result.answers[0]?.data);
@@ -55,10 +55,10 @@ export class Calls {
   }
 
   onAsk(nowMs: number, from: MemberRef, fields: ByteReader): void {
-    const question = fields.u32();
-    const key = `${question} ${from.name}`;
+    const requestId = fields.u32();
+    const key = `${requestId} ${from.name}`;
     const answer = (data: Uint8Array): void =>
-      this.#port.send(from, concatBytes([Uint8Array.of(CORE.answer), words(question), data]));
+      this.#port.send(from, concatBytes([Uint8Array.of(CORE.answer), words(requestId), data]));
     if (this.#handled.has(key)) {
       const known = this.#handled.get(key);
       if (known) answer(known);
@@ -90,8 +90,8 @@ export class Calls {
   }
 
   /** `question` is the Asker's form: subject u8 | timeout u32 | fields. */
-  #send(to: string, id: number, question: Uint8Array): boolean {
-    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), question.subarray(0, 1), question.subarray(5)]);
+  #send(to: string, id: number, requestId: Uint8Array): boolean {
+    const body = concatBytes([Uint8Array.of(CORE.ask), words(id), requestId.subarray(0, 1), requestId.subarray(5)]);
     const member = this.#port.find(to);
     if (member) this.#port.send(member, body, { isReliable: body.length > PACKET_BYTES_MAX });
     return true;

@@ -22,7 +22,7 @@ const CORES_MAX = 4;
 
 interface Own {
   owner: string;
-  tellMs: number;
+  notifyMs: number;
 }
 
 /**
@@ -53,12 +53,12 @@ export class Directory {
   /** A leaf has attached to this member, or has gone. */
   noteOwn(nowMs: number, name: string, isHere: boolean): void {
     if (isHere) {
-      this.#own.set(name, { owner: '', tellMs: nowMs });
+      this.#own.set(name, { owner: '', notifyMs: nowMs });
       this.dueMs = nowMs;
       return;
     }
     this.#own.delete(name);
-    this.#tell(nowMs, this.owner(nowMs, name), [name], false);
+    this.#notify(nowMs, this.owner(nowMs, name), [name], false);
   }
 
   /** The list of members has changed, so other members may be chosen for our leaves. */
@@ -68,7 +68,7 @@ export class Directory {
   }
 
   /** Another member says where leaves are. */
-  onTold(nowMs: number, from: MemberRef, fields: ByteReader): void {
+  onNotified(nowMs: number, from: MemberRef, fields: ByteReader): void {
     const isHere = fields.u8() === 1;
     while (!fields.isAtEnd) this.#note(nowMs, fields.text(), from.name, isHere);
   }
@@ -96,35 +96,35 @@ export class Directory {
 
   tick(nowMs: number): void {
     this.dueMs = Number.POSITIVE_INFINITY;
-    const news = new Map<MemberRef, string[]>();
+    const namesByOwner = new Map<MemberRef, string[]>();
     const mayHaveMoved = this.#isChanged;
     for (const [name, own] of this.#own) {
-      if (mayHaveMoved || nowMs >= own.tellMs) {
+      if (mayHaveMoved || nowMs >= own.notifyMs) {
         const owner = this.owner(nowMs, name);
         const isNew = owner.name !== own.owner;
-        if (isNew || nowMs >= own.tellMs) {
+        if (isNew || nowMs >= own.notifyMs) {
           own.owner = owner.name;
-          own.tellMs = nowMs + (isNew ? REPEAT_SOON_MS : REPEAT_MS);
-          const names = news.get(owner);
+          own.notifyMs = nowMs + (isNew ? REPEAT_SOON_MS : REPEAT_MS);
+          const names = namesByOwner.get(owner);
           if (names) names.push(name);
-          else news.set(owner, [name]);
+          else namesByOwner.set(owner, [name]);
         }
       }
-      this.dueMs = Math.min(this.dueMs, own.tellMs);
+      this.dueMs = Math.min(this.dueMs, own.notifyMs);
     }
     this.dueMs = Math.max(this.dueMs, nowMs + OWNERS_MS);
-    for (const [owner, names] of news) this.#tell(nowMs, owner, names, true);
+    for (const [owner, names] of namesByOwner) this.#notify(nowMs, owner, names, true);
     if (nowMs >= this.#forgetMs) this.#forget(nowMs);
   }
 
-  #tell(nowMs: number, owner: MemberRef, names: readonly string[], isHere: boolean): void {
+  #notify(nowMs: number, owner: MemberRef, names: readonly string[], isHere: boolean): void {
     if (owner.name === this.#port.self.name) {
       for (const name of names) this.#note(nowMs, name, owner.name, isHere);
       return;
     }
     for (let first = 0; first < names.length; first += NAMES_PER_MESSAGE) {
       const fields = names.slice(first, first + NAMES_PER_MESSAGE).map(textField);
-      this.#port.send(owner, concatBytes([Uint8Array.of(CORE.told, isHere ? 1 : 0), ...fields]));
+      this.#port.send(owner, concatBytes([Uint8Array.of(CORE.notice, isHere ? 1 : 0), ...fields]));
     }
   }
 

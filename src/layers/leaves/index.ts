@@ -2,7 +2,7 @@ import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/laye
 import { socketHost } from '../../util/address.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
-import { countOf, idOf, lifeOf } from '../broadcast/id.ts';
+import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
@@ -24,7 +24,7 @@ import {
 /** Other core members that a leaf knows, in case its own ones fail. */
 const PLACES_MAX = 24;
 /** Questions of leaves that the program has not answered yet. */
-const QUESTIONS_MAX = 1024;
+const REQUESTS_MAX = 1024;
 const FIND_TIMEOUT = 'ERR_TIMEOUT find: the member that stores the location of this leaf has not replied in time';
 
 export interface LeavesOptions {
@@ -40,7 +40,7 @@ export interface LeafMail {
 
 /** Arguments of the command `answer`: what the program says to a question of a leaf. */
 export interface LeafAnswer {
-  readonly question: number;
+  readonly requestId: number;
   readonly outcome: number;
   readonly data: Uint8Array;
 }
@@ -74,8 +74,8 @@ class Leaves implements Layer {
   readonly #calls: Calls;
   readonly #mail: MailRouter;
   /** The questions that the program has, by their numbers, the oldest first. */
-  readonly #questions = new Map<number, { readonly leaf: AttachedLeaf; readonly question: number }>();
-  #lastQuestion = 0;
+  readonly #requests = new Map<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>();
+  #lastRequestId = 0;
   #nowMs = 0;
 
   constructor(port: LayerPort, secret: Uint8Array | undefined) {
@@ -113,7 +113,7 @@ class Leaves implements Layer {
       const fields = new ByteReader(body.subarray(1));
       if (body[0] === CORE.ask) this.#calls.onAsk(nowMs, from, fields);
       else if (body[0] === CORE.answer) this.#calls.onAnswer(from, fields);
-      else if (body[0] === CORE.told) this.#directory.onTold(nowMs, from, fields);
+      else if (body[0] === CORE.notice) this.#directory.onNotified(nowMs, from, fields);
       else this.#port.refuse();
     }
   }
@@ -123,7 +123,7 @@ class Leaves implements Layer {
   }
 
   broadcastArrived(nowMs: number, id: string, origin: string, data: Uint8Array): void {
-    this.#leaves.addUpdate(nowMs, lifeOf(id), countOf(id), origin, data);
+    this.#leaves.addUpdate(nowMs, bootIdOf(id), countOf(id), origin, data);
   }
 
   command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
@@ -148,13 +148,13 @@ class Leaves implements Layer {
   }
 
   #onFrame(nowMs: number, leaf: AttachedLeaf, frame: Frame): void {
-    const { type, question, fields } = frame;
-    const answer = (isDone: boolean, data: Uint8Array): void => this.#answer(leaf, question, isDone, data);
+    const { type, requestId, fields } = frame;
+    const answer = (isDone: boolean, data: Uint8Array): void => this.#answer(leaf, requestId, isDone, data);
     if (type === FRAME.want) this.#leaves.repeat(nowMs, leaf, frame);
     else if (type === FRAME.broadcast) this.#broadcast(leaf, fields, answer);
     else if (type === FRAME.send) {
       // A leaf repeats a request at another core member under the same number.
-      const mail = { to: fields.text(), from: leaf.name, id: (leaf.life + question) >>> 0, data: fields.rest() };
+      const mail = { to: fields.text(), from: leaf.name, id: (leaf.bootId + requestId) >>> 0, data: fields.rest() };
       this.#mail.send(nowMs, mail, (delivery) => {
         const error = deliveryError(mail.to, delivery);
         answer(!error, bytesOf(error ? `${error.code} ${error.message}` : ''));
@@ -163,7 +163,7 @@ class Leaves implements Layer {
       this.#find(nowMs, fields.text(), (cores) =>
         answer(cores !== undefined, cores ? concatBytes(cores.map(textField)) : bytesOf(FIND_TIMEOUT)),
       );
-    else if (type === FRAME.ask) this.#ask(leaf, question, fields.rest());
+    else if (type === FRAME.ask) this.#ask(leaf, requestId, fields.rest());
     else this.#port.refuse();
   }
 
@@ -180,35 +180,35 @@ class Leaves implements Layer {
   }
 
   /** Passes a question on to the program. */
-  #ask(leaf: AttachedLeaf, question: number, text: Uint8Array): void {
-    for (const oldest of this.#questions.keys()) {
-      if (this.#questions.size < QUESTIONS_MAX) break;
-      this.#questions.delete(oldest);
+  #ask(leaf: AttachedLeaf, requestId: number, text: Uint8Array): void {
+    for (const oldest of this.#requests.keys()) {
+      if (this.#requests.size < REQUESTS_MAX) break;
+      this.#requests.delete(oldest);
       this.#port.refuse();
     }
-    const number = ++this.#lastQuestion;
-    this.#questions.set(number, { leaf, question });
+    const number = ++this.#lastRequestId;
+    this.#requests.set(number, { leaf, requestId });
     const event = new ByteWriter(8 + text.length).f64(number).bytes(text).finish();
     this.#port.emit(event, { name: leaf.name, address: leaf.address.address });
   }
 
   /** undefined: it has gone. */
-  #askerOf(question: number): Asker | undefined {
-    const leaf = this.#questions.get(question)?.leaf;
+  #askerOf(requestId: number): Asker | undefined {
+    const leaf = this.#requests.get(requestId)?.leaf;
     return leaf && { session: leaf.session, name: leaf.name, host: socketHost(leaf.address.address.ip) };
   }
 
-  #onAnswer(nowMs: number, { question, outcome, data }: LeafAnswer): void {
-    const asked = this.#questions.get(question);
-    this.#questions.delete(question);
-    if (asked) this.#answer(asked.leaf, asked.question, outcome === OUTCOME.done, data, nowMs);
+  #onAnswer(nowMs: number, { requestId, outcome, data }: LeafAnswer): void {
+    const asked = this.#requests.get(requestId);
+    this.#requests.delete(requestId);
+    if (asked) this.#answer(asked.leaf, asked.requestId, outcome === OUTCOME.done, data, nowMs);
   }
 
-  #answer(leaf: AttachedLeaf, question: number, isDone: boolean, data: Uint8Array, nowMs = this.#nowMs): void {
+  #answer(leaf: AttachedLeaf, requestId: number, isDone: boolean, data: Uint8Array, nowMs = this.#nowMs): void {
     // It may have gone in the meantime.
     if (this.#leaves.find(leaf.name) !== leaf) return;
     const outcome = Uint8Array.of(isDone ? OUTCOME.done : OUTCOME.failed);
-    this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.answer, question, outcome, data));
+    this.#leaves.post(nowMs, leaf, encodeFrame(FRAME.answer, requestId, outcome, data));
   }
 
   /** The core members of a leaf. Empty: there is no such leaf. undefined: its directory has not replied. */

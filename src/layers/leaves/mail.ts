@@ -21,7 +21,7 @@ export interface Mail {
 type Done = (delivery: number) => void;
 
 /** In both callbacks, undefined means that no reply has come. */
-export interface MailHost {
+export interface MailPort {
   /** Asks a member to deliver a message. */
   forward(to: MemberRef, fields: readonly Uint8Array[], done: (reply: Uint8Array | undefined) => void): void;
   /** Finds the core members of a leaf. */
@@ -32,11 +32,11 @@ export interface MailHost {
 export class MailRouter {
   readonly #port: LayerPort;
   readonly #leaves: AttachedLeaves;
-  readonly #host: MailHost;
+  readonly #host: MailPort;
   #received: RecentIds | undefined;
   #lastId: number | undefined;
 
-  constructor(port: LayerPort, leaves: AttachedLeaves, host: MailHost) {
+  constructor(port: LayerPort, leaves: AttachedLeaves, host: MailPort) {
     this.#port = port;
     this.#leaves = leaves;
     this.#host = host;

@@ -110,7 +110,7 @@ export const FRAME = {
   /** Name of the sender | data. Its number is the id of the message, or 0. */
   message: 6,
   /** Id (two words) | name of the sender | data. */
-  news: 7,
+  update: 7,
   /** Addresses of other core members: length u8 | ip | port u16. */
   places: 8,
 } as const;
@@ -121,19 +121,19 @@ export const OUTCOME = { done: 0, failed: 1 } as const;
 
 export interface Frame {
   readonly type: number;
-  readonly question: number;
+  readonly requestId: number;
   readonly fields: ByteReader;
 }
 
-export function encodeFrame(type: number, question: number, ...fields: readonly Uint8Array[]): Uint8Array {
-  return concatBytes([Uint8Array.of(type), words(question), ...fields]);
+export function encodeFrame(type: number, requestId: number, ...fields: readonly Uint8Array[]): Uint8Array {
+  return concatBytes([Uint8Array.of(type), words(requestId), ...fields]);
 }
 
 /** Returns undefined when the frame has no header. */
 export function parseFrame(bytes: Uint8Array): Frame | undefined {
   if (bytes.length < FRAME_HEADER_BYTES) return undefined;
   const fields = new ByteReader(bytes.subarray(1));
-  return { type: bytes[0] as number, question: fields.u32(), fields };
+  return { type: bytes[0] as number, requestId: fields.u32(), fields };
 }
 
 export function words(...numbers: readonly number[]): Uint8Array {
@@ -155,7 +155,7 @@ export const CORE = {
   /** Question u32 | the answer. */
   answer: 33,
   /** 1 or 0 u8 | names: "These leaves are attached to me", or no longer. */
-  told: 34,
+  notice: 34,
 } as const;
 
 export const SUBJECT = {

@@ -7,9 +7,9 @@ export const UPDATE_BYTES_MAX = 32 * 1024 * 1024;
 /** Within this time, a leaf that has lost both core members has found others, ms. */
 export const UPDATE_MS = 30_000;
 
-export interface News {
+export interface LoggedUpdate {
   readonly atMs: number;
-  readonly life: number;
+  readonly bootId: number;
   readonly count: number;
   /** Name of the sender. */
   readonly origin: string;
@@ -20,7 +20,7 @@ export interface News {
 
 /** The last broadcasts, numbered from 1 up. */
 export class UpdateLog {
-  #news: News[] = [];
+  #updates: LoggedUpdate[] = [];
   /** By their ids. */
   readonly #numbers = new Map<string, number>();
   #bytes = 0;
@@ -29,41 +29,41 @@ export class UpdateLog {
 
   /** Number of the first one that is still there. */
   get first(): number {
-    return this.last - this.#news.length + 1;
+    return this.last - this.#updates.length + 1;
   }
 
   /** When the oldest one may be forgotten. */
   get dueMs(): number {
-    const [oldest] = this.#news;
+    const [oldest] = this.#updates;
     return oldest ? oldest.atMs + UPDATE_MS : Number.POSITIVE_INFINITY;
   }
 
-  add(news: News): void {
-    this.#news.push(news);
-    this.#bytes += news.data.length;
-    this.#numbers.set(idOf(news.life, news.count), ++this.last);
-    this.forget(news.atMs);
+  add(update: LoggedUpdate): void {
+    this.#updates.push(update);
+    this.#bytes += update.data.length;
+    this.#numbers.set(idOf(update.bootId, update.count), ++this.last);
+    this.forget(update.atMs);
   }
 
   forget(nowMs: number): void {
     let over = 0;
-    for (const { atMs, life, count, data } of this.#news) {
-      const isFull = this.#news.length - over > UPDATES_MAX || this.#bytes > UPDATE_BYTES_MAX;
+    for (const { atMs, bootId, count, data } of this.#updates) {
+      const isFull = this.#updates.length - over > UPDATES_MAX || this.#bytes > UPDATE_BYTES_MAX;
       if (!isFull && nowMs - atMs < UPDATE_MS) break;
       this.#bytes -= data.length;
-      this.#numbers.delete(idOf(life, count));
+      this.#numbers.delete(idOf(bootId, count));
       over++;
     }
-    if (over > 0) this.#news = this.#news.slice(over);
+    if (over > 0) this.#updates = this.#updates.slice(over);
   }
 
-  at(number: number): News | undefined {
-    return this.#news[number - this.first];
+  at(number: number): LoggedUpdate | undefined {
+    return this.#updates[number - this.first];
   }
 
   /** Number of the last one before this time. */
   before(ms: number): number {
-    const index = this.#news.findIndex(({ atMs }) => atMs >= ms);
+    const index = this.#updates.findIndex(({ atMs }) => atMs >= ms);
     return index < 0 ? this.last : this.first + index - 1;
   }
 
@@ -72,7 +72,13 @@ export class UpdateLog {
   }
 }
 
-export function letterOf(news: News): Uint8Array {
-  news.frame ??= encodeFrame(FRAME.news, 0, words(news.life, news.count), textField(news.origin), news.data);
-  return news.frame;
+export function letterOf(update: LoggedUpdate): Uint8Array {
+  update.frame ??= encodeFrame(
+    FRAME.update,
+    0,
+    words(update.bootId, update.count),
+    textField(update.origin),
+    update.data,
+  );
+  return update.frame;
 }

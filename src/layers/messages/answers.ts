@@ -2,10 +2,10 @@ import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { ByteReader } from '../../wire/binary.ts';
 import type { Envelope } from './envelope.ts';
-import { ABOUT, OUTCOME, QUESTION_BYTES_MAX } from './questions.ts';
+import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 
 /** Most unanswered requests of programs. */
-export const QUESTIONS_OPEN_MAX = 1024;
+export const REQUESTS_OPEN_MAX = 1024;
 /** Further ones about keys, services and operations, which a stuck program must not block. */
 export const REQUESTS_RESERVED = 256;
 /** Replies that are kept in case they were lost, and their bytes. */
@@ -26,7 +26,7 @@ interface Open {
 
 export interface AnswererPort {
   /** Passes a question to the application's thread. Returns false when `from` is no living member. */
-  emit(from: string, id: number, about: number, data: Uint8Array): boolean;
+  emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
   /** Does a step of a key change and returns the answer; undefined when the program gives it. */
   keyStep(nowMs: number, data: Uint8Array): Uint8Array | undefined;
@@ -47,10 +47,10 @@ export class Answerer {
   }
 
   /** `isNew`: this envelope has arrived for the first time. */
-  question(nowMs: number, { id, from, data }: Envelope, isNew: boolean): void {
+  request(nowMs: number, { id, from, data }: Envelope, isNew: boolean): void {
     const key = `${id} ${from}`;
     const [known, reply] = [this.#open.get(key), this.#replies.get(key)];
-    if (data.length < 5 || data.length > 5 + QUESTION_BYTES_MAX) this.#port.refuse();
+    if (data.length < 5 || data.length > 5 + REQUEST_BYTES_MAX) this.#port.refuse();
     else if (reply) this.#port.send(nowMs, from, id, reply);
     else if (known) {
       if (!known.isEmitted) this.#emit(nowMs, known, data);
@@ -62,22 +62,23 @@ export class Answerer {
 
   #begin(nowMs: number, open: Open, data: Uint8Array): void {
     this.#forget(nowMs);
-    const isOfProgram = data[0] === ABOUT.program || data[0] === ABOUT.topic;
-    if (this.#open.size >= QUESTIONS_OPEN_MAX + (isOfProgram ? 0 : REQUESTS_RESERVED)) {
-      const text = bytesOf(`${QUESTIONS_OPEN_MAX} questions wait for this member's program already`);
+    const isOfProgram = data[0] === REQUEST_KIND.program || data[0] === REQUEST_KIND.topic;
+    if (this.#open.size >= REQUESTS_OPEN_MAX + (isOfProgram ? 0 : REQUESTS_RESERVED)) {
+      const text = bytesOf(`${REQUESTS_OPEN_MAX} questions wait for this member's program already`);
       this.#answer(nowMs, open, outcomeOf(OUTCOME.error, text));
       return;
     }
     this.#open.set(`${open.id} ${open.from}`, open);
-    const answer = data[0] === ABOUT.keys ? this.#port.keyStep(nowMs, data.subarray(5)) : undefined;
+    const answer = data[0] === REQUEST_KIND.keys ? this.#port.keyStep(nowMs, data.subarray(5)) : undefined;
     if (answer) this.#answer(nowMs, open, answer);
     else this.#emit(nowMs, open, data);
   }
 
-  #emit(nowMs: number, open: Open, question: Uint8Array): void {
-    const about = question[0] as number;
-    open.isEmitted = this.#port.emit(open.from, open.id, about, question.subarray(5));
-    if (open.isEmitted && about === ABOUT.declaredDead) this.#answer(nowMs, open, Uint8Array.of(OUTCOME.answer));
+  #emit(nowMs: number, open: Open, request: Uint8Array): void {
+    const requestKind = request[0] as number;
+    open.isEmitted = this.#port.emit(open.from, open.id, requestKind, request.subarray(5));
+    if (open.isEmitted && requestKind === REQUEST_KIND.declaredDead)
+      this.#answer(nowMs, open, Uint8Array.of(OUTCOME.answer));
   }
 
   /** The program has answered. */
@@ -91,8 +92,8 @@ export class Answerer {
     this.#open.delete(key);
     this.#replyBytes += reply.length;
     for (let oldest = this.#oldestReplies.first; oldest; oldest = this.#oldestReplies.first) {
-      const hasRoom = this.#replies.size < REPLIES_MAX && this.#replyBytes <= REPLY_BYTES_MAX;
-      if (hasRoom && nowMs < oldest.endMs + SENDING_MS) break;
+      const hasCapacity = this.#replies.size < REPLIES_MAX && this.#replyBytes <= REPLY_BYTES_MAX;
+      if (hasCapacity && nowMs < oldest.endMs + SENDING_MS) break;
       this.#replyBytes -= (this.#replies.get(oldest.key) as Uint8Array).length;
       this.#replies.delete(oldest.key);
       this.#oldestReplies.shift();
@@ -103,7 +104,7 @@ export class Answerer {
   }
 
   #forget(nowMs: number): void {
-    if (this.#open.size < QUESTIONS_OPEN_MAX / 2) return;
+    if (this.#open.size < REQUESTS_OPEN_MAX / 2) return;
     for (const [key, { endMs }] of this.#open) if (nowMs >= endMs) this.#open.delete(key);
   }
 }

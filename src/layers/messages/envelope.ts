@@ -24,7 +24,7 @@ export interface Envelope {
 export const ENVELOPE = {
   /** A message of the program, from send(). */
   message: 0,
-  question: 1,
+  request: 1,
   answer: 2,
   /** Asks: "What does your clock say?" */
   clockQuestion: 3,

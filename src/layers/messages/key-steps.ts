@@ -3,7 +3,7 @@ import { bytesEqual, bytesOf, concatBytes, fromHex, textOf, toHex } from '../../
 import { HearsayError } from '../../util/errors.ts';
 import { FINGERPRINT_BYTES, fingerprintOf, type Keyring } from '../../wire/keyring.ts';
 import { outcomeOf } from './answers.ts';
-import { OUTCOME } from './questions.ts';
+import { OUTCOME } from './requests.ts';
 
 /** What a member can be asked to do with its keys. The first three are the steps of a rotation, in order. */
 export const KEY_STEP = {

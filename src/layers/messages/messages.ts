@@ -5,7 +5,7 @@ import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
-import { ABOUT, ASKS_MAX, Asker, type AskRequest, PACKET_DATA_MAX } from './questions.ts';
+import { ASKS_MAX, Asker, type AskRequest, PACKET_DATA_MAX, REQUEST_KIND } from './requests.ts';
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
@@ -77,12 +77,12 @@ class Messages implements Layer {
       {
         randomId,
         members: port,
-        send: (nowMs, to, id, data) => this.#send(nowMs, ENVELOPE.question, to, id, { data }),
+        send: (nowMs, to, id, data) => this.#send(nowMs, ENVELOPE.request, to, id, { data }),
       },
       ASKS_MAX + REQUESTS_RESERVED,
     );
     this.#answerer = new Answerer({
-      emit: (from, id, about, data) => this.#emit(from, id, about, data),
+      emit: (from, id, requestKind, data) => this.#emit(from, id, requestKind, data),
       send: (nowMs, to, id, data) => void this.#send(nowMs, ENVELOPE.answer, to, id, { data }),
       keyStep: (nowMs, data) => keys.handleStep(nowMs, data),
       refuse: () => port.refuse(),
@@ -122,7 +122,12 @@ class Messages implements Layer {
     if (name === 'ask') this.#asker.ask(nowMs, args as AskRequest, answer);
     else if (name === 'sendTopic') this.#sendTopic(nowMs, args as TopicMail, answer);
     else if (name === 'declaredDead') {
-      const notice = { to: args as string[], about: ABOUT.declaredDead, data: NO_DATA, timeoutMs: NOTICE_MS };
+      const notice = {
+        to: args as string[],
+        requestKind: REQUEST_KIND.declaredDead,
+        data: NO_DATA,
+        timeoutMs: NOTICE_MS,
+      };
       this.#asker.ask(nowMs, notice, answer);
     } else if (name === 'written') this.written(nowMs, args as MemberRef, () => answer(undefined));
     else if (name === 'savesKeys') {
@@ -145,7 +150,7 @@ class Messages implements Layer {
 
   /** Opens an envelope. It is certain that no observer has repeated it; its sender may repeat a question. */
   #open(nowMs: number, { envelope, by, isReliable }: Arrival, isNew: boolean): void {
-    if (envelope.kind === ENVELOPE.question) this.#answerer.question(nowMs, envelope, isNew);
+    if (envelope.kind === ENVELOPE.request) this.#answerer.request(nowMs, envelope, isNew);
     else {
       const from = by.name === envelope.from ? by : this.#port.find(envelope.from);
       if (!from || !isNew) this.#port.refuse();
@@ -188,7 +193,7 @@ class Messages implements Layer {
   ): boolean {
     const envelope = this.#envelope(nowMs, kind, to, id, data);
     if (to === this.#port.self.name) {
-      if (kind === ENVELOPE.question) this.#answerer.question(nowMs, envelope, true);
+      if (kind === ENVELOPE.request) this.#answerer.request(nowMs, envelope, true);
       else this.#asker.onAnswer(id, to, data);
       return true;
     }
@@ -203,8 +208,8 @@ class Messages implements Layer {
     return { kind, id, sentMs: this.#clockMs + nowMs, to, from: this.#port.self.name, data };
   }
 
-  #emit(from: string, id: number, about: number, data: Uint8Array): boolean {
-    const event = new ByteWriter(9 + data.length).f64(id).u8(about).bytes(data).finish();
+  #emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean {
+    const event = new ByteWriter(9 + data.length).f64(id).u8(requestKind).bytes(data).finish();
     const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
     if (member) this.#port.emit(event, member);
     return member !== undefined;

@@ -35,7 +35,7 @@ interface Sender {
   /** Envelopes that wait for the sender's clock. */
   held: Held[];
   /** The id of our question for the clock. */
-  question: number;
+  requestId: number;
   tries: number;
   askedMs: number;
 }
@@ -44,7 +44,7 @@ export interface SendersPort {
   /** A random integer below 2^53. */
   randomId(): number;
   /** Asks the sender of an envelope for its clock. */
-  askClock(nowMs: number, arrival: Arrival, question: number, isReliable: boolean): void;
+  askClock(nowMs: number, arrival: Arrival, requestId: number, isReliable: boolean): void;
   /** Delivers an envelope that was sent a moment ago. `isNew`: it has arrived for the first time. */
   deliver(nowMs: number, arrival: Arrival, isNew: boolean): void;
   refuse(): void;
@@ -85,7 +85,7 @@ export class Senders {
   /** A sender has answered the question for its clock. */
   onClockAnswer(nowMs: number, { id, from, sentMs }: Envelope): void {
     const sender = this.#waiting.get(from);
-    if (sender === undefined || sender.question !== id) return;
+    if (sender === undefined || sender.requestId !== id) return;
     sender.offsetMs = nowMs - sentMs;
     for (const held of this.#release(from, sender)) {
       if (this.#isRecent(nowMs, sender, held.envelope)) this.#deliver(nowMs, held);
@@ -130,7 +130,7 @@ export class Senders {
         break;
       }
     }
-    const sender = { offsetMs: undefined, held: [], question: 0, tries: 0, askedMs: 0 };
+    const sender = { offsetMs: undefined, held: [], requestId: 0, tries: 0, askedMs: 0 };
     this.#senders.set(name, sender);
     return sender;
   }
@@ -151,7 +151,7 @@ export class Senders {
       return;
     }
     this.#waiting.set(from, sender);
-    sender.question = this.#port.randomId();
+    sender.requestId = this.#port.randomId();
     sender.tries = 0;
     this.#ask(nowMs, sender);
     this.dueMs ??= nowMs + ASK_INTERVAL_MS;
@@ -159,7 +159,7 @@ export class Senders {
 
   #ask(nowMs: number, sender: Sender): void {
     sender.askedMs = nowMs;
-    this.#port.askClock(nowMs, sender.held.at(-1) as Held, sender.question, sender.tries++ >= PACKETS);
+    this.#port.askClock(nowMs, sender.held.at(-1) as Held, sender.requestId, sender.tries++ >= PACKETS);
   }
 
   #release(name: string, sender: Sender): readonly Held[] {

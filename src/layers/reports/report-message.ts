@@ -11,10 +11,10 @@ import { ByteReader, ByteWriter } from '../../wire/binary.ts';
  * `time` is what the asker's clock said when it sent the question. The answer repeats it, so the round trip
  * is known also when the question was sent twice. A member gossips a rumor when it first receives it.
  */
-export const REPORT = { question: 0, answer: 1, rumor: 2 } as const;
+export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 
 /** What a question is about. All but `members` ask: "When did you receive this update?" */
-export const REPORT_ABOUT = { members: 0, join: 1, update: 2, dead: 3, leave: 4, broadcast: 5, rumor: 6 } as const;
+export const REPORT_SUBJECT = { members: 0, join: 1, update: 2, dead: 3, leave: 4, broadcast: 5, rumor: 6 } as const;
 
 const RUMOR_BYTES = 9;
 const HEADER_BYTES = 17;
@@ -22,11 +22,11 @@ const ANSWER_BYTES = HEADER_BYTES + 12;
 /** A name has at most 512 bytes. */
 export const REPORT_BYTES_MAX = HEADER_BYTES + 5 + 512;
 
-export interface ReportQuestion {
-  readonly kind: typeof REPORT.question;
+export interface ReportQuery {
+  readonly kind: typeof REPORT.request;
   readonly id: number;
   readonly sentMs: number;
-  readonly about: number;
+  readonly subject: number;
   /**
    * How long ago the asker itself received the update, in ms. This distinguishes two failures of the same
    * member.
@@ -52,10 +52,10 @@ interface ReportRumor {
   readonly id: number;
 }
 
-export function encodeReportQuestion({ id, sentMs, about, agoMs, text }: Omit<ReportQuestion, 'kind'>): Uint8Array {
+export function encodeReportQuery({ id, sentMs, subject, agoMs, text }: Omit<ReportQuery, 'kind'>): Uint8Array {
   const name = bytesOf(text);
-  const out = new ByteWriter(HEADER_BYTES + 5 + name.length).u8(REPORT.question).f64(id).f64(sentMs);
-  return out.u8(about).u32(agoMs).bytes(name).finish();
+  const out = new ByteWriter(HEADER_BYTES + 5 + name.length).u8(REPORT.request).f64(id).f64(sentMs);
+  return out.u8(subject).u32(agoMs).bytes(name).finish();
 }
 
 export function encodeReportAnswer({ id, sentMs, values }: Omit<ReportAnswer, 'kind'>): Uint8Array {
@@ -68,7 +68,7 @@ export function encodeReportRumor(id: number): Uint8Array {
 }
 
 /** Returns undefined when the body is not valid. */
-export function parseReport(body: Uint8Array): ReportQuestion | ReportAnswer | ReportRumor | undefined {
+export function parseReport(body: Uint8Array): ReportQuery | ReportAnswer | ReportRumor | undefined {
   const input = new ByteReader(body);
   const [kind, id] = [input.u8(), input.f64()];
   if (!Number.isSafeInteger(id)) return undefined;
@@ -77,7 +77,7 @@ export function parseReport(body: Uint8Array): ReportQuestion | ReportAnswer | R
   if (!Number.isSafeInteger(sentMs)) return undefined;
   if (kind === REPORT.answer && body.length === ANSWER_BYTES)
     return { kind, id, sentMs, values: [input.u32(), input.u32(), input.u32()] };
-  const [about, agoMs] = [input.u8(), input.u32()];
-  if (!input.isWhole || kind !== REPORT.question || about > REPORT_ABOUT.rumor) return undefined;
-  return { kind, id, sentMs, about, agoMs, text: textOf(input.rest()) };
+  const [subject, agoMs] = [input.u8(), input.u32()];
+  if (!input.isWhole || kind !== REPORT.request || subject > REPORT_SUBJECT.rumor) return undefined;
+  return { kind, id, sentMs, subject, agoMs, text: textOf(input.rest()) };
 }

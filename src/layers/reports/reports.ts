@@ -1,17 +1,17 @@
 import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentUpdate } from '../../protocol/layer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/binary.ts';
-import { Asker, type AskResult, OUTCOME } from '../messages/questions.ts';
+import { Asker, type AskResult, OUTCOME } from '../messages/requests.ts';
 import {
   encodeReportAnswer,
-  encodeReportQuestion,
+  encodeReportQuery,
   encodeReportRumor,
   parseReport,
   REPORT,
-  REPORT_ABOUT,
   REPORT_BYTES_MAX,
+  REPORT_SUBJECT,
   type ReportAnswer,
-  type ReportQuestion,
+  type ReportQuery,
 } from './report-message.ts';
 
 /** Number of test rumors that are remembered. */
@@ -59,7 +59,7 @@ export interface AgedUpdate {
   readonly agoMs: number;
 }
 
-type SpreadRequest = ReportRequest & { readonly news: AgedUpdate };
+type SpreadRequest = ReportRequest & { readonly update: AgedUpdate };
 
 /**
  * The answer of the command `spread`. It has two lists, because they are sent to another thread, and pairs
@@ -120,7 +120,7 @@ class Reports implements Layer {
     const message = parseReport(body);
     if (message === undefined) this.#port.refuse();
     else if (message.kind === REPORT.rumor) this.#hear(message.id);
-    else if (message.kind === REPORT.question) this.#answer(from, message);
+    else if (message.kind === REPORT.request) this.#answer(from, message);
     else this.#asker.onAnswer(message.id, from.name, packed(nowMs, message));
   }
 
@@ -137,7 +137,7 @@ class Reports implements Layer {
   // Our questions to others
 
   #agreement({ ask, timeoutMs }: ReportRequest, answer: (value: Agreement | Error) => void): void {
-    this.#askAll(ask, timeoutMs, REPORT_ABOUT.members, 0, '', (result) => answer(this.#compare(result)), answer);
+    this.#askAll(ask, timeoutMs, REPORT_SUBJECT.members, 0, '', (result) => answer(this.#compare(result)), answer);
   }
 
   #compare({ answers, silent }: AskResult): Agreement {
@@ -162,8 +162,8 @@ class Reports implements Layer {
     };
   }
 
-  #spread({ ask, timeoutMs, news }: SpreadRequest, answer: (value: Arrivals | Error) => void): void {
-    const { kind, about, id, agoMs } = news;
+  #spread({ ask, timeoutMs, update }: SpreadRequest, answer: (value: Arrivals | Error) => void): void {
+    const { kind, about, id, agoMs } = update;
     const heardMs = this.#nowMs - agoMs;
     const finish = ({ answers, silent }: AskResult): void => {
       const heard: { name: string; atMs: number }[] = [{ name: this.#port.self.name, atMs: heardMs }];
@@ -186,13 +186,13 @@ class Reports implements Layer {
         silent,
       });
     };
-    this.#askAll(ask, timeoutMs, REPORT_ABOUT[kind], heardMs, id || about, finish, answer);
+    this.#askAll(ask, timeoutMs, REPORT_SUBJECT[kind], heardMs, id || about, finish, answer);
   }
 
   #askAll(
     count: number | undefined,
     timeoutMs: number,
-    about: number,
+    subject: number,
     heardMs: number,
     text: string,
     finish: (result: AskResult) => void,
@@ -202,7 +202,7 @@ class Reports implements Layer {
     const name = bytesOf(text);
     const data = new ByteWriter(8 + name.length).f64(heardMs).bytes(name).finish();
     const to = members.map((member) => member.name);
-    this.#asker.ask(this.#nowMs, { to, about, data, timeoutMs }, (result) =>
+    this.#asker.ask(this.#nowMs, { to, requestKind: subject, data, timeoutMs }, (result) =>
       result instanceof Error ? fail(result) : finish(result),
     );
   }
@@ -217,7 +217,7 @@ class Reports implements Layer {
     const heardMs = new ByteReader(asked, 5).f64();
     const agoMs = Math.min(MS_MAX, Math.max(0, nowMs - heardMs));
     const text = textOf(asked.subarray(13));
-    this.#port.send(member, encodeReportQuestion({ id, sentMs: nowMs, about: asked[0] as number, agoMs, text }));
+    this.#port.send(member, encodeReportQuery({ id, sentMs: nowMs, subject: asked[0] as number, agoMs, text }));
     return this.#port.has(member);
   }
 
@@ -229,9 +229,9 @@ class Reports implements Layer {
 
   // Questions of others to us
 
-  #answer(from: MemberRef, { id, sentMs, about, agoMs, text }: ReportQuestion): void {
+  #answer(from: MemberRef, { id, sentMs, subject, agoMs, text }: ReportQuery): void {
     const values =
-      about === REPORT_ABOUT.members ? this.#list() : ([this.#heardAgo(about, agoMs, text), 0, 0] as const);
+      subject === REPORT_SUBJECT.members ? this.#list() : ([this.#heardAgo(subject, agoMs, text), 0, 0] as const);
     this.#port.send(from, encodeReportAnswer({ id, sentMs, values }));
   }
 
@@ -241,11 +241,11 @@ class Reports implements Layer {
   }
 
   /** How long ago we received an update, in ms. `askersAgoMs` is how long ago the asker received it. */
-  #heardAgo(about: number, askersAgoMs: number, text: string): number {
-    let heardMs = about === REPORT_ABOUT.rumor ? this.#rumors.get(Number(text)) : undefined;
+  #heardAgo(subject: number, askersAgoMs: number, text: string): number {
+    let heardMs = subject === REPORT_SUBJECT.rumor ? this.#rumors.get(Number(text)) : undefined;
     let leastMs = SAME_UPDATE_MS;
     for (const one of this.#port.view.news()) {
-      if (REPORT_ABOUT[one.kind] !== about || (one.id || one.about) !== text) continue;
+      if (REPORT_SUBJECT[one.kind] !== subject || (one.id || one.about) !== text) continue;
       // A member may have failed twice recently, so choose the failure whose time is closest.
       const apartMs = one.id === '' ? Math.abs(this.#nowMs - one.heardMs - askersAgoMs) : 0;
       if (apartMs >= leastMs) continue;

@@ -1,22 +1,22 @@
 import type { Layer, LayerKind, LayerPort, MemberRef, ZoneView } from '../../protocol/layer.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HASH_START, hash32 } from '../../util/hash.ts';
-import { LineInquiry } from './inquiry.ts';
-import { Line } from './line.ts';
+import { LinkInquiry } from './inquiry.ts';
 import {
   encodeHeartbeat,
-  encodeLines,
+  encodeLinkReports,
   encodeZoneState,
   HEARD_MAX,
   type Heartbeat,
-  type LineReport,
-  type Lines,
+  type LinkReports,
   parseZoneMessage,
   REPORTS_MAX,
   ZONE_MESSAGE,
   ZONE_MESSAGE_BYTES_MAX,
+  type ZoneLinkReport,
   type ZoneState,
 } from './message.ts';
+import { ZoneLink } from './zone-link.ts';
 
 /** Pause between two heartbeats to the same zone, ms. */
 export const HEARTBEAT_MS = 1000;
@@ -25,17 +25,17 @@ const LATE_MS = 1000;
 /** The members of a zone that nobody has reached for this long are declared dead, ms. */
 export const FORGET_MS = 3_600_000;
 /** With more zones than this, lost ones without living members are forgotten. */
-export const LINES_MAX = 128;
+export const ZONE_LINKS_MAX = 128;
 /** Longer round trips are not believed, ms. */
 const ROUND_TRIP_MAX_MS = 60_000;
 
 /** The answer of the command `lines`. */
-export interface ZoneLine {
+export interface ZoneLinkStatus {
   readonly zone: string;
   /** False when no relay of our zone can reach it. */
   readonly isReachable: boolean;
   /** What the relays of our zone say about it; undefined when none has answered yet. */
-  readonly report: LineReport | undefined;
+  readonly report: ZoneLinkReport | undefined;
 }
 
 /**
@@ -55,10 +55,10 @@ class ZoneWatch implements Layer {
   readonly #port: LayerPort;
   readonly #zones: ZoneView;
   /** By the name of the zone. Our own zone has one too, for the other relays. */
-  readonly #lines = new Map<string, Line>();
+  readonly #links = new Map<string, ZoneLink>();
   #wasRelay = false;
   #round = 0;
-  readonly #inquiry = new LineInquiry();
+  readonly #inquiry = new LinkInquiry();
   #hasAsked = false;
   dueMs: number;
 
@@ -70,26 +70,26 @@ class ZoneWatch implements Layer {
 
   tick(nowMs: number): void {
     // What others sent meanwhile is lost or still waits in our socket. So their silence means nothing.
-    if (nowMs - this.dueMs > LATE_MS) for (const line of this.#lines.values()) line.onConfirmed(nowMs);
+    if (nowMs - this.dueMs > LATE_MS) for (const link of this.#links.values()) link.onConfirmed(nowMs);
     this.dueMs = nowMs + HEARTBEAT_MS;
     this.#round++;
     this.#inquiry.giveUp(nowMs - HEARTBEAT_MS);
     const { own } = this.#zones;
     const others = this.#zones.others();
-    for (const [zone, { isLost }] of this.#lines) {
+    for (const [zone, { isLost }] of this.#links) {
       // The program still has to hear when a lost zone comes back. But anybody can invent zones.
-      const isOver = !isLost || this.#lines.size > LINES_MAX;
+      const isOver = !isLost || this.#links.size > ZONE_LINKS_MAX;
       if (zone === own || others.includes(zone) || !isOver) continue;
-      this.#lines.delete(zone);
+      this.#links.delete(zone);
       this.#zones.lost.delete(zone);
     }
     const rank = this.#rank;
     if (rank >= 0 && !this.#wasRelay) {
       // A new relay has heard from nobody yet, and the one before may have died with unsent updates.
       for (const zone of [own, ...others]) {
-        const line = this.#lineTo(nowMs, zone);
-        line.onConfirmed(nowMs);
-        line.exchangeSoon(nowMs);
+        const link = this.#linkTo(nowMs, zone);
+        link.onConfirmed(nowMs);
+        link.exchangeSoon(nowMs);
       }
     }
     this.#wasRelay = rank >= 0;
@@ -99,12 +99,12 @@ class ZoneWatch implements Layer {
       return;
     }
     for (const relay of this.#zones.relays(own))
-      if (relay !== this.#port.self) this.#send(nowMs, ZONE_MESSAGE.question, relay, nowMs);
+      if (relay !== this.#port.self) this.#send(nowMs, ZONE_MESSAGE.request, relay, nowMs);
     this.#exchangeIfDue(nowMs, own, rank);
     for (const zone of others) {
       const theirs = this.#zones.relays(zone);
-      this.#send(nowMs, ZONE_MESSAGE.question, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
-      this.#lineTo(nowMs, zone).measure(nowMs, this.#zones.bytes(zone));
+      this.#send(nowMs, ZONE_MESSAGE.request, theirs[(rank + this.#round) % theirs.length] as MemberRef, nowMs);
+      this.#linkTo(nowMs, zone).measure(nowMs, this.#zones.bytes(zone));
       this.#judge(nowMs, zone);
       this.#exchangeIfDue(nowMs, zone, rank);
     }
@@ -120,9 +120,9 @@ class ZoneWatch implements Layer {
     const zone = this.#zones.zoneOf(from);
     if (message === undefined || zone === '') this.#port.refuse();
     else if (message.kind === ZONE_MESSAGE.ask) {
-      const body = encodeLines({ reports: this.#reports(nowMs) });
+      const body = encodeLinkReports({ reports: this.#reports(nowMs) });
       if (zone === this.#zones.own) this.#port.send(from, body, { isBare: true });
-    } else if (message.kind === ZONE_MESSAGE.lines) this.#receiveLines(nowMs, from, zone, message);
+    } else if (message.kind === ZONE_MESSAGE.links) this.#receiveLinkReports(nowMs, from, zone, message);
     else if (message.kind === ZONE_MESSAGE.state) this.#receiveState(nowMs, zone, message);
     else this.#receiveHeartbeat(nowMs, from, zone, message);
   }
@@ -134,46 +134,46 @@ class ZoneWatch implements Layer {
     }
     this.#inquire(nowMs, (reports) =>
       answer(
-        this.#zones.others().map((zone): ZoneLine => {
+        this.#zones.others().map((zone): ZoneLinkStatus => {
           return { zone, isReachable: !this.#zones.lost.has(zone), report: reports.get(hashOf(zone)) };
         }),
       ),
     );
   }
 
-  #inquire(nowMs: number, tell: (reports: Lines['reports']) => void): void {
+  #inquire(nowMs: number, notify: (reports: LinkReports['reports']) => void): void {
     this.#hasAsked = true;
     const relays = this.#zones.relays(this.#zones.own).filter((relay) => relay !== this.#port.self);
     const own = this.#rank >= 0 ? this.#reports(nowMs) : undefined;
-    for (const relay of this.#inquiry.start(nowMs, relays, own, tell))
+    for (const relay of this.#inquiry.start(nowMs, relays, own, notify))
       this.#port.send(relay, Uint8Array.of(ZONE_MESSAGE.ask), { isBare: true });
   }
 
-  #receiveLines(nowMs: number, from: MemberRef, zone: string, { reports }: Lines): void {
+  #receiveLinkReports(nowMs: number, from: MemberRef, zone: string, { reports }: LinkReports): void {
     for (const name of this.#zones.others()) {
-      const { turn = 0 } = reports.get(hashOf(name)) ?? {};
-      if (turn % 2 === 1) this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, turn, zone: name });
+      const { linkEpoch = 0 } = reports.get(hashOf(name)) ?? {};
+      if (linkEpoch % 2 === 1) this.#receiveState(nowMs, zone, { kind: ZONE_MESSAGE.state, linkEpoch, zone: name });
     }
     this.#inquiry.onAnswer(from, reports);
   }
 
   /** What we know about our lines, by the hash of the zone. */
-  #reports(nowMs: number): Map<number, LineReport> {
-    const reports = new Map<number, LineReport>();
+  #reports(nowMs: number): Map<number, ZoneLinkReport> {
+    const reports = new Map<number, ZoneLinkReport>();
     for (const zone of this.#zones.others().slice(0, REPORTS_MAX)) {
-      const line = this.#lines.get(zone);
-      if (line !== undefined) reports.set(hashOf(zone), line.report(nowMs));
+      const link = this.#links.get(zone);
+      if (link !== undefined) reports.set(hashOf(zone), link.report(nowMs));
     }
     return reports;
   }
 
   #receiveState(nowMs: number, zone: string, message: ZoneState): void {
     if (zone !== this.#zones.own || this.#zones.relays(message.zone).length === 0) return;
-    const line = this.#lineTo(nowMs, message.zone);
-    const wasLost = line.isLost;
+    const link = this.#linkTo(nowMs, message.zone);
+    const wasLost = link.isLost;
     // A new relay may not know the present turn.
-    if (line.acceptTurn(nowMs, message.turn) || (this.#wasRelay && message.turn < line.turn))
-      this.#tell(message.zone, line, wasLost);
+    if (link.acceptEpoch(nowMs, message.linkEpoch) || (this.#wasRelay && message.linkEpoch < link.linkEpoch))
+      this.#notify(message.zone, link, wasLost);
   }
 
   /** Our place among the relays of our zone, -1 if we are none. */
@@ -182,19 +182,19 @@ class ZoneWatch implements Layer {
   }
 
   #receiveHeartbeat(nowMs: number, from: MemberRef, zone: string, { kind, sentMs, digest, heard }: Heartbeat): void {
-    const line = this.#lineTo(nowMs, zone);
-    line.heardMs = nowMs;
-    if (kind === ZONE_MESSAGE.question) this.#send(nowMs, ZONE_MESSAGE.answer, from, sentMs);
+    const link = this.#linkTo(nowMs, zone);
+    link.heardMs = nowMs;
+    if (kind === ZONE_MESSAGE.request) this.#send(nowMs, ZONE_MESSAGE.answer, from, sentMs);
     else {
       const tookMs = ((nowMs >>> 0) - sentMs) >>> 0;
-      if (tookMs <= ROUND_TRIP_MAX_MS) line.roundTripMs = tookMs;
+      if (tookMs <= ROUND_TRIP_MAX_MS) link.roundTripMs = tookMs;
     }
     const [first, second] = this.#zones.digest();
-    line.onCompared(nowMs, first === digest[0] && second === digest[1], from);
-    for (const [name, other] of this.#lines) {
-      if (other !== line && !heard.includes(hashOf(name))) continue;
+    link.onCompared(nowMs, first === digest[0] && second === digest[1], from);
+    for (const [name, other] of this.#links) {
+      if (other !== link && !heard.includes(hashOf(name))) continue;
       other.onConfirmed(nowMs);
-      if (other.isLost) this.#turn(nowMs, name, other);
+      if (other.isLost) this.#linkEpoch(nowMs, name, other);
     }
     const rank = this.#rank;
     if (rank >= 0) this.#exchangeIfDue(nowMs, zone, rank);
@@ -202,47 +202,47 @@ class ZoneWatch implements Layer {
 
   /** Decides whether a zone can no longer be reached, and whether to forget it. */
   #judge(nowMs: number, zone: string): void {
-    const line = this.#lineTo(nowMs, zone);
-    if (!line.isLost && line.isSilent(nowMs)) this.#turn(nowMs, zone, line);
-    else if (line.isLost && nowMs - line.lostMs >= FORGET_MS) this.#zones.forget(zone);
+    const link = this.#linkTo(nowMs, zone);
+    if (!link.isLost && link.isSilent(nowMs)) this.#linkEpoch(nowMs, zone, link);
+    else if (link.isLost && nowMs - link.lostMs >= FORGET_MS) this.#zones.forget(zone);
   }
 
   /** The zone can no longer be reached, or can be reached again. */
-  #turn(nowMs: number, zone: string, line: Line): void {
-    const wasLost = line.isLost;
-    line.setTurn(nowMs, line.turn + 1);
-    this.#tell(zone, line, wasLost);
+  #linkEpoch(nowMs: number, zone: string, link: ZoneLink): void {
+    const wasLost = link.isLost;
+    link.setEpoch(nowMs, link.linkEpoch + 1);
+    this.#notify(zone, link, wasLost);
   }
 
   /** Tells the program and our zone about a new turn. */
-  #tell(zone: string, { isLost, turn }: Line, wasLost: boolean): void {
-    this.#port.gossip(encodeZoneState({ turn, zone }));
+  #notify(zone: string, { isLost, linkEpoch }: ZoneLink, wasLost: boolean): void {
+    this.#port.gossip(encodeZoneState({ linkEpoch, zone }));
     if (isLost) this.#zones.lost.add(zone);
     else this.#zones.lost.delete(zone);
     if (isLost !== wasLost) this.#port.emit(Uint8Array.of(isLost ? 0 : 1, ...bytesOf(zone)));
   }
 
   #exchangeIfDue(nowMs: number, zone: string, rank: number): void {
-    const partner = this.#lineTo(nowMs, zone).dueExchange(nowMs, rank);
+    const partner = this.#linkTo(nowMs, zone).dueExchange(nowMs, rank);
     if (partner) this.#zones.exchange(partner);
   }
 
   #send(nowMs: number, kind: Heartbeat['kind'], to: MemberRef, sentMs: number): void {
     const heard: number[] = [];
-    for (const [zone, line] of this.#lines)
-      if (line.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));
+    for (const [zone, link] of this.#links)
+      if (link.isHeard(nowMs) && heard.length < HEARD_MAX) heard.push(hashOf(zone));
     this.#port.send(to, encodeHeartbeat({ kind, sentMs: sentMs >>> 0, digest: this.#zones.digest(), heard }), {
       isBare: true,
     });
   }
 
-  #lineTo(nowMs: number, zone: string): Line {
-    let line = this.#lines.get(zone);
-    if (line === undefined) {
-      line = new Line(nowMs);
-      this.#lines.set(zone, line);
+  #linkTo(nowMs: number, zone: string): ZoneLink {
+    let link = this.#links.get(zone);
+    if (link === undefined) {
+      link = new ZoneLink(nowMs);
+      this.#links.set(zone, link);
     }
-    return line;
+    return link;
   }
 }
 

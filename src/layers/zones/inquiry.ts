@@ -1,13 +1,13 @@
 import type { MemberRef } from '../../protocol/layer.ts';
-import type { LineReport } from './message.ts';
+import type { ZoneLinkReport } from './message.ts';
 
-type Reports = ReadonlyMap<number, LineReport>;
+type Reports = ReadonlyMap<number, ZoneLinkReport>;
 
 /**
  * What the relays of our zone say about their lines. Each of them carries a part of what crosses a line, so
  * all of them are asked.
  */
-export class LineInquiry {
+export class LinkInquiry {
   readonly #waiting: ((reports: Reports) => void)[] = [];
   readonly #silent = new Set<MemberRef>();
   #answers: Reports[] = [];
@@ -20,9 +20,9 @@ export class LineInquiry {
     nowMs: number,
     others: readonly MemberRef[],
     own: Reports | undefined,
-    tell: (reports: Reports) => void,
+    notify: (reports: Reports) => void,
   ): readonly MemberRef[] {
-    this.#waiting.push(tell);
+    this.#waiting.push(notify);
     if (this.#waiting.length > 1) return [];
     this.#startMs = nowMs;
     this.#answers = own === undefined ? [] : [own];
@@ -45,12 +45,12 @@ export class LineInquiry {
   #end(): void {
     this.#silent.clear();
     if (this.#answers.length > 0) this.#last = merged(this.#answers);
-    for (const tell of this.#waiting.splice(0)) tell(this.#last);
+    for (const notify of this.#waiting.splice(0)) notify(this.#last);
   }
 }
 
 function merged(answers: readonly Reports[]): Reports {
-  const all = new Map<number, LineReport>();
+  const all = new Map<number, ZoneLinkReport>();
   for (const [zone, one] of answers.flatMap((reports) => [...reports])) {
     const other = all.get(zone);
     all.set(zone, other === undefined ? one : both(one, other));
@@ -59,10 +59,10 @@ function merged(answers: readonly Reports[]): Reports {
 }
 
 /** The relays tell each other what is new, so the lag is that of the one that knows most. */
-function both(a: LineReport, b: LineReport): LineReport {
+function both(a: ZoneLinkReport, b: ZoneLinkReport): ZoneLinkReport {
   const tripMs = Math.min(a.roundTripMs ?? Number.POSITIVE_INFINITY, b.roundTripMs ?? Number.POSITIVE_INFINITY);
   return {
-    turn: Math.max(a.turn, b.turn),
+    linkEpoch: Math.max(a.linkEpoch, b.linkEpoch),
     roundTripMs: tripMs === Number.POSITIVE_INFINITY ? undefined : tripMs,
     lagMs: Math.min(a.lagMs, b.lagMs),
     sent: a.sent + b.sent,

@@ -10,7 +10,7 @@ import { ByteReader, ByteWriter } from '../../wire/binary.ts';
  *   ask       3                                  "How are the lines to the other zones?"
  *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n
  */
-export const ZONE_MESSAGE = { question: 0, answer: 1, state: 2, ask: 3, lines: 4 } as const;
+export const ZONE_MESSAGE = { request: 0, answer: 1, state: 2, ask: 3, links: 4 } as const;
 
 const HEADER_BYTES = 13;
 const STATE_BYTES = 5;
@@ -18,9 +18,9 @@ const STATE_BYTES = 5;
 export const HEARD_MAX = 64;
 
 /** What a relay says about its line to another zone. */
-export interface LineReport {
+export interface ZoneLinkReport {
   /** As in a ZoneState. So members that have just joined learn which zones are lost. */
-  readonly turn: number;
+  readonly linkEpoch: number;
   /** The last round trip, ms; undefined before the first one. */
   readonly roundTripMs: number | undefined;
   /** 0 while both zones have the same list of members. Otherwise the time since they last had, ms. */
@@ -34,7 +34,7 @@ export interface LineReport {
 }
 
 const REPORT_FIELDS = [
-  'turn',
+  'linkEpoch',
   'roundTripMs',
   'lagMs',
   'sent',
@@ -49,7 +49,7 @@ export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 
 /** Relays send it to each other. */
 export interface Heartbeat {
-  readonly kind: typeof ZONE_MESSAGE.question | typeof ZONE_MESSAGE.answer;
+  readonly kind: typeof ZONE_MESSAGE.request | typeof ZONE_MESSAGE.answer;
   /** When the question was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
   /** Of the sender's list of members. */
@@ -62,24 +62,24 @@ export interface Heartbeat {
 export interface ZoneState {
   readonly kind: typeof ZONE_MESSAGE.state;
   /** Raised with each change. Odd: the zone cannot be reached. */
-  readonly turn: number;
+  readonly linkEpoch: number;
   readonly zone: string;
 }
 
 /** A relay tells a member of its zone about its lines. */
-export interface Lines {
-  readonly kind: typeof ZONE_MESSAGE.lines;
+export interface LinkReports {
+  readonly kind: typeof ZONE_MESSAGE.links;
   /** By the hash of the zone's name. */
-  readonly reports: ReadonlyMap<number, LineReport>;
+  readonly reports: ReadonlyMap<number, ZoneLinkReport>;
 }
 
 /** A member asks a relay of its zone for them. */
-export interface LinesQuestion {
+export interface LinkReportsRequest {
   readonly kind: typeof ZONE_MESSAGE.ask;
 }
 
-export function encodeLines({ reports }: Omit<Lines, 'kind'>): Uint8Array {
-  const out = new ByteWriter(1 + REPORT_BYTES * reports.size).u8(ZONE_MESSAGE.lines);
+export function encodeLinkReports({ reports }: Omit<LinkReports, 'kind'>): Uint8Array {
+  const out = new ByteWriter(1 + REPORT_BYTES * reports.size).u8(ZONE_MESSAGE.links);
   for (const [zone, report] of reports) {
     out.u32(zone);
     for (const field of REPORT_FIELDS) out.f32(report[field] ?? -1);
@@ -87,13 +87,13 @@ export function encodeLines({ reports }: Omit<Lines, 'kind'>): Uint8Array {
   return out.finish();
 }
 
-function decodeLines(input: ByteReader): Lines {
-  const reports = new Map<number, LineReport>();
+function decodeLinkReports(input: ByteReader): LinkReports {
+  const reports = new Map<number, ZoneLinkReport>();
   const sane = (value = input.f32()): number => (Number.isFinite(value) ? Math.max(0, value) : 0);
   while (!input.isAtEnd) {
-    const [zone, turn, roundTripMs] = [input.u32(), Math.floor(sane()), input.f32()];
+    const [zone, linkEpoch, roundTripMs] = [input.u32(), Math.floor(sane()), input.f32()];
     reports.set(zone, {
-      turn,
+      linkEpoch,
       roundTripMs: roundTripMs >= 0 ? sane(roundTripMs) : undefined,
       lagMs: sane(),
       sent: sane(),
@@ -102,7 +102,7 @@ function decodeLines(input: ByteReader): Lines {
       receivedPerSecond: sane(),
     });
   }
-  return { kind: ZONE_MESSAGE.lines, reports };
+  return { kind: ZONE_MESSAGE.links, reports };
 }
 
 export function encodeHeartbeat({ kind, sentMs, digest, heard }: Heartbeat): Uint8Array {
@@ -111,20 +111,22 @@ export function encodeHeartbeat({ kind, sentMs, digest, heard }: Heartbeat): Uin
   return out.finish();
 }
 
-export function encodeZoneState({ turn, zone }: Omit<ZoneState, 'kind'>): Uint8Array {
+export function encodeZoneState({ linkEpoch, zone }: Omit<ZoneState, 'kind'>): Uint8Array {
   const name = bytesOf(zone);
-  return new ByteWriter(STATE_BYTES + name.length).u8(ZONE_MESSAGE.state).u32(turn).bytes(name).finish();
+  return new ByteWriter(STATE_BYTES + name.length).u8(ZONE_MESSAGE.state).u32(linkEpoch).bytes(name).finish();
 }
 
 /** Returns undefined when the message is invalid. */
-export function parseZoneMessage(body: Uint8Array): Heartbeat | ZoneState | Lines | LinesQuestion | undefined {
+export function parseZoneMessage(
+  body: Uint8Array,
+): Heartbeat | ZoneState | LinkReports | LinkReportsRequest | undefined {
   const input = new ByteReader(body, 1);
   const kind = body[0];
   if (kind === ZONE_MESSAGE.state && body.length > STATE_BYTES)
-    return { kind, turn: input.u32(), zone: textOf(input.rest()) };
+    return { kind, linkEpoch: input.u32(), zone: textOf(input.rest()) };
   if (kind === ZONE_MESSAGE.ask && input.isAtEnd) return { kind };
-  if (kind === ZONE_MESSAGE.lines && input.left % REPORT_BYTES === 0) return decodeLines(input);
-  if (kind !== ZONE_MESSAGE.question && kind !== ZONE_MESSAGE.answer) return undefined;
+  if (kind === ZONE_MESSAGE.links && input.left % REPORT_BYTES === 0) return decodeLinkReports(input);
+  if (kind !== ZONE_MESSAGE.request && kind !== ZONE_MESSAGE.answer) return undefined;
   if (body.length < HEADER_BYTES || input.left % 4 !== 0) return undefined;
   const [sentMs, digest] = [input.u32(), [input.u32(), input.u32()] as const];
   return { kind, sentMs, digest, heard: Array.from({ length: input.left / 4 }, () => input.u32()) };

@@ -1,7 +1,7 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 import { sameEndpoint } from '../../util/address.ts';
 import { Budget } from './budget.ts';
-import { PassiveView, type Sighting } from './passive-view.ts';
+import { type Observation, PassiveView } from './passive-view.ts';
 
 /** What members say to keep their views. */
 export type ViewMessage =
@@ -17,11 +17,11 @@ export type ViewMessage =
    * We are neighbours no more. `isLeaving`: the sender stops. `others` may be neighbours instead, and the
    * first of them most likely.
    */
-  | { readonly kind: 'part'; readonly isLeaving: boolean; readonly others: readonly Sighting[] }
+  | { readonly kind: 'part'; readonly isLeaving: boolean; readonly others: readonly Observation[] }
   /** Some members that the first of them knows, itself included. They walk to a random member. */
-  | { readonly kind: 'shuffle'; readonly steps: number; readonly others: readonly Sighting[] }
+  | { readonly kind: 'shuffle'; readonly steps: number; readonly others: readonly Observation[] }
   /** As many members that the end of the walk knows. */
-  | { readonly kind: 'exchange'; readonly others: readonly Sighting[] }
+  | { readonly kind: 'exchange'; readonly others: readonly Observation[] }
   /** A sign of life for neighbours. */
   | { readonly kind: 'beat' };
 
@@ -132,7 +132,7 @@ export class HyParView {
   /** Members that refused since the last shuffle. */
   readonly #refused = new Set<string>();
   /** What our last shuffle contained. */
-  #given: readonly Sighting[] = [];
+  #given: readonly Observation[] = [];
   /** Exchanges that we expect. */
   #awaited = 0;
   #pauseMs: number;
@@ -233,7 +233,7 @@ export class HyParView {
   }
 
   tick(nowMs: number): void {
-    if (nowMs >= this.#heartbeatAtMs) this.#beat(nowMs);
+    if (nowMs >= this.#heartbeatAtMs) this.#heartbeat(nowMs);
     if (nowMs >= this.#shuffleAtMs) this.#shuffle(nowMs);
     for (const { member, dueMs } of this.#asked) if (nowMs >= dueMs) this.#passive.remove(member.name);
     this.#asked = this.#asked.filter(({ dueMs }) => nowMs < dueMs);
@@ -284,7 +284,7 @@ export class HyParView {
     }
   }
 
-  #onPart(nowMs: number, from: MemberRef, isLeaving: boolean, others: readonly Sighting[]): void {
+  #onPart(nowMs: number, from: MemberRef, isLeaving: boolean, others: readonly Observation[]): void {
     if (this.#neighbourOf(from.name) === undefined) return;
     this.#lose(nowMs, from.name, isLeaving ? 'left' : 'replaced');
     if (isLeaving) this.#passive.remove(from.name);
@@ -296,7 +296,7 @@ export class HyParView {
     this.#refill(nowMs);
   }
 
-  #onShuffle(nowMs: number, from: MemberRef, steps: number, others: readonly Sighting[]): void {
+  #onShuffle(nowMs: number, from: MemberRef, steps: number, others: readonly Observation[]): void {
     const origin = others[0]?.member;
     if (origin === undefined || steps > this.#settings.steps) {
       this.#port.refuse();
@@ -313,7 +313,7 @@ export class HyParView {
     }
   }
 
-  #onExchange(nowMs: number, others: readonly Sighting[]): void {
+  #onExchange(nowMs: number, others: readonly Observation[]): void {
     if (this.#awaited === 0) {
       this.#port.refuse();
       return;
@@ -330,7 +330,7 @@ export class HyParView {
     else this.#part(from, []);
   }
 
-  #beat(nowMs: number): void {
+  #heartbeat(nowMs: number): void {
     const { heartbeatMs } = this.#settings;
     this.#heartbeatAtMs = nowMs + heartbeatMs;
     for (const { member, heardMs } of [...this.#neighbours]) {
@@ -376,7 +376,7 @@ export class HyParView {
   }
 
   /** Ourselves, some neighbours, and some others. */
-  #members(nowMs: number): Sighting[] {
+  #members(nowMs: number): Observation[] {
     const { shuffleActive, shufflePassive } = this.#settings;
     const near = [...this.#neighbours];
     while (near.length > shuffleActive) near.splice(Math.floor(this.#port.random() * near.length), 1);
@@ -451,7 +451,7 @@ export class HyParView {
     return (this.#random(idle) ?? this.#random(this.#neighbours))?.member;
   }
 
-  #part(member: MemberRef, others: readonly Sighting[]): void {
+  #part(member: MemberRef, others: readonly Observation[]): void {
     this.#port.send(member, { kind: 'part', isLeaving: false, others });
   }
 
@@ -464,10 +464,10 @@ export class HyParView {
     this.#port.down(nowMs, lost.member, loss);
   }
 
-  #learn(nowMs: number, sighting: Sighting, given?: readonly Sighting[]): void {
-    const { name } = sighting.member;
+  #learn(nowMs: number, observation: Observation, given?: readonly Observation[]): void {
+    const { name } = observation.member;
     if (name === this.#port.self.name || this.#neighbourOf(name)) return;
-    this.#passive.add(nowMs, sighting, given);
+    this.#passive.add(nowMs, observation, given);
   }
 
   /** A random neighbour that has none of these names. */

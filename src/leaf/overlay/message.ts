@@ -3,7 +3,7 @@ import type { MemberRef } from '../../protocol/layer.ts';
 import { concatBytes, latin1 } from '../../util/bytes.ts';
 import { ByteReader } from '../../wire/binary.ts';
 import type { PartialMessage } from './member.ts';
-import type { Sighting } from './passive-view.ts';
+import type { Observation } from './passive-view.ts';
 import type { Announcement } from './plumtree.ts';
 
 /**
@@ -141,7 +141,7 @@ function memberOf(fields: ByteReader, from: MemberRef): MemberRef {
   return { name, address };
 }
 
-function entriesField(sender: string, others: readonly Sighting[]): Uint8Array[] {
+function entriesField(sender: string, others: readonly Observation[]): Uint8Array[] {
   let left = ENTRIES_BYTES_MAX;
   return others.flatMap(({ member, ageMs }) => {
     const entry = [short(ageMs / SECOND_MS), ...memberField(sender, member)];
@@ -150,7 +150,7 @@ function entriesField(sender: string, others: readonly Sighting[]): Uint8Array[]
   });
 }
 
-function entryOf(fields: ByteReader, from: MemberRef): Sighting {
+function entryOf(fields: ByteReader, from: MemberRef): Observation {
   return { ageMs: SECOND_MS * fields.u16(), member: memberOf(fields, from) };
 }
 

@@ -1,7 +1,7 @@
 import type { MemberRef } from '../../protocol/layer.ts';
 
 /** Somebody's update about a member, and how old it is. */
-export interface Sighting {
+export interface Observation {
   readonly member: MemberRef;
   /** Time since the member itself was heard, ms. */
   readonly ageMs: number;
@@ -37,7 +37,7 @@ export class PassiveView {
    * Adds a member, or makes its entry younger. When the view is full, the member takes the place of one of
    * `given`, which another member has now, or else of a random one.
    */
-  add(nowMs: number, { member, ageMs }: Sighting, given: readonly Sighting[] = []): void {
+  add(nowMs: number, { member, ageMs }: Observation, given: readonly Observation[] = []): void {
     if (ageMs > AGE_MS_MAX) return;
     const entry = { member, heardMs: nowMs - ageMs };
     const at = this.#indexOf(member.name);
@@ -50,7 +50,7 @@ export class PassiveView {
       return;
     }
     let place = -1;
-    for (let i = 0; i < given.length && place < 0; i++) place = this.#indexOf((given[i] as Sighting).member.name);
+    for (let i = 0; i < given.length && place < 0; i++) place = this.#indexOf((given[i] as Observation).member.name);
     this.#entries[place < 0 ? this.#below(this.#max) : place] = entry;
   }
 
@@ -62,9 +62,9 @@ export class PassiveView {
   }
 
   /** Up to `count` random members. */
-  sample(nowMs: number, count: number): Sighting[] {
+  sample(nowMs: number, count: number): Observation[] {
     const entries = this.#entries;
-    const found: Sighting[] = [];
+    const found: Observation[] = [];
     while (found.length < count && found.length < entries.length) {
       // The members that are already chosen stand at the start.
       const at = found.length + this.#below(entries.length - found.length);

@@ -71,7 +71,7 @@ interface Kept extends Payload {
   /** When its origin sent it, on our clock. */
   readonly sentMs: number;
   /** Names of the members that have it or know of it. */
-  readonly told: string[];
+  readonly announced: string[];
 }
 
 interface Missing {
@@ -99,7 +99,7 @@ export class Plumtree {
   readonly #missing = new Map<string, Missing>();
   readonly #lateness = new Lateness();
   /** Messages to announce. */
-  #news: Kept[] = [];
+  #recent: Kept[] = [];
   #announceAtMs = Number.POSITIVE_INFINITY;
   /** Not later than the first timer of a missing message. */
   #missingAtMs = Number.POSITIVE_INFINITY;
@@ -133,7 +133,7 @@ export class Plumtree {
     if (hasTree && this.#hasGap) this.#graft(link, '');
     this.#hasGap = false;
     this.#forgetOld(nowMs);
-    this.#tell(nowMs, link, [...this.#kept.values()].slice(-ANNOUNCED_MAX));
+    this.#sendAnnouncement(nowMs, link, [...this.#kept.values()].slice(-ANNOUNCED_MAX));
   }
 
   down({ name }: MemberRef): void {
@@ -216,37 +216,37 @@ export class Plumtree {
   }
 
   /** Passes a new message on to all neighbours but those that have it. */
-  #spread(nowMs: number, payload: Payload, told: string[]): void {
+  #spread(nowMs: number, payload: Payload, announced: string[]): void {
     const { id, hops, ageMs, origin, data } = payload;
-    const kept: Kept = { id, hops, ageMs, origin, data, sentMs: nowMs - ageMs, told };
+    const kept: Kept = { id, hops, ageMs, origin, data, sentMs: nowMs - ageMs, announced };
     this.#ids.set(id, kept.sentMs);
     this.#kept.set(id, kept);
     this.#keptBytes += data.length;
     this.#forgetOld(nowMs);
     for (const link of this.#links.values())
-      if (link.isEager && !told.includes(link.member.name)) this.#push(nowMs, link, kept);
-    this.#news.push(kept);
-    if (this.#news.length >= ANNOUNCED_MAX) this.#announce(nowMs);
+      if (link.isEager && !announced.includes(link.member.name)) this.#push(nowMs, link, kept);
+    this.#recent.push(kept);
+    if (this.#recent.length >= ANNOUNCED_MAX) this.#announce(nowMs);
     else this.#announceAtMs = Math.min(this.#announceAtMs, nowMs + this.#settings.announceMs);
   }
 
-  #push(nowMs: number, { member }: Link, { id, hops, origin, data, sentMs, told }: Kept): void {
-    told.push(member.name);
+  #push(nowMs: number, { member }: Link, { id, hops, origin, data, sentMs, announced }: Kept): void {
+    announced.push(member.name);
     this.#port.send(member, { kind: 'payload', id, hops: hops + 1, ageMs: nowMs - sentMs, origin, data });
   }
 
   #announce(nowMs: number): void {
     this.#announceAtMs = Number.POSITIVE_INFINITY;
-    const news = this.#news;
-    this.#news = [];
-    for (const link of this.#links.values()) this.#tell(nowMs, link, news);
+    const recent = this.#recent;
+    this.#recent = [];
+    for (const link of this.#links.values()) this.#sendAnnouncement(nowMs, link, recent);
   }
 
   /** Announces those of these messages that the neighbour does not know from us. */
-  #tell(nowMs: number, { member }: Link, kept: readonly Kept[]): void {
-    const untold = kept.filter(({ told }) => !told.includes(member.name));
+  #sendAnnouncement(nowMs: number, { member }: Link, kept: readonly Kept[]): void {
+    const untold = kept.filter(({ announced }) => !announced.includes(member.name));
     if (untold.length === 0) return;
-    for (const { told } of untold) told.push(member.name);
+    for (const { announced } of untold) announced.push(member.name);
     const messages = untold.map(({ id, hops, sentMs }) => ({ id, hops: hops + 1, ageMs: nowMs - sentMs }));
     this.#port.send(member, { kind: 'have', messages });
   }

@@ -16,7 +16,7 @@ export interface HeartbeatKeeper {
    * From now on the keeper takes packets from this address with these bytes. When none has come for
    * `patienceMs`, it stops taking them and calls GossipEngine.handleSilence().
    */
-  listen(packet: Uint8Array, from: Address, nowMs: number, patienceMs: number): void;
+  listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void;
   /** Takes no more packets. */
   ignore(): void;
   readonly isListening: boolean;

@@ -1,4 +1,4 @@
-import type { Turns } from '../../util/turns.ts';
+import type { SlicedTask } from '../../util/sliced-task.ts';
 import type { StreamAnswer } from './types.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -8,7 +8,11 @@ const NO_BYTES = new Uint8Array(0);
  * each later turn. After a pause the content of shared kernels may have changed, and the current time is
  * Timers.nowMs.
  */
-export function answerOf(work: Turns<StreamAnswer>, mayDefer: boolean, advance: (nowMs: number) => void): StreamAnswer {
+export function answerOf(
+  work: SlicedTask<StreamAnswer>,
+  mayDefer: boolean,
+  advance: (nowMs: number) => void,
+): StreamAnswer {
   let step = work.next();
   while (!step.done && !mayDefer) step = work.next();
   if (step.done) return step.value;

@@ -53,12 +53,12 @@ export class Heartbeats {
   #lateness = new RoundTrips();
 
   constructor(context: Context, outbox: Outbox) {
-    const { beats, keyring } = context.config;
+    const { beats: keeper, keyring } = context.config;
     this.#context = context;
     this.#outbox = outbox;
     // An encrypted packet never has the same bytes as another one.
     const isEncrypted = keyring !== undefined && keyring.size > 0;
-    this.#keeper = context.self.isFast && !isEncrypted ? beats : undefined;
+    this.#keeper = context.self.isFast && !isEncrypted ? keeper : undefined;
   }
 
   /** True when a keeper sends our heartbeats. Then call send() only when something may have changed. */
@@ -196,8 +196,8 @@ export class Heartbeats {
     const heartbeat = this.#heard;
     if (heartbeat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
     const { awareness, config, members } = this.#context;
-    const patienceMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
-    this.#keeper.listen(this.#outbox.sealed(heartbeat.bytes), members.address(heartbeat.slot), nowMs, patienceMs);
+    const timeoutMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
+    this.#keeper.listen(this.#outbox.sealed(heartbeat.bytes), members.address(heartbeat.slot), nowMs, timeoutMs);
     this.#isTaken = true;
   }
 

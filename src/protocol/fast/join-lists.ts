@@ -57,7 +57,7 @@ export class JoinLists {
   /** Slots of members of whom our slice has not heard. */
   readonly #forSlice = new Set<number>();
   /** When our slice was last told. */
-  #toldMs = Number.NEGATIVE_INFINITY;
+  #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
   /** When the next round was planned, when it should begin, and when it must. */
   #plannedMs = 0;
@@ -111,8 +111,8 @@ export class JoinLists {
     if (!this.isPossible || !this.#leaders.isLeader) return;
     const { members } = this.#context;
     const before = this.#forSlice.size;
-    for (const slot of batch) if (members.statusSinceMs(slot) > this.#toldMs) this.#forSlice.add(slot);
-    if (this.#forSlice.size > before) this.#plan(nowMs, Math.max(PAUSE_MS, this.#toldMs + REPEAT_MS - nowMs));
+    for (const slot of batch) if (members.statusSinceMs(slot) > this.#notifiedMs) this.#forSlice.add(slot);
+    if (this.#forSlice.size > before) this.#plan(nowMs, Math.max(PAUSE_MS, this.#notifiedMs + REPEAT_MS - nowMs));
   }
 
   /** Begins a round when it is time. */
@@ -129,7 +129,7 @@ export class JoinLists {
     this.#own.clear();
     this.#context.joinBurst.batch = undefined;
     this.#forSlice.clear();
-    this.#toldMs = nowMs;
+    this.#notifiedMs = nowMs;
     for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
     // Those who have joined first are told first.
     this.#left = this.#leaders.audience(isOwn).reverse();

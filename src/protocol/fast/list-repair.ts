@@ -151,11 +151,11 @@ export class ListRepair {
     const changes = updateMemory.changesSince(nowMs - RECENT_MS);
     if (changes === undefined) return undefined;
     const batch = new UpdateBatch();
-    for (const { about } of changes) {
-      const slot = members.find(bytesOf(about));
+    for (const { subject } of changes) {
+      const slot = members.find(bytesOf(subject));
       if (slot >= 0 && !unverified.isLikelyFake(slot)) batch.addMember(members, slot);
     }
-    return batch.bytes <= 2 * this.#outbox.updateRoom ? batch : undefined;
+    return batch.bytes <= 2 * this.#outbox.updateCapacity ? batch : undefined;
   }
 
   #onEqual(): void {

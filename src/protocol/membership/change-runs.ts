@@ -23,7 +23,7 @@ export const JOINS: RunKind = {
 
 /** A living member has new metadata, and nothing else follows from it. */
 export const UPDATES: RunKind = {
-  mask: headOf(255, 255, OWN_EFFECTS | CHANGE_FLAG.newLife | CHANGE_FLAG.metaChanged),
+  mask: headOf(255, 255, OWN_EFFECTS | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged),
   value: headOf(CHANGE_KIND.alive, STATUS.alive, CHANGE_FLAG.metaChanged),
 };
 

@@ -24,7 +24,7 @@ export class MemberEvents {
   onAlive(nowMs: number, { flags, prevStatus, slot }: ChangeView, isOneOfMany: boolean): void {
     const { emit, members, stats } = this.#context;
     if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1, isOneOfMany);
-    else if (isNewLife(flags)) {
+    else if (isRestart(flags)) {
       // The process has restarted before its failure was detected. The program learns of both.
       stats.memberEvents.dead++;
       stats.membersCrashed++;
@@ -146,6 +146,6 @@ export function isGone(status: number): boolean {
   return status === STATUS.dead || status === STATUS.left;
 }
 
-export function isNewLife(flags: number): boolean {
-  return (flags & CHANGE_FLAG.newLife) !== 0;
+export function isRestart(flags: number): boolean {
+  return (flags & CHANGE_FLAG.restarted) !== 0;
 }

@@ -20,12 +20,12 @@ import type { AccusationChecks } from './accusation-checks.ts';
 import { Accusations } from './accusations.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import { JOINS, slotsOfRun, UPDATES } from './change-runs.ts';
-import { isGone, isNewLife, type MemberEvents } from './member-events.ts';
+import { isGone, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
 
 /** The other reasons for a higher incarnation. */
-const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.newLife | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self;
+const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self;
 
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
@@ -228,13 +228,13 @@ export class Membership {
    * Tells all members that our earlier life is alive. This is needed because memberlist ignores a leave of a
    * dead member.
    */
-  reviveEarlierLife(nowMs: number, address: Address, incarnation: number): void {
+  reviveEarlierBoot(nowMs: number, address: Address, incarnation: number): void {
     this.#goBeyond(nowMs, incarnation);
     this.#updates.announceSelf(URGENCY.none, 0, incarnation, address);
   }
 
   /** Tells all members that our earlier life, which they know as alive at this incarnation, has left. */
-  endEarlierLife(nowMs: number, incarnation: number): void {
+  endEarlierBoot(nowMs: number, incarnation: number): void {
     const { members, self } = this.#context;
     this.#goBeyond(nowMs, incarnation);
     this.#updates.announceAccusation(MESSAGE.dead, members.selfSlot, incarnation, self.name, URGENCY.own);
@@ -399,7 +399,7 @@ export class Membership {
     const isRevival = kind === CHANGE_KIND.alive && prevStatus !== STATUS.alive;
     // A refutation counts even if we do not know the accusation. Members without the new incarnation would
     // believe a dead declaration that is on its way.
-    const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0 && !isNewLife(flags);
+    const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0 && !isRestart(flags);
     const isNewer = record !== undefined && kind === CHANGE_KIND.alive && !isUpdate;
     const isUrgent = isAccusation || isRevival || isNewer || kind === CHANGE_KIND.refute;
     if (!isUrgent) return URGENCY.none;
@@ -432,7 +432,7 @@ export class Membership {
         else if (cause.source === SOURCE.bulk && isGone(prevStatus)) this.#urgent.noteJoins(nowMs, 1);
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
-          suspicionLog.ended(nowMs, slot, ended, isNewLife(flags) ? 'failed' : 'answered');
+          suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
         if ((flags & NO_REFUTATION) === 0) this.#checks.noteRefutation(nowMs);
         this.#events.onAlive(nowMs, change, isOneOfMany);
         break;

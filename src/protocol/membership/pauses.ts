@@ -10,7 +10,7 @@ const PAUSE_MS = 400;
 /** How much longer a member may be silent, ms, by the level that it announces in two bits. */
 const ALLOWANCES_MS = [0, 500, 1500, 6000] as const;
 /** Reserve beyond the longest pause so far. */
-const ROOM = 1.25;
+const PAUSE_MARGIN = 1.25;
 /** A pause is remembered for this long, ms. */
 const REMEMBERED_MS = 3_600_000;
 
@@ -33,7 +33,7 @@ export class Pauses {
     if (lateMs < PAUSE_MS) return;
     const { config, kernels, self, timers } = this.#context;
     if (!self.isFast || config.sharesProcess) return;
-    const found = ALLOWANCES_MS.findIndex((allowanceMs) => allowanceMs >= ROOM * lateMs);
+    const found = ALLOWANCES_MS.findIndex((allowanceMs) => allowanceMs >= PAUSE_MARGIN * lateMs);
     const level = found < 0 ? ALLOWANCES_MS.length - 1 : found;
     if (level < self.pauseLevel) return;
     timers.cancel(this.#token);

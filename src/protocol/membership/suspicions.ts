@@ -27,7 +27,7 @@ export function doubtMs(fastSuspicionMs: number): number {
  * sends its dead declaration to everybody within some ms, and we may have missed the refutation. So our
  * longer timer matters only when the accuser itself is gone.
  */
-const TOLD_SUSPICION_FACTOR = 2;
+const RECEIVED_SUSPICION_FACTOR = 2;
 
 /**
  * A suspicion of others is checked after this part of its shortest duration. Most wrong ones are refuted
@@ -67,7 +67,7 @@ export class Suspicions {
     const n = scope.memberCount;
     let fixedMs =
       areBothFast(this.#context, slot) && scope.isNear(slot)
-        ? (accuser === config.name ? ownMs : TOLD_SUSPICION_FACTOR * ownMs) + allowanceMs(this.#context, slot)
+        ? (accuser === config.name ? ownMs : RECEIVED_SUSPICION_FACTOR * ownMs) + allowanceMs(this.#context, slot)
         : undefined;
     // Nobody else will confirm that an invented member does not answer: there are too many of them.
     if (unverified.isLikelyFake(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);

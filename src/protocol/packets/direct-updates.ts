@@ -26,14 +26,14 @@ export class DirectUpdates {
   /** Tells a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
   sendSuspect(slot: number, incarnation: number, from: Uint8Array): void {
     const node = this.#context.members.nameBytes(slot);
-    this.#tell(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
+    this.#notify(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
   /** Pings a member without updates. With `suspectedAt` it also learns that this incarnation is suspected. */
   sendPing(slot: number, seqNo: number, suspectedAt?: number): void {
     const { members, self } = this.#context;
     const node = members.nameBytes(slot);
-    this.#tell(slot, (out, at) => {
+    this.#notify(slot, (out, at) => {
       if (suspectedAt === undefined) return self.encodePing(out, at, seqNo, node);
       const middle = self.encodePing(parts, 0, seqNo, node);
       const end = encodeSuspect(parts, middle, { incarnation: suspectedAt, node, from: self.name });
@@ -61,12 +61,12 @@ export class DirectUpdates {
   /** Tells a member that we are alive. */
   sendAlive(slot: number): void {
     const { members, self } = this.#context;
-    this.#tell(slot, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
+    this.#notify(slot, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
   }
 
   /** Tells a member what we know of another one. */
   sendStateOf(slot: number, other: number): void {
-    this.#tell(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));
+    this.#notify(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));
   }
 
   /**
@@ -92,11 +92,11 @@ export class DirectUpdates {
     for (let i = 0; i < count; i++) {
       const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
       if (!members.hasAddress(slot)) continue;
-      this.#tell(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
+      this.#notify(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
     }
   }
 
-  #tell(slot: number, encode: (out: Uint8Array, at: number) => number): void {
+  #notify(slot: number, encode: (out: Uint8Array, at: number) => number): void {
     const outbox = this.#outbox;
     outbox.reserve(UPDATE_BYTES_MAX);
     outbox.commit(

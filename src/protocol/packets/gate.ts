@@ -41,7 +41,7 @@ export class Gate {
   /** True when no message can be refused. Then filter() need not be called. */
   readonly isOpen: boolean;
   /** Questions and answers that remain for the current datagram. */
-  #questionsLeft = 0;
+  #requestsLeft = 0;
   #packetsLeft = 0;
   #bytesLeft = 0;
 
@@ -65,7 +65,7 @@ export class Gate {
 
   /** Starts the next datagram, which has this many bytes. */
   begin(bytes: number): void {
-    this.#questionsLeft = ANSWERS_MAX;
+    this.#requestsLeft = ANSWERS_MAX;
     this.#packetsLeft = ANSWERS_MAX;
     this.#bytesLeft = ANSWER_RATIO * bytes;
   }
@@ -75,11 +75,11 @@ export class Gate {
    * and isMember(), which search all members for an address.
    */
   mayAsk(): boolean {
-    if (this.#questionsLeft === 0) {
+    if (this.#requestsLeft === 0) {
       this.#context.stats.answersRefused++;
       return false;
     }
-    this.#questionsLeft--;
+    this.#requestsLeft--;
     return true;
   }
 

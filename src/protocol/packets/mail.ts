@@ -83,8 +83,8 @@ export class Mail {
     }
     const flags = slot < 0 ? 0 : this.#outbox.flagsOf(slot);
     // As with a ping, membership updates may be added to a layer's message.
-    const news = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);
-    const wanted = type === MESSAGE.user ? flags & SEND.crc : news;
+    const piggyback = isBare ? 0 : SEND.piggyback | (flags & SEND.extended);
+    const wanted = type === MESSAGE.user ? flags & SEND.crc : piggyback;
     outbox.commit(end, to, wanted);
   }
 

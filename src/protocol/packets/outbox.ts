@@ -111,7 +111,7 @@ export class Outbox {
   }
 
   /** Bytes for messages in a gossip packet, without the head of the compound. */
-  get updateRoom(): number {
+  get updateCapacity(): number {
     return this.#context.config.udpBufferBytes - COMPOUND_HEADER_BYTES - this.#seal.gossipOverheadBytes;
   }
 
@@ -191,9 +191,9 @@ export class Outbox {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;
     const { u8, u32 } = queue;
-    const room = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
-    const leadRoom = room - this.#seal.overheadBytes;
-    const gossipRoom = this.updateRoom;
+    const capacity = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
+    const leadCapacity = capacity - this.#seal.overheadBytes;
+    const gossipCapacity = this.updateCapacity;
     let inTop = 0;
     let count = 0;
     this.#batchFirst = this.#next;
@@ -205,7 +205,7 @@ export class Outbox {
       const request = (queue.requestsOffset + count * QUEUE_REQUEST.stride) >>> 2;
       u32[request + (QUEUE_REQUEST.leadOffset >>> 2)] = inTop;
       u32[request + (QUEUE_REQUEST.leadLength >>> 2)] = length;
-      u32[request + (QUEUE_REQUEST.limit >>> 2)] = length > 0 ? Math.max(0, leadRoom - length) : gossipRoom;
+      u32[request + (QUEUE_REQUEST.limit >>> 2)] = length > 0 ? Math.max(0, leadCapacity - length) : gossipCapacity;
       u32[request + (QUEUE_REQUEST.flags >>> 2)] = (flags & SEND.extended) !== 0 ? REQUEST_FLAG.extended : 0;
       inTop += length;
       count++;

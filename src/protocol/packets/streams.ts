@@ -1,5 +1,5 @@
 import type { Address } from '../../util/address.ts';
-import type { Turns } from '../../util/turns.ts';
+import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE } from '../../wire/constants.ts';
 import { decodeMessage } from '../../wire/decode.ts';
 import type { StreamSeal } from '../../wire/stream.ts';
@@ -26,7 +26,7 @@ export interface Exchange {
   /** Makes the plain message. Called when the driver is about to send it. */
   readonly message: () => Uint8Array;
   /** A part of the work of message(), which the driver may have done in earlier turns. */
-  readonly preparation?: Turns<void>;
+  readonly preparation?: SlicedTask<void>;
   /** Compression would not make it shorter. */
   readonly isDense?: boolean;
   /** Set when the message is our whole state. */
@@ -35,7 +35,7 @@ export interface Exchange {
    * Set when the other side's answer may need an answer from us. Returns what to write, and whether one more
    * message is expected. finish() is called when there is none.
    */
-  readonly reply?: (reply: Uint8Array) => Turns<ReplyStep>;
+  readonly reply?: (reply: Uint8Array) => SlicedTask<ReplyStep>;
   /** Gets the last answer (empty when none was expected), or undefined and the error. */
   readonly finish: (nowMs: number, reply: Uint8Array | undefined, error: string) => void;
 }
@@ -54,7 +54,7 @@ class Request implements StreamRequest {
   readonly expectsReply: boolean;
   readonly deadlineMs: number;
   readonly state: WantedState | undefined;
-  readonly preparation: Turns<void> | undefined;
+  readonly preparation: SlicedTask<void> | undefined;
   readonly #make: () => Made;
   #made: Made | undefined;
 
@@ -123,7 +123,7 @@ export class Streams {
   }
 
   /** Handles the other side's message. Returns what to write now, and whether to continue reading. */
-  *reply(id: number, reply: Uint8Array): Turns<StreamAnswer> {
+  *reply(id: number, reply: Uint8Array): SlicedTask<StreamAnswer> {
     const work = this.#open.get(id)?.exchange.reply?.(reply);
     const step = work && (yield* work);
     if (step === undefined || !step.expectsReply || step.problem !== undefined) {

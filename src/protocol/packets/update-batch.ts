@@ -40,7 +40,7 @@ export class UpdateBatch {
    * the number of packets.
    */
   send(outbox: Outbox, slots: readonly number[]): number {
-    const room = outbox.updateRoom;
+    const capacity = outbox.updateCapacity;
     const parts = this.#parts;
     let packets = 0;
     for (let first = 0, next = 0; first < parts.length && slots.length > 0; first = next) {
@@ -49,7 +49,7 @@ export class UpdateBatch {
       while (
         next < parts.length &&
         next - first < COMPOUND_PARTS_MAX &&
-        bytes + PART_BYTES + (parts[next] as Uint8Array).length <= room
+        bytes + PART_BYTES + (parts[next] as Uint8Array).length <= capacity
       );
       outbox.reserve(COMPOUND_HEADER_BYTES + bytes);
       const end = encodeCompound(outbox.bytes, outbox.top, parts.slice(first, next));

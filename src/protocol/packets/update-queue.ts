@@ -80,7 +80,7 @@ export class UpdateQueue {
 
   /** Makes room for the updates of many new members at once, so that the queue does not grow step by step. */
   expect(members: number): void {
-    this.#makeRoom(members, members * UPDATE_BYTES, members + this.#context.members.count);
+    this.#ensureCapacity(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }
 
   /** The table has listed new changes. `codec` has the records that caused them. */
@@ -107,7 +107,7 @@ export class UpdateQueue {
     const end = this.#markedEnd;
     let next = this.#relayFrom(codec, this.#markedFrom, false);
     this.#markedFrom = end;
-    while (next < end && this.#makeRoom(end - next, (end - next) * UPDATE_BYTES + BLOCK_BYTES_MAX))
+    while (next < end && this.#ensureCapacity(end - next, (end - next) * UPDATE_BYTES + BLOCK_BYTES_MAX))
       next = this.#relayFrom(codec, next, false);
     if (next < end) this.#relayFrom(codec, next, true);
   }
@@ -127,7 +127,7 @@ export class UpdateQueue {
   flush(): void {
     if (this.#staged === 0) return;
     this.#mayHoldUpdates = true;
-    this.#makeRoom(this.#staged, this.#inTop);
+    this.#ensureCapacity(this.#staged, this.#inTop);
     this.#context.kernels.queue.enqueue(this.#staged);
     this.#staged = 0;
     this.#inTop = 0;
@@ -152,7 +152,7 @@ export class UpdateQueue {
    * Lets the queue grow with the cluster, up to a limit. Otherwise the updates of a large join would evict
    * itself. Returns false when it did not grow.
    */
-  #makeRoom(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {
+  #ensureCapacity(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {
     const { queue } = this.#context.kernels;
     const word = (offset: number): number => queue.u32[offset >>> 2] as number;
     const entries = word(HEADER.live) + newEntries;

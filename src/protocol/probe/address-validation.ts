@@ -41,7 +41,7 @@ interface Candidate {
   /** Pings that we may still send. */
   pingsLeft: number;
   /** The alive message about it. */
-  readonly news: Uint8Array;
+  readonly updates: Uint8Array;
   isThere: boolean;
 }
 
@@ -128,7 +128,7 @@ export class AddressValidation {
     this.#asked.delete(seqNo);
     this.#addresses.delete(formatAddress(candidate.to));
     this.#sequences.release(seqNo);
-    if (candidate.isThere) this.#membership.learn(nowMs, candidate.news);
+    if (candidate.isThere) this.#membership.learn(nowMs, candidate.updates);
     else this.#context.stats.newcomersRefused++;
   }
 
@@ -152,7 +152,7 @@ export class AddressValidation {
     outbox.reserve(PING_BYTES_MAX);
     const { ext, layers, number } = record;
     const updatesEnd = encodeAliveAgain(outbox.bytes, outbox.top, record, number, to.port, ext, layers);
-    const news = outbox.bytes.slice(outbox.top, updatesEnd);
+    const updates = outbox.bytes.slice(outbox.top, updatesEnd);
     const waiting: Waiting = {
       // The codec still holds the datagram with the ack, so we learn of the newcomer in the next turn.
       onAck: (ackMs) => {
@@ -163,7 +163,7 @@ export class AddressValidation {
     };
     const seqNo = this.#sequences.allocate(waiting);
     const ping = outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, seqNo, record.name));
-    const candidate: Candidate = { to, ping, news, isThere: false, pingsLeft: VALIDATION_PINGS };
+    const candidate: Candidate = { to, ping, updates, isThere: false, pingsLeft: VALIDATION_PINGS };
     this.#asked.set(seqNo, candidate);
     this.#addresses.add(address);
     this.#ping(nowMs, seqNo, candidate);

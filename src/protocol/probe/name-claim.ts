@@ -12,7 +12,7 @@ import type { ProbeParts } from './probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 
 /** We ask the other address this often before we conclude that nobody is there. */
-const QUESTIONS = 3;
+const ATTEMPTS = 3;
 /** Time for an answer, ms, when all members run the fast profile. Otherwise twice the probe timeout. */
 const FAST_ANSWER_MS = 450;
 /** Time in which an urgent update reaches all members of a fast cluster, ms. */
@@ -66,7 +66,7 @@ export class NameClaim implements Waiting {
   #token = 0;
   /** True when the others know our earlier life as dead, not as alive. */
   #isDead = false;
-  #questions = 0;
+  #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
   /**
    * An address at which nobody answered. When a member still believes in it, we repeat the update without
@@ -148,14 +148,14 @@ export class NameClaim implements Waiting {
       this.#onWon(nowMs);
       this.#decide(nowMs, STAGE.settled);
     } else if (this.#stage === STAGE.reviving) this.#announceEnd(nowMs);
-    else if (this.#questions < QUESTIONS) this.#askAgain(nowMs);
+    else if (this.#attempts < ATTEMPTS) this.#askAgain(nowMs);
     else this.#end(nowMs);
   }
 
   #ask(nowMs: number, other: Address): void {
     this.#stage = STAGE.asking;
     this.#other = { ip: other.ip.slice(), port: other.port };
-    this.#questions = 0;
+    this.#attempts = 0;
     this.#seqNo = this.#sequences.allocate(this);
     this.#askAgain(nowMs);
     if (this.#context.config.disableTcpPings) return;
@@ -173,9 +173,9 @@ export class NameClaim implements Waiting {
     const other = this.#other as Address;
     this.#outbox.reserve(PING_BYTES_MAX);
     this.#outbox.commit(this.#encodePing(this.#outbox.bytes, this.#outbox.top), other, 0);
-    if (this.#questions > 0) this.#askThroughOthers(nowMs, other);
-    this.#questions++;
-    this.#schedule(nowMs, Math.ceil(this.#answerMs() / QUESTIONS));
+    if (this.#attempts > 0) this.#askThroughOthers(nowMs, other);
+    this.#attempts++;
+    this.#schedule(nowMs, Math.ceil(this.#answerMs() / ATTEMPTS));
   }
 
   #askThroughOthers(nowMs: number, other: Address): void {
@@ -214,14 +214,14 @@ export class NameClaim implements Waiting {
       return;
     }
     this.#stage = STAGE.reviving;
-    this.#membership.reviveEarlierLife(nowMs, this.#other as Address, this.#incarnation);
+    this.#membership.reviveEarlierBoot(nowMs, this.#other as Address, this.#incarnation);
     this.#schedule(nowMs, this.#spreadMs());
   }
 
   /** Tells all members that our earlier life has left. Then its name is free, for memberlist too. */
   #announceEnd(nowMs: number): void {
     this.#stage = STAGE.ending;
-    this.#membership.endEarlierLife(nowMs, this.#incarnation);
+    this.#membership.endEarlierBoot(nowMs, this.#incarnation);
     this.#schedule(nowMs, this.#spreadMs());
   }
 

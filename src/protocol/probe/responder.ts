@@ -5,7 +5,7 @@ import { nackDelayMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
-import { ACK_BYTES_MAX, type Layers } from '../layer-host/layers.ts';
+import { ACK_BYTES_MAX, type Layers } from '../layer-runner/layers.ts';
 import { isGone } from '../membership/member-events.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
@@ -124,7 +124,7 @@ export class Responder {
     const ext = record.ext;
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
-    if (slot >= 0 && isGone(members.status(slot))) this.#tellGone(slot, record, from);
+    if (slot >= 0 && isGone(members.status(slot))) this.#notifyGone(slot, record, from);
     if (ext !== 0) {
       // Members behind a changed address announce these facts in their alive messages and acks too.
       if (slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
@@ -157,7 +157,7 @@ export class Responder {
    * A member that we list as dead or left pings us. It may not know that, or we have missed its refutation.
    * Without this we would learn that it is alive only with an exchange of state, up to a minute later.
    */
-  #tellGone(slot: number, ping: RecordView, from: Address): void {
+  #notifyGone(slot: number, ping: RecordView, from: Address): void {
     const address = this.#context.members.address(slot);
     if ((ping.hasSource(address) || sameHost(address.ip, from.ip)) && this.#direct.mayWarn()) this.#direct.warn(slot);
   }
@@ -202,8 +202,8 @@ export class Responder {
       relay.nackToken = timers.schedule(nowMs + nackDelayMs(timeoutMs), TIMER.relayNack, relay.seqNo);
     }
     // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
-    const lifeMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
-    relay.endToken = timers.schedule(nowMs + lifeMs, TIMER.relayEnd, relay.seqNo);
+    const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
+    relay.endToken = timers.schedule(nowMs + ttlMs, TIMER.relayEnd, relay.seqNo);
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const end = self.encodePing(outbox.bytes, outbox.top, relay.seqNo, record.name);

@@ -1,13 +1,13 @@
 import type { Address } from '../../util/address.ts';
 import { bytesEqual, bytesOf, keepable } from '../../util/bytes.ts';
-import type { Turns } from '../../util/turns.ts';
+import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
 import { countReject, countUnverified } from '../base/stats.ts';
 import type { WantedState } from '../base/types.ts';
-import type { Layers } from '../layer-host/layers.ts';
+import type { Layers } from '../layer-runner/layers.ts';
 import type { Context } from '../table/context.ts';
 import type { DeltaSync } from './delta-sync.ts';
 import type { PushPull } from './push-pull.ts';
@@ -37,7 +37,7 @@ export class Acceptor {
     from: Address,
     message: Uint8Array,
     mayDefer: boolean,
-  ): Turns<Uint8Array | WantedState | undefined> {
+  ): SlicedTask<Uint8Array | WantedState | undefined> {
     switch (message[0]) {
       case MESSAGE.pushPull:
         return this.#pushPull.answer(nowMs, message, mayDefer);

@@ -2,7 +2,7 @@ import { grownDigestArena } from '../../kernels/arenas/digest.ts';
 import type { Digest } from '../../kernels/contract.ts';
 import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../../kernels/layout.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
-import { atOnce, type Turns } from '../../util/turns.ts';
+import { atOnce, type SlicedTask } from '../../util/sliced-task.ts';
 import { EXT, START_BIT } from '../../wire/constants.ts';
 import {
   decodeSync,
@@ -41,7 +41,7 @@ const STEP_ROWS = { first: 2048, most: 8192 } as const;
 /** Rows with long names or metadata take ten times as long. Then each step is as short as this. */
 const LONG_STEP_ROWS = 1024;
 /** After this many turns of others, a conversation that did not go on has lost its stream. */
-const PATIENCE_TURNS = 256;
+const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 /** Most addresses that are remembered for a full exchange next time. */
@@ -73,7 +73,7 @@ interface Conversation {
 /** The conversation that has used a digest last. Others wait for it for so many of their turns. */
 interface DigestUse {
   readonly conversation: Conversation;
-  patience: number;
+  turnsLeft: number;
 }
 
 /** The engines of a thread share their digest. */
@@ -162,7 +162,7 @@ export class DeltaSync {
   /**
    * Handles a message on a stream that the other side opened. When `answer` is undefined, close the stream.
    */
-  *accept(message: Uint8Array): Turns<ReplyStep> {
+  *accept(message: Uint8Array): SlicedTask<ReplyStep> {
     const step = yield* this.#receive(message, undefined);
     if (step.problem !== undefined) this.#context.stats.pushPullsFailed++;
     return step;
@@ -182,7 +182,7 @@ export class DeltaSync {
     return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };
   }
 
-  *#prepare(conversation: Conversation, announcement: Announcement): Turns<void> {
+  *#prepare(conversation: Conversation, announcement: Announcement): SlicedTask<void> {
     const { version } = conversation;
     if (announcement.openings.has(version)) return;
     const blocks = yield* this.#rows.encode(announcement.batch, version, LIST_ROWS);
@@ -202,7 +202,7 @@ export class DeltaSync {
   }
 
   /** Handles a message of either side. `own` is the conversation when we opened it, else undefined. */
-  *#receive(bytes: Uint8Array, own: Conversation | undefined): Turns<ReplyStep> {
+  *#receive(bytes: Uint8Array, own: Conversation | undefined): SlicedTask<ReplyStep> {
     const { config, kernels, stats, timers } = this.#context;
     const message = decodeSync(bytes, config.membersMax, kernels.sync.digest.nameCapacity);
     if (typeof message === 'number') {
@@ -237,7 +237,7 @@ export class DeltaSync {
   }
 
   /** Makes the message of step 2. */
-  *#answerOpening(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): Turns<SyncMessage> {
+  *#answerOpening(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): SlicedTask<SyncMessage> {
     const { stats } = this.#context;
     yield* this.#hashInTurns(conversation);
     const message = this.#message(2, conversation);
@@ -261,7 +261,7 @@ export class DeltaSync {
   }
 
   /** Makes the message of step 3 or 4; undefined when there is nothing to send. */
-  *#answer(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): Turns<SyncMessage | undefined> {
+  *#answer(theirs: SyncMessage, conversation: Conversation, merged: MergedRows): SlicedTask<SyncMessage | undefined> {
     const { parts, wants } = theirs;
     const has = (part: number): boolean => (parts & part) !== 0;
     if (theirs.step === 4 || parts === 0 || has(SYNC_PART.last)) return undefined;
@@ -291,7 +291,7 @@ export class DeltaSync {
    * A message with the rows of the first `found` names in the digest, the rows that they asked for, and those
    * that we know better. It also lists the names that we do not have.
    */
-  *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): Turns<SyncMessage> {
+  *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): SlicedTask<SyncMessage> {
     const { digest } = this.#context.kernels.sync;
     const slots = this.#rows.union(better, this.#matching(found, wants));
     const left = digest.u32[DIGEST.unmatched >>> 2] as number;
@@ -313,7 +313,7 @@ export class DeltaSync {
   }
 
   /** A message with all our rows. They answer with the rows that are missing in it. */
-  *#allRows(message: Draft): Turns<SyncMessage> {
+  *#allRows(message: Draft): SlicedTask<SyncMessage> {
     this.#context.stats.syncsWhole++;
     this.#updateEstimate(ITEMS_MIN);
     message.parts |= SYNC_PART.rows | SYNC_PART.wantsAll;
@@ -402,7 +402,7 @@ export class DeltaSync {
    * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table
    * is compared in a later turn. Other conversations wait meanwhile, because they may have another key.
    */
-  *#hashInTurns(conversation: Conversation): Turns<void> {
+  *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;
     const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
     const { hasLongRows } = this.#context.members;
@@ -410,12 +410,12 @@ export class DeltaSync {
       this.#hash(conversation);
       return;
     }
-    for (let use = uses.get(sync.digest); use && use.patience-- > 0; use = uses.get(sync.digest)) yield;
+    for (let use = uses.get(sync.digest); use && use.turnsLeft-- > 0; use = uses.get(sync.digest)) yield;
     for (let rows = 0; rows < rowTop; ) {
       // The first steps are short, because V8 may not have compiled the hashes yet.
       rows += hasLongRows ? LONG_STEP_ROWS : Math.min(STEP_ROWS.most, Math.max(STEP_ROWS.first, rows));
       this.#hash(conversation, rows);
-      uses.set(sync.digest, { conversation, patience: PATIENCE_TURNS });
+      uses.set(sync.digest, { conversation, turnsLeft: WAIT_TURNS_MAX });
       yield;
     }
     if (uses.get(sync.digest)?.conversation !== conversation) this.#hash(conversation);

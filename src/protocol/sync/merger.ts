@@ -188,7 +188,7 @@ export class Merger {
         left -= Math.max(indexed * NODE_POINTS, (job.at - at) / POINT_BYTES);
         if (job.left > 0) continue;
       }
-      const problem = this.#verdict(job, job.versions);
+      const problem = this.#refusal(job, job.versions);
       if (problem !== undefined) return this.#finish(nowMs, job, left, problem);
       job.isChecked = true;
       this.#membership.expect(job.nodes, job.source);
@@ -253,10 +253,10 @@ export class Merger {
     return false;
   }
 
-  #verdict(job: Job, versions: VersionCheck): string | undefined {
+  #refusal(job: Job, versions: VersionCheck): string | undefined {
     const { config, stats } = this.#context;
     const isRefused = job.members !== undefined && config.mergeFilter?.(job.members) === false;
-    const problem = versions.verdict() ?? (isRefused ? 'refused by the merge filter' : undefined);
+    const problem = versions.refusal() ?? (isRefused ? 'refused by the merge filter' : undefined);
     if (problem !== undefined) stats.pushPullsRefused++;
     return problem;
   }

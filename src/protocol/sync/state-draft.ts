@@ -1,6 +1,6 @@
 import type { MemberTable } from '../../kernels/contract.ts';
 import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
-import { bytesEqual, COPIED_BYTES_MAX, roomFor } from '../../util/bytes.ts';
+import { allocUnsafe, bytesEqual, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { encodePushPullHeader } from '../../wire/messages.ts';
 import type { JoinBatch } from '../table/join-burst.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
@@ -129,7 +129,7 @@ export class StateDraft {
   }
 
   #resize(bytes: number): void {
-    const larger = roomFor(bytes);
+    const larger = allocUnsafe(bytes);
     larger.set(this.#out.subarray(0, this.#at));
     this.#out = larger;
   }

@@ -1,5 +1,5 @@
 import { shrinkStateCodec } from '../../kernels/arenas/packet-codec.ts';
-import type { Turns } from '../../util/turns.ts';
+import type { SlicedTask } from '../../util/sliced-task.ts';
 import { REJECT, STATUS } from '../../wire/constants.ts';
 import { rowsIn, SYNC_BYTES_MAX, SYNC_VERSION } from '../../wire/sync-message.ts';
 import { countReject } from '../base/stats.ts';
@@ -77,7 +77,7 @@ export class SyncRows {
   }
 
   /** Slots that are not in `heard`, without members that are gone. */
-  unheard(heard: readonly number[]): Turns<Uint32Array> {
+  unheard(heard: readonly number[]): SlicedTask<Uint32Array> {
     const { members } = this.#context;
     const isHeard = new Uint8Array(members.slotsEnd);
     for (const slot of heard) isHeard[slot] = 1;
@@ -88,7 +88,7 @@ export class SyncRows {
    * Merges blocks. Reads all of them before it applies anything. `from` is the slot of the sender, -1 when it
    * is unknown.
    */
-  *merge(blocks: readonly Uint8Array[], from: number): Turns<MergedRows> {
+  *merge(blocks: readonly Uint8Array[], from: number): SlicedTask<MergedRows> {
     const better: number[] = [];
     const heard: number[] = [];
     const { problem, rows } = blocks.length === 0 ? { problem: undefined, rows: 0 } : yield* this.#check(blocks);
@@ -105,7 +105,7 @@ export class SyncRows {
     return { problem, better, heard };
   }
 
-  *#check(blocks: readonly Uint8Array[]): Turns<{ problem: string | undefined; rows: number }> {
+  *#check(blocks: readonly Uint8Array[]): SlicedTask<{ problem: string | undefined; rows: number }> {
     const { config, stats, kernels } = this.#context;
     const codec = kernels.stateCodec;
     const names = new KeySet(config.rngSeed, rowsIn(blocks));
@@ -134,7 +134,7 @@ export class SyncRows {
     total: number,
     better: number[],
     heard: number[],
-  ): Turns<void> {
+  ): SlicedTask<void> {
     const { stats, kernels, timers } = this.#context;
     const codec = kernels.stateCodec;
     let rows = readBlock(kernels, block);
@@ -172,16 +172,16 @@ export class SyncRows {
    * Writes these rows as blocks, as many as fit into a message. Leaves out members that probably do not
    * exist.
    */
-  *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): Turns<Uint8Array[]> {
+  *encode(wanted: Uint32Array, version: number, blockRows = BLOCK_ROWS): SlicedTask<Uint8Array[]> {
     const { kernels, stats, unverified } = this.#context;
     const slots = unverified.isFlooded ? yield* chosen(wanted, (slot) => !unverified.isUnverified(slot)) : wanted;
     const { delta } = kernels.sync;
     const blocks: Uint8Array[] = [];
-    let room = SYNC_BYTES_MAX - OTHER_BYTES;
-    let pausedAt = room;
-    for (let at = 0; at < slots.length && room >= delta.blockBytes; ) {
-      if (slots.length > BLOCK_ROWS || pausedAt - room > TURN_BYTES) {
-        pausedAt = room;
+    let capacity = SYNC_BYTES_MAX - OTHER_BYTES;
+    let pausedAt = capacity;
+    for (let at = 0; at < slots.length && capacity >= delta.blockBytes; ) {
+      if (slots.length > BLOCK_ROWS || pausedAt - capacity > TURN_BYTES) {
+        pausedAt = capacity;
         yield;
       }
       const { used, bytes } = encodeBlock(
@@ -195,7 +195,7 @@ export class SyncRows {
       at += used;
       stats.syncRowsSent += used;
       if (bytes.length > 0) blocks.push(bytes);
-      room -= bytes.length + BLOCK_HEAD_BYTES;
+      capacity -= bytes.length + BLOCK_HEAD_BYTES;
     }
     return blocks;
   }
@@ -216,7 +216,7 @@ export class SyncRows {
 }
 
 /** Moves the slots that qualify to the front, and returns them. filter() takes three times as long. */
-function* chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): Turns<Uint32Array> {
+function* chosen(slots: Uint32Array, qualifies: (slot: number) => boolean): SlicedTask<Uint32Array> {
   let count = 0;
   for (let i = 0; i < slots.length; i++) {
     if (i > 0 && i % TURN_SLOTS === 0) yield;

@@ -12,7 +12,7 @@ export class VersionCheck {
   readonly #own: Uint8Array;
   /** True once a living member can talk to us. */
   isAccepted = false;
-  #stranger: string | undefined;
+  #incompatible: string | undefined;
 
   /** `own` are our six version bytes. */
   constructor(own: Uint8Array) {
@@ -26,13 +26,13 @@ export class VersionCheck {
       this.isAccepted = true;
       return true;
     }
-    this.#stranger ??= `its members speak ${describe(theirs)}, this node ${describe(this.#own)}${advice(theirs)}`;
+    this.#incompatible ??= `its members speak ${describe(theirs)}, this node ${describe(this.#own)}${advice(theirs)}`;
     return false;
   }
 
   /** Why the list is refused; undefined when it is accepted. */
-  verdict(): string | undefined {
-    return this.isAccepted ? undefined : this.#stranger;
+  refusal(): string | undefined {
+    return this.isAccepted ? undefined : this.#incompatible;
   }
 }
 

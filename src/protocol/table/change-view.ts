@@ -45,7 +45,7 @@ export class ChangeView {
    * Leaves it to BroadcastQueue.relay() to pass this change on. `transmits` count as already made.
    */
   markUpdates(transmits: number): void {
-    this.#u32[(this.#at + CHANGE.news) >>> 2] = 1 + transmits;
+    this.#u32[(this.#at + CHANGE.update) >>> 2] = 1 + transmits;
   }
   /** Index of the record that caused the change, or -1. */
   get record(): number {

@@ -65,8 +65,8 @@ export function digestsSince(members: TableView, memory: UpdateMemory, ms: numbe
   if (changes === undefined) return undefined;
   let digest = digestOf(members);
   const digests = [digest];
-  for (const { about, more } of changes) {
-    const position = ringPosition(bytesOf(about));
+  for (const { subject, more } of changes) {
+    const position = ringPosition(bytesOf(subject));
     const [first, second] = digest.sums;
     digest = {
       count: digest.count - more,

@@ -1,8 +1,8 @@
 import { BLOCK_SIZES, grownInternerArena, internerUsedBytes } from '../../kernels/arenas/interner.ts';
 import {
+  bumpArenaEpoch,
   type GrownMemberTableArenaOptions,
   grownMemberTableArena,
-  raiseHome,
 } from '../../kernels/arenas/member-table.ts';
 import { type Arena, type EngineKernels, type Interner, NEED } from '../../kernels/contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER, TABLE } from '../../kernels/layout.ts';
@@ -79,7 +79,7 @@ function moveTable(
   }
   const outgrown = table.u32;
   table.rehome(grownMemberTableArena(table.arena, sizes));
-  raiseHome(outgrown, table.u32);
+  bumpArenaEpoch(outgrown, table.u32);
 }
 
 /**

@@ -42,7 +42,7 @@ export class TableView {
   /** Members that were found by address. Checked again before use. */
   readonly #nameByAddress: Map<number | string, number>;
   /** Addresses of nodes that are no members (noteGuest). */
-  readonly #guests = new Set<number | string>();
+  readonly #vouched = new Set<number | string>();
   /**
    * The last address without a living member, the change count of the table at that time, and who was there.
    * It can come again with each of the many messages in a datagram.
@@ -300,9 +300,9 @@ export class TableView {
    * A layer deals with a node at this address that is no member. Without this, each of its packets would cost
    * a search through all members.
    */
-  noteGuest(address: Address, isHere: boolean): void {
-    if (isHere) this.#guests.add(addressKey(address));
-    else this.#guests.delete(addressKey(address));
+  noteVouched(address: Address, isHere: boolean): void {
+    if (isHere) this.#vouched.add(addressKey(address));
+    else this.#vouched.delete(addressKey(address));
   }
 
   /**
@@ -316,7 +316,7 @@ export class TableView {
     const known = this.recentSlotAt(address);
     if (known >= 0) return known;
     const key = addressKey(address);
-    if (this.#guests.has(key)) return -1;
+    if (this.#vouched.has(key)) return -1;
     let found = -1;
     for (let slot = this.#nextLike(0, address); slot >= 0; slot = this.#nextLike(slot + 1, address)) {
       if (!this.#isAt(slot, address)) continue;

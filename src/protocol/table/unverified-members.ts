@@ -5,7 +5,7 @@ import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
 /** There is always room for this many unverified members, if the table has room at all. */
-const ROOM_MIN = 1024;
+const CAPACITY_MIN = 1024;
 /** How many unverified members make room for others at a time, and how often, ms. It costs up to 10 ms. */
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
@@ -67,7 +67,7 @@ export class UnverifiedMembers {
    */
   membersMax(configured: number): number {
     if (!this.#isFlooded) return configured;
-    return Math.min(configured, this.#heard + Math.max(ROOM_MIN, configured >> 2));
+    return Math.min(configured, this.#heard + Math.max(CAPACITY_MIN, configured >> 2));
   }
 
   /**

@@ -7,7 +7,7 @@ export const UPDATES_KEPT = 64;
 /** Values of a change: its kind, the member's slot or name, when we heard it, and `more`. */
 const STRIDE = 4;
 const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
-type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, about: string, heardMs: number, more: number];
+type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, subject: string, heardMs: number, more: number];
 
 /** The latest updates that this member has received, with their times. */
 export class UpdateMemory {
@@ -65,26 +65,26 @@ export class UpdateMemory {
 
   /** All updates, the latest first. */
   list(): RecentUpdate[] {
-    const news: RecentUpdate[] = [];
+    const updates: RecentUpdate[] = [];
     for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - UPDATES_KEPT); n--) {
-      const [kind, about, heardMs] = this.#change(n);
-      news.push({ kind, about, id: '', heardMs });
+      const [kind, subject, heardMs] = this.#change(n);
+      updates.push({ kind, about: subject, id: '', heardMs });
     }
-    return [...news, ...this.#broadcasts].sort((a, b) => b.heardMs - a.heardMs);
+    return [...updates, ...this.#broadcasts].sort((a, b) => b.heardMs - a.heardMs);
   }
 
   /**
    * The changes of the list of living members since `ms`, the latest first. Returns undefined when there were
    * too many.
    */
-  changesSince(ms: number): { readonly about: string; readonly more: number }[] | undefined {
+  changesSince(ms: number): { readonly subject: string; readonly more: number }[] | undefined {
     if (this.#forgottenMs >= ms) return undefined;
-    const found: { about: string; more: number }[] = [];
+    const found: { subject: string; more: number }[] = [];
     for (let n = this.#changeCount - 1; n >= 0; n--) {
       if (n < this.#changeCount - UPDATES_KEPT) return undefined;
-      const [, about, heardMs, more] = this.#change(n);
+      const [, subject, heardMs, more] = this.#change(n);
       if (heardMs < ms) break;
-      if (more !== 0) found.push({ about, more });
+      if (more !== 0) found.push({ subject, more });
     }
     return found;
   }

@@ -1,4 +1,13 @@
-import { type CallId, type CallKind, callerOf, DELETED, type Entry, type Life, nameOf, type View } from './history.ts';
+import {
+  type CallId,
+  type CallKind,
+  callerOf,
+  DELETED,
+  type Entry,
+  nameOf,
+  type ProcessId,
+  type View,
+} from './history.ts';
 import { agreementProblem } from './views.ts';
 
 /** Errors with which a call may reject while members fail. Any call may reject because its member stops. */
@@ -17,8 +26,8 @@ interface Call {
   /** Index of its 'call' entry. */
   index?: number;
   /** The sender that each receiver was told, in the order of the entries. */
-  readonly receipts: Map<Life, { readonly from: string; readonly index: number }>;
-  readonly answers: Set<Life>;
+  readonly receipts: Map<ProcessId, { readonly from: string; readonly index: number }>;
+  readonly answers: Set<ProcessId>;
 }
 
 /** Returns the guarantees that a history breaks, one line each, starting with the name of the invariant. */
@@ -30,15 +39,15 @@ export function checkHistory(history: readonly Entry[]): string[] {
 class HistoryReader {
   readonly #calls = new Map<CallId, Call>();
   /** The highest version of each key that each life has stored. */
-  readonly #stored = new Map<Life, Map<string, number>>();
+  readonly #stored = new Map<ProcessId, Map<string, number>>();
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
   /** One element for each addition to the counter since the last checkpoint, and its value at that one. */
-  #counters: Life[] = [];
+  #counters: ProcessId[] = [];
   #count = 0;
   /** The lives at the last checkpoint. */
-  #present = new Set<Life>();
-  readonly #endedAt = new Map<Life, number>();
+  #present = new Set<ProcessId>();
+  readonly #endedAt = new Map<ProcessId, number>();
   readonly #checkpointsAt: number[] = [];
   /** The key of the last rotation, if that was reported as complete. */
   #onlyKey: string | undefined;
@@ -57,38 +66,38 @@ class HistoryReader {
         return [`rejection: ${kind} ${entry.id} rejected with ${entry.code} ${entry.message}`];
       }
       case 'received':
-        return this.#received(entry.life, entry.id, entry.from, index);
+        return this.#received(entry.processId, entry.id, entry.from, index);
       case 'answered':
         this.#call(entry.id).answers.add(entry.by);
         return nameOf(entry.by) === entry.member
           ? []
           : [`sender: the answer of ${entry.by} to ${entry.id} is listed under ${entry.member}`];
       case 'stored':
-        return this.#store(entry.life, entry.key, entry.version, entry.isLocal);
+        return this.#store(entry.processId, entry.key, entry.version, entry.isLocal);
       case 'counted':
-        this.#counters.push(entry.life);
+        this.#counters.push(entry.processId);
         return [];
       case 'ghost':
-        return [`ghost: ${entry.life} offers ${entry.instance}, whose process has been replaced`];
+        return [`ghost: ${entry.processId} offers ${entry.instance}, whose process has been replaced`];
       case 'dropped':
-        return [`mass loss: ${entry.life} was cut off, and dropped ${entry.instance}`];
+        return [`mass loss: ${entry.processId} was cut off, and dropped ${entry.instance}`];
       case 'rotated':
         this.#onlyKey = entry.isComplete ? entry.key : undefined;
         return entry.isHealthy && !entry.isComplete ? ['rotation: it is not complete in a healthy cluster'] : [];
       case 'keys':
         return this.#onlyKey === undefined || entry.keys.join() === this.#onlyKey
           ? []
-          : [`rotation: it is reported as complete, but ${entry.life} has other keys`];
+          : [`rotation: it is reported as complete, but ${entry.processId} has other keys`];
       case 'event':
-        return entry.event === 'conflict' ? [`conflict: ${entry.life} reports a second ${entry.member}`] : [];
+        return entry.event === 'conflict' ? [`conflict: ${entry.processId} reports a second ${entry.member}`] : [];
       case 'ended':
-        this.#endedAt.set(entry.life, index);
+        this.#endedAt.set(entry.processId, index);
         return [];
       case 'checkpoint':
         this.#checkpointsAt.push(index);
         return [...this.#checkpoint(entry.views), ...this.#checkCount(entry.views)];
       case 'rollCall':
-        return entry.calls.flatMap((id) => this.#rollCall(id, entry.lives));
+        return entry.calls.flatMap((id) => this.#rollCall(id, entry.processIds));
       default:
         return [];
     }
@@ -104,13 +113,14 @@ class HistoryReader {
       // A process may be killed between its acknowledgement and its own report.
       const nextCheckpoint = this.#checkpointsAt.find((at) => at > index) ?? Number.POSITIVE_INFINITY;
       const unknown = [...this.#endedAt].filter(
-        ([life, at]) => at > index && at < nextCheckpoint && !receipts.has(life),
+        ([processId, at]) => at > index && at < nextCheckpoint && !receipts.has(processId),
       );
       if (delivered > receipts.size + unknown.length)
         problems.push(`delivered: ${id} reports ${delivered}, but ${receipts.size} programs got it`);
-      for (const [life, receipt] of isOrdered ? receipts : []) {
-        const pair = `${callerOf(id)} ${life}`;
-        if (receipt.index < (latest.get(pair) ?? 0)) problems.push(`order: ${life} got ${id} before an earlier one`);
+      for (const [processId, receipt] of isOrdered ? receipts : []) {
+        const pair = `${callerOf(id)} ${processId}`;
+        if (receipt.index < (latest.get(pair) ?? 0))
+          problems.push(`order: ${processId} got ${id} before an earlier one`);
         latest.set(pair, receipt.index);
       }
     }
@@ -123,22 +133,24 @@ class HistoryReader {
     return call;
   }
 
-  #received(life: Life, id: CallId, from: string, index: number): string[] {
+  #received(processId: ProcessId, id: CallId, from: string, index: number): string[] {
     const { receipts } = this.#call(id);
-    if (receipts.has(life)) return [`duplicate: ${life} got ${id} twice`];
-    receipts.set(life, { from, index });
+    if (receipts.has(processId)) return [`duplicate: ${processId} got ${id} twice`];
+    receipts.set(processId, { from, index });
     // '' stands for a sender that the receiver does not list as a member.
-    return from === '' || from === nameOf(callerOf(id)) ? [] : [`sender: ${life} got ${id} as a message of ${from}`];
+    return from === '' || from === nameOf(callerOf(id))
+      ? []
+      : [`sender: ${processId} got ${id} as a message of ${from}`];
   }
 
-  #store(life: Life, key: string, version: number, isLocal: boolean): string[] {
+  #store(processId: ProcessId, key: string, version: number, isLocal: boolean): string[] {
     if (isLocal) this.#written.set(key, (this.#written.get(key) ?? new Set<number>()).add(version));
-    const stored = this.#stored.get(life) ?? new Map<string, number>();
-    this.#stored.set(life, stored);
+    const stored = this.#stored.get(processId) ?? new Map<string, number>();
+    this.#stored.set(processId, stored);
     const before = stored.get(key) ?? 0;
     stored.set(key, Math.max(before, version));
     if (version >= before) return [];
-    return [`undone: at ${life}, ${key} went from ${describe(before)} back to ${describe(version)}`];
+    return [`undone: at ${processId}, ${key} went from ${describe(before)} back to ${describe(version)}`];
   }
 
   #checkpoint(views: readonly View[]): string[] {
@@ -146,10 +158,11 @@ class HistoryReader {
     if (problem) return [problem];
     // All maps are equal. They must hold whatever one of these processes has ever stored.
     const versions = views[0]?.versions ?? {};
-    for (const { life } of views) {
-      for (const [key, stored] of this.#stored.get(life) ?? []) {
+    for (const { processId } of views) {
+      for (const [key, stored] of this.#stored.get(processId) ?? []) {
         const final = versions[key] ?? (this.#written.get(key)?.has(DELETED) ? DELETED : 0);
-        if (final < stored) return [`lost: ${life} had ${describe(stored)} of ${key}, now all have ${describe(final)}`];
+        if (final < stored)
+          return [`lost: ${processId} had ${describe(stored)} of ${key}, now all have ${describe(final)}`];
       }
     }
     const invented = Object.entries(versions).find(([key, version]) => !this.#written.get(key)?.has(version));
@@ -158,22 +171,23 @@ class HistoryReader {
 
   #checkCount(views: readonly View[]): string[] {
     const count = views[0]?.count ?? 0;
-    const least = this.#count + this.#counters.filter((life) => views.some((view) => view.life === life)).length;
+    const least =
+      this.#count + this.#counters.filter((processId) => views.some((view) => view.processId === processId)).length;
     const most = this.#count + this.#counters.length;
-    const hasSurvivor = views.some(({ life }) => this.#present.has(life));
+    const hasSurvivor = views.some(({ processId }) => this.#present.has(processId));
     this.#count = count;
     this.#counters = [];
-    this.#present = new Set(views.map(({ life }) => life));
+    this.#present = new Set(views.map(({ processId }) => processId));
     const isRight = count <= most && (count >= least || !hasSurvivor);
     return isRight || agreementProblem(views) ? [] : [`counter: it is ${count}, expected ${least} to ${most}`];
   }
 
-  #rollCall(id: CallId, lives: readonly Life[]): string[] {
+  #rollCall(id: CallId, processIds: readonly ProcessId[]): string[] {
     const { kind, delivered, receipts, answers } = this.#call(id);
     const caller = callerOf(id);
-    const others = lives.filter((life) => life !== caller);
+    const others = processIds.filter((processId) => processId !== caller);
     const missed = others.filter(
-      (life) => receipts.get(life)?.from !== nameOf(caller) || (kind === 'ask' && !answers.has(life)),
+      (processId) => receipts.get(processId)?.from !== nameOf(caller) || (kind === 'ask' && !answers.has(processId)),
     );
     if (missed.length > 0)
       return [`cut off: ${kind} ${id} failed for ${missed.length} of ${others.length} members, such as ${missed[0]}`];

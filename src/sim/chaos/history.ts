@@ -1,7 +1,7 @@
 /** What a chaos run records. Entries are plain data, so that they can cross process boundaries as JSON. */
 
 /** One process of a member: `name#n`, where n counts the starts under that name. */
-export type Life = string;
+export type ProcessId = string;
 
 /** One call of the workload: `life/n`. It is also the payload, so a receiver knows the true sender. */
 export type CallId = string;
@@ -10,7 +10,7 @@ export type CallKind = 'ask' | 'broadcast' | 'send' | 'register' | 'rotate';
 
 /** What one member sees. */
 export interface View {
-  readonly life: Life;
+  readonly processId: ProcessId;
   readonly startedAt: number;
   /** `name status startedAt` of each living member, sorted. */
   readonly members: readonly string[];
@@ -34,7 +34,7 @@ export type Report =
   /** A message or question has arrived, and the library says that `from` sent it. */
   | { readonly type: 'received'; readonly id: CallId; readonly from: string }
   /** The library says that `member` answered; the answer itself says `by`. */
-  | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: Life }
+  | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: ProcessId }
   /** The map has changed, by a local write or by replication. */
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
   /** It is about to add 1 to the counter. */
@@ -51,20 +51,20 @@ export type Report =
   | { readonly type: 'warning'; readonly code: string; readonly message: string };
 
 export type Entry = { readonly atMs: number } & (
-  | ({ readonly life: Life } & (Report | { readonly type: 'started' | 'ended' }))
+  | ({ readonly processId: ProcessId } & (Report | { readonly type: 'started' | 'ended' }))
   /** The network is healthy, and the cluster has agreed or has run out of time. */
   | { readonly type: 'checkpoint'; readonly views: readonly View[] }
   /** These calls were made in a healthy cluster, so each must have reached all of `lives`. */
-  | { readonly type: 'rollCall'; readonly calls: readonly CallId[]; readonly lives: readonly Life[] }
+  | { readonly type: 'rollCall'; readonly calls: readonly CallId[]; readonly processIds: readonly ProcessId[] }
 );
 
 /** The version of a deleted key. A deletion is the last write of its key. */
 export const DELETED = Number.MAX_SAFE_INTEGER;
 
-export function nameOf(life: Life): string {
-  return life.slice(0, life.lastIndexOf('#'));
+export function nameOf(processId: ProcessId): string {
+  return processId.slice(0, processId.lastIndexOf('#'));
 }
 
-export function callerOf(id: CallId): Life {
+export function callerOf(id: CallId): ProcessId {
   return id.slice(0, id.lastIndexOf('/'));
 }

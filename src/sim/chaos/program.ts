@@ -2,7 +2,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { ClusterMap } from '../../cluster/features/map.ts';
 import type { Member } from '../../cluster/members/member.ts';
 import { latin1, textOf } from '../../util/bytes.ts';
-import { type CallId, type CallKind, DELETED, type Life, type Report, type View } from './history.ts';
+import { type CallId, type CallKind, DELETED, type ProcessId, type Report, type View } from './history.ts';
 
 /** What a program can be told to do. */
 export type Operation =
@@ -29,7 +29,7 @@ type Services = { [SERVICE]: { startedAt: number } };
 /** The application of each member in a chaos run. It uses the public API only, and reports what it sees. */
 export class Program {
   readonly #cluster: Cluster;
-  readonly #life: Life;
+  readonly #processId: ProcessId;
   readonly #report: (report: Report) => void;
   readonly #map: ClusterMap;
   readonly #openCalls = new Set<CallId>();
@@ -37,9 +37,9 @@ export class Program {
   #registering: Promise<unknown> = Promise.resolve();
   #watching: AbortController | undefined;
 
-  constructor(cluster: Cluster, life: Life, report: (report: Report) => void) {
+  constructor(cluster: Cluster, processId: ProcessId, report: (report: Report) => void) {
     this.#cluster = cluster;
-    this.#life = life;
+    this.#processId = processId;
     this.#report = report;
     this.#map = cluster.map(MAP);
     this.#map.on('change', ({ space, key, value, isLocal }) => {
@@ -49,7 +49,7 @@ export class Program {
     cluster.registry();
     cluster.answer(({ from, data }) => {
       report({ type: 'received', id: idOf(data), from });
-      return life;
+      return processId;
     });
     cluster.on('message', ({ from, data }) => report({ type: 'received', id: idOf(data), from }));
     cluster.on('join', (member) => this.#lookForGhosts(member));
@@ -113,7 +113,7 @@ export class Program {
     const cluster = this.#cluster;
     const registry = cluster.registry();
     return {
-      life: this.#life,
+      processId: this.#processId,
       startedAt: cluster.self.startedAt ?? 0,
       members: cluster
         .members()

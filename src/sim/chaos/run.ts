@@ -1,5 +1,5 @@
 import { checkHistory } from './check-history.ts';
-import { type CallId, type Entry, type Life, nameOf, type View } from './history.ts';
+import { type CallId, type Entry, nameOf, type ProcessId, type View } from './history.ts';
 import { type NetworkFaults, type Placement, splitOff, type Testbed } from './testbed.ts';
 import { agreementProblem, membershipProblem } from './views.ts';
 import { Workload } from './workload.ts';
@@ -23,7 +23,7 @@ const CALLERS_MAX = 8;
 const POLL_MS = { first: 250, max: 2000 } as const;
 
 interface Process {
-  readonly life: Life;
+  readonly processId: ProcessId;
   pausedUntilMs: number;
 }
 
@@ -51,22 +51,22 @@ export class ChaosRun {
   async start(placement: Placement): Promise<void> {
     const { name } = placement;
     const count = (this.#starts.get(name) ?? 0) + 1;
-    const life = `${name}#${count}`;
+    const processId = `${name}#${count}`;
     this.#starts.set(name, count);
-    this.history.push({ type: 'started', life, atMs: this.#testbed.nowMs });
-    await this.#testbed.start(placement, life, (report) => {
+    this.history.push({ type: 'started', processId, atMs: this.#testbed.nowMs });
+    await this.#testbed.start(placement, processId, (report) => {
       if (report.type === 'received') this.#receipts.set(report.id, (this.#receipts.get(report.id) ?? 0) + 1);
-      this.history.push({ ...report, life, atMs: this.#testbed.nowMs });
+      this.history.push({ ...report, processId, atMs: this.#testbed.nowMs });
     });
-    this.#processes.set(name, { life, pausedUntilMs: 0 });
-    this.#testbed.perform(name, this.#workload.register(life));
+    this.#processes.set(name, { processId, pausedUntilMs: 0 });
+    this.#testbed.perform(name, this.#workload.register(processId));
   }
 
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
-    const { life } = this.#process(name);
+    const { processId } = this.#process(name);
     this.#processes.delete(name);
     await this.#testbed.stop(name, how);
-    this.history.push({ type: 'ended', life, atMs: this.#testbed.nowMs });
+    this.history.push({ type: 'ended', processId, atMs: this.#testbed.nowMs });
   }
 
   pause(name: string, ms: number): void {
@@ -88,8 +88,8 @@ export class ChaosRun {
     for (const endMs = testbed.nowMs + ms; testbed.nowMs < endMs; ) {
       const awake = [...this.#processes.values()].filter(({ pausedUntilMs }) => pausedUntilMs < testbed.nowMs);
       if (awake.length > 0) {
-        const { life } = this.#workload.pick(awake);
-        testbed.perform(nameOf(life), this.#workload.next(life, this.#lives()));
+        const { processId } = this.#workload.pick(awake);
+        testbed.perform(nameOf(processId), this.#workload.next(processId, this.#processIds()));
       }
       await testbed.wait(Math.min(everyMs, endMs - testbed.nowMs));
     }
@@ -109,7 +109,7 @@ export class ChaosRun {
   /** A member rotates the key. When that has settled, all processes report their keys. */
   async rotate(name: string, key: string, isHealthy: boolean): Promise<void> {
     const testbed = this.#testbed;
-    const operation = this.#workload.rotate(this.#process(name).life, key, isHealthy);
+    const operation = this.#workload.rotate(this.#process(name).processId, key, isHealthy);
     testbed.perform(name, operation);
     for (const endMs = testbed.nowMs + REPAIR_MS; testbed.nowMs < endMs; await testbed.wait(POLL_MS.first))
       if (!(await testbed.view(name)).openCalls.includes(operation.id)) break;
@@ -170,21 +170,21 @@ export class ChaosRun {
 
   async #callRoll(): Promise<Entry> {
     const testbed = this.#testbed;
-    const lives = this.#lives();
-    const drawn = Array.from({ length: CALLERS_MAX / 2 }, () => this.#workload.pick(lives));
-    const callers = lives.length <= CALLERS_MAX ? lives : [...lives.slice(-CALLERS_MAX / 2), ...drawn];
+    const processIds = this.#processIds();
+    const drawn = Array.from({ length: CALLERS_MAX / 2 }, () => this.#workload.pick(processIds));
+    const callers = processIds.length <= CALLERS_MAX ? processIds : [...processIds.slice(-CALLERS_MAX / 2), ...drawn];
     const calls: CallId[] = [];
-    for (const life of new Set(callers)) {
-      for (const operation of this.#workload.rollCall(life, lives)) {
+    for (const processId of new Set(callers)) {
+      for (const operation of this.#workload.rollCall(processId, processIds)) {
         calls.push(operation.id);
-        testbed.perform(nameOf(life), operation);
+        testbed.perform(nameOf(processId), operation);
       }
     }
     const isOpen = (views: readonly View[]): boolean =>
-      calls.some((id) => (this.#receipts.get(id) ?? 0) < lives.length - 1) ||
+      calls.some((id) => (this.#receipts.get(id) ?? 0) < processIds.length - 1) ||
       views.some(({ openCalls }) => openCalls.length > 0);
     await this.#viewsWithout(isOpen, ROLL_CALL_MS);
-    return { type: 'rollCall', calls, lives, atMs: testbed.nowMs };
+    return { type: 'rollCall', calls, processIds, atMs: testbed.nowMs };
   }
 
   /** Polls the views until they have no problem, or until `limitMs` is over. */
@@ -198,8 +198,8 @@ export class ChaosRun {
     }
   }
 
-  #lives(): Life[] {
-    return [...this.#processes.values()].map(({ life }) => life);
+  #processIds(): ProcessId[] {
+    return [...this.#processes.values()].map(({ processId }) => processId);
   }
 
   #process(name: string): Process {

@@ -1,7 +1,7 @@
 import { keyArgument } from '../../cluster/input/arguments.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { Simulation } from '../simulation.ts';
-import type { Life, Report, View } from './history.ts';
+import type { ProcessId, Report, View } from './history.ts';
 import { type Operation, Program } from './program.ts';
 import type { NetworkFaults, Placement, Testbed } from './testbed.ts';
 
@@ -25,12 +25,12 @@ export class SimulatedTestbed implements Testbed {
     return this.#simulation.runAsync(ms);
   }
 
-  start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void> {
+  start(placement: Placement, processId: ProcessId, report: (report: Report) => void): Promise<void> {
     const { name, seeds, isMoved = false, key } = placement;
     const simulation = this.#simulation;
     if (simulation.nodes.has(name)) simulation.restart(name, { elsewhere: isMoved });
     else simulation.addNode(name, { seeds, ...(key && { tuning: { keyring: keyringOf(key) } }) });
-    this.#programs.set(name, new Program(simulation.cluster(name), life, report));
+    this.#programs.set(name, new Program(simulation.cluster(name), processId, report));
     return this.wait(START_MS);
   }
 

@@ -1,4 +1,4 @@
-import type { Life, Report, View } from './history.ts';
+import type { ProcessId, Report, View } from './history.ts';
 import type { Operation } from './program.ts';
 
 /** Where a member runs. */
@@ -32,7 +32,7 @@ export interface Testbed {
   readonly nowMs: number;
   wait(ms: number): Promise<void>;
   /** Starts a process with default options that runs a Program. */
-  start(placement: Placement, life: Life, report: (report: Report) => void): Promise<void>;
+  start(placement: Placement, processId: ProcessId, report: (report: Report) => void): Promise<void>;
   /** Resolves when the process has ended and all its reports have arrived. */
   stop(name: string, how: 'leave' | 'kill'): Promise<void>;
   pause(name: string, ms: number): void;

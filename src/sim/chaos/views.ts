@@ -5,15 +5,17 @@ const NAMED_MAX = 3;
 
 /** Says how the members' lists differ from the running processes; undefined when they do not. */
 export function membershipProblem(views: readonly View[]): string | undefined {
-  const running = views.map(({ life, startedAt }) => `${nameOf(life)} alive ${startedAt}`).sort();
-  for (const { life, members } of views) {
+  const running = views.map(({ processId, startedAt }) => `${nameOf(processId)} alive ${startedAt}`).sort();
+  for (const { processId, members } of views) {
     const difference = differenceOf(members, running);
-    if (difference) return `members: ${life} ${difference}`;
+    if (difference) return `members: ${processId} ${difference}`;
   }
   const firstMs = Math.min(...views.map(({ startedAt }) => startedAt));
-  const [oldest] = views.flatMap(({ life, startedAt }) => (startedAt === firstMs ? [nameOf(life)] : [])).sort();
+  const [oldest] = views
+    .flatMap(({ processId, startedAt }) => (startedAt === firstMs ? [nameOf(processId)] : []))
+    .sort();
   const wrong = views.find((view) => view.oldest !== oldest);
-  return wrong && `oldest: ${wrong.life} says ${wrong.oldest}, but ${oldest} has run for the longest time`;
+  return wrong && `oldest: ${wrong.processId} says ${wrong.oldest}, but ${oldest} has run for the longest time`;
 }
 
 /** Says what keeps these views from being those of a settled cluster; undefined when nothing does. */
@@ -26,9 +28,9 @@ export function agreementProblem(views: readonly View[]): string | undefined {
   for (const view of views) {
     if (view.openCalls.length > 0) return `unsettled: the call ${view.openCalls[0]} neither resolved nor rejected`;
     const registry = differenceOf(view.instances, registered);
-    if (registry) return `registry: ${view.life} ${registry}`;
+    if (registry) return `registry: ${view.processId} ${registry}`;
     const map = differenceOf(entriesOf(view), firstEntries);
-    if (map) return `maps: compared with ${first?.life}, ${view.life} ${map}`;
+    if (map) return `maps: compared with ${first?.processId}, ${view.processId} ${map}`;
   }
   return undefined;
 }

@@ -1,5 +1,5 @@
 import { Prng } from '../../util/prng.ts';
-import { type CallId, DELETED, type Life, nameOf } from './history.ts';
+import { type CallId, DELETED, nameOf, type ProcessId } from './history.ts';
 import type { Operation } from './program.ts';
 
 /** Sizes of broadcasts: most fit into a packet, and the last travels in parts. */
@@ -10,7 +10,7 @@ const PORTS = 1000;
 interface Key {
   version: number;
   /** The only life that may write it until the next checkpoint, so that its versions have one order. */
-  writer: Life | undefined;
+  writer: ProcessId | undefined;
 }
 
 /** Draws the operations of a chaos run. */
@@ -28,33 +28,34 @@ export class Workload {
   }
 
   /** The next operation of `life`. `lives` are all running ones. */
-  next(life: Life, lives: readonly Life[]): Operation {
+  next(processId: ProcessId, processIds: readonly ProcessId[]): Operation {
     const roll = this.#random.below(20);
-    if (roll < 7) return this.#write(life);
+    if (roll < 7) return this.#write(processId);
     if (roll < 8) return { kind: 'count' };
-    if (roll < 11) return { kind: 'ask', id: this.#id(life) };
+    if (roll < 11) return { kind: 'ask', id: this.#id(processId) };
     if (roll < 15)
-      return { kind: 'broadcast', id: this.#id(life), bytes: this.pick(BROADCAST_BYTES), isOrdered: roll < 13 };
-    if (roll < 19) return { kind: 'send', id: this.#id(life), to: [nameOf(this.pick(lives))], isReliable: roll < 17 };
-    return this.register(life);
+      return { kind: 'broadcast', id: this.#id(processId), bytes: this.pick(BROADCAST_BYTES), isOrdered: roll < 13 };
+    if (roll < 19)
+      return { kind: 'send', id: this.#id(processId), to: [nameOf(this.pick(processIds))], isReliable: roll < 17 };
+    return this.register(processId);
   }
 
-  register(life: Life): Operation {
-    return { kind: 'register', id: this.#id(life), port: FIRST_PORT + (this.#count % PORTS) };
+  register(processId: ProcessId): Operation {
+    return { kind: 'register', id: this.#id(processId), port: FIRST_PORT + (this.#count % PORTS) };
   }
 
-  rotate(life: Life, key: string, isHealthy: boolean): Operation & { readonly id: CallId } {
-    return { kind: 'rotate', id: this.#id(life), key, isHealthy };
+  rotate(processId: ProcessId, key: string, isHealthy: boolean): Operation & { readonly id: CallId } {
+    return { kind: 'rotate', id: this.#id(processId), key, isHealthy };
   }
 
   /** Calls by which `life` reaches all others in each way. */
-  rollCall(life: Life, lives: readonly Life[]): (Operation & { readonly id: CallId })[] {
-    const to = lives.filter((other) => other !== life).map(nameOf);
+  rollCall(processId: ProcessId, processIds: readonly ProcessId[]): (Operation & { readonly id: CallId })[] {
+    const to = processIds.filter((other) => other !== processId).map(nameOf);
     return [
-      { kind: 'ask', id: this.#id(life) },
-      { kind: 'broadcast', id: this.#id(life), bytes: 0, isOrdered: false },
-      { kind: 'send', id: this.#id(life), to, isReliable: false },
-      { kind: 'send', id: this.#id(life), to, isReliable: true },
+      { kind: 'ask', id: this.#id(processId) },
+      { kind: 'broadcast', id: this.#id(processId), bytes: 0, isOrdered: false },
+      { kind: 'send', id: this.#id(processId), to, isReliable: false },
+      { kind: 'send', id: this.#id(processId), to, isReliable: true },
     ];
   }
 
@@ -66,18 +67,18 @@ export class Workload {
     }
   }
 
-  #write(life: Life): Operation {
-    const writable = [...this.#keys].filter(([, { writer = life }]) => writer === life);
+  #write(processId: ProcessId): Operation {
+    const writable = [...this.#keys].filter(([, { writer = processId }]) => writer === processId);
     const isNew = writable.length === 0 || this.#random.below(3) === 0;
-    const [name, key] = isNew ? [`k${++this.#count}`, { version: 0, writer: life }] : this.pick(writable);
-    key.writer = life;
+    const [name, key] = isNew ? [`k${++this.#count}`, { version: 0, writer: processId }] : this.pick(writable);
+    key.writer = processId;
     key.version = !isNew && this.#random.below(3) === 0 ? DELETED : key.version + 1;
     if (key.version === DELETED) this.#keys.delete(name);
     else this.#keys.set(name, key);
     return { kind: 'write', key: name, version: key.version };
   }
 
-  #id(life: Life): CallId {
-    return `${life}/${++this.#count}`;
+  #id(processId: ProcessId): CallId {
+    return `${processId}/${++this.#count}`;
   }
 }

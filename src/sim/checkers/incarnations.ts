@@ -13,17 +13,17 @@ export class IncarnationChecker implements Checker {
   readonly name = 'incarnations';
   /** The last incarnation and status that an observer reported, by "observer life/member life". */
   readonly #last = new Map<string, { incarnation: number; isGone: boolean; goneMs: number }>();
-  readonly #lives: (member: string) => SimNode | undefined;
+  readonly #nodeOf: (member: string) => SimNode | undefined;
 
   /** `find` returns the node of a member. */
   constructor(find: (member: string) => SimNode | undefined) {
-    this.#lives = find;
+    this.#nodeOf = find;
   }
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
     if (!('member' in event) || event.type === 'probe' || event.type === 'conflict') return;
     const { name, incarnation, status } = event.member;
-    const subject = this.#lives(name);
+    const subject = this.#nodeOf(name);
     // After a restart, updates of an earlier life may still arrive. Then there is nothing to compare with.
     if (!subject || subject.life !== 1) return;
     const key = `${node.name} ${node.life} ${name}`;

@@ -9,7 +9,7 @@ interface Counts {
   /** Number of probes of neighbours on the ring. */
   readonly ringProbes: number;
   readonly ringFailed: number;
-  readonly beats: number;
+  readonly heartbeats: number;
   /** Number of packets, without those of gossip ticks and of urgent updates. */
   readonly packets: number;
 }
@@ -61,7 +61,11 @@ export class SuspicionChecker implements Checker {
     const indirectly = 5 * ways;
     const unanswered = (probes + ringProbes) * lostDirectly;
     const packets =
-      after.beats - before.beats + 2 * (probes + ringProbes) + unanswered * indirectly + 2 * simulation.up.length;
+      after.heartbeats -
+      before.heartbeats +
+      2 * (probes + ringProbes) +
+      unanswered * indirectly +
+      2 * simulation.up.length;
     // One lost packet causes many others at once, so their number varies more than that of single events.
     this.#compare('packets', after.packets - before.packets, packets, packets + unanswered * indirectly ** 2);
   }
@@ -82,7 +86,7 @@ function count({ up }: Simulation): Counts {
     failed: sum((stats) => stats.probesFailed),
     ringProbes: sum((stats) => stats.ringProbesSent),
     ringFailed: sum((stats) => stats.ringProbesFailed),
-    beats: sum((stats) => stats.ringBeatsSent),
+    heartbeats: sum((stats) => stats.ringBeatsSent),
     packets: sum((stats) => stats.packetsSent - stats.gossipPackets - stats.urgentPackets),
   };
 }

@@ -4,8 +4,8 @@ import type { MapMail } from '../../layers/maps.ts';
 import { isMemberEvent } from '../../protocol/base/events.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
+import type { NodeEnvironment } from './node-environment.ts';
 import type { SimNode } from './sim-node.ts';
-import type { Surroundings } from './surroundings.ts';
 
 /** The maps of one life of a simulated node, and the results of sending their messages. */
 export class SimMaps {
@@ -14,7 +14,7 @@ export class SimMaps {
   readonly #requests = new Map<number, (isWritten: boolean) => void>();
   readonly #clock: Clock;
 
-  constructor(node: SimNode, seed: number, { clock, turn }: Surroundings) {
+  constructor(node: SimNode, seed: number, { clock, turn }: NodeEnvironment) {
     const { engine, table } = node;
     this.#clock = clock;
     this.driver = new MapDriver({

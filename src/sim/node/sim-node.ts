@@ -1,7 +1,7 @@
+import type { RuntimeHello } from '../../cluster/bridge/bridge.ts';
+import type { ClusterStats } from '../../cluster/bridge/stats.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Logger } from '../../cluster/events/logger.ts';
-import type { HostHello } from '../../cluster/link/link.ts';
-import type { ClusterStats } from '../../cluster/link/stats.ts';
 import { SharedTableReader } from '../../cluster/members/shared-table.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { NodeDriver } from '../../driver/node-driver.ts';
@@ -23,7 +23,7 @@ const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 export interface Body {
   readonly driver: NodeDriver;
   readonly kernels: EngineKernels;
-  readonly backend: HostHello['backend'];
+  readonly backend: RuntimeHello['backend'];
   readonly rejoiner: Rejoiner;
 }
 
@@ -84,7 +84,7 @@ export class SimNode {
   driver!: NodeDriver;
   engine!: GossipEngine;
   kernels!: EngineKernels;
-  backend!: HostHello['backend'];
+  backend!: RuntimeHello['backend'];
 
   constructor(name: string, rate: number, history: number, luck: Prng, make: () => Body) {
     this.name = name;

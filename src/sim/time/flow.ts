@@ -1,4 +1,4 @@
-import { atNextTurn } from '../../cluster/link/system-clock.ts';
+import { atNextTurn } from '../../cluster/bridge/system-clock.ts';
 import type { Process, Step, Timeline } from './timeline.ts';
 
 /** The event loop runs at least once per this much virtual time, ms. */

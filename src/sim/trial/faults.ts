@@ -154,14 +154,14 @@ export function momentsOf(simulation: Simulation, fault: Fault, periodMs: number
       const count = Math.ceil(((untilMs - fromMs) / periodMs) * LIES_PER_PERIOD);
       return Array.from({ length: count }, (_, i) => ({
         atMs: fromMs + (i * periodMs) / LIES_PER_PERIOD,
-        act: whileUp(() => tellLie(simulation, first, prng)),
+        act: whileUp(() => injectLie(simulation, first, prng)),
       }));
     }
   }
 }
 
 /** A member says something false to another one, in a packet or over a stream. */
-function tellLie(simulation: Simulation, liar: string, prng: Prng): void {
+function injectLie(simulation: Simulation, liar: string, prng: Prng): void {
   const listeners = simulation.up.filter(({ name }) => name !== liar);
   const listener = listeners[prng.below(Math.max(1, listeners.length))];
   const members = listener?.engine.members() ?? [];

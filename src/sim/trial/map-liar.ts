@@ -11,7 +11,7 @@ const BEYOND = [1, 3, 20, 1000, 2 ** 40];
  * Makes the map of one member lie about the writes of another: it claims that all have seen writes that do
  * not exist, or invents writes of the other member. The lie is sent to the others in the usual way.
  */
-export function tellLie(store: MapStore, victim: string, keys: readonly string[], prng: Prng): string | undefined {
+export function injectLie(store: MapStore, victim: string, keys: readonly string[], prng: Prng): string | undefined {
   const pick = <T>(list: readonly T[]): T | undefined => list[prng.below(Math.max(1, list.length))];
   const version = pick([...store.log.versions()].filter(({ writer }) => nodeOf(writer) === victim));
   const key = pick(keys);

@@ -6,7 +6,7 @@ import { Prng } from '../../util/prng.ts';
 import { RecordChecker } from '../checkers/records.ts';
 import { LATENCY, lossAt } from '../network/network.ts';
 import type { Simulation } from '../simulation.ts';
-import { tellLie } from './map-liar.ts';
+import { injectLie } from './map-liar.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
@@ -268,7 +268,7 @@ class MapTrial implements Playable {
     const victim = victims[this.#lies?.below(Math.max(1, victims.length)) ?? 0];
     if (!this.#lies || !victim || !liar.isUp || liar.pausedUntilMs > this.#simulation.nowMs) return;
     const keys = Array.from({ length: KEYS }, (_, i) => `k${i}`);
-    const lie = tellLie(this.map(liar.name).store, victim.name, keys, this.#lies);
+    const lie = injectLie(this.map(liar.name).store, victim.name, keys, this.#lies);
     if (lie !== undefined) this.#note(`n0 lies: ${lie}`);
   }
 

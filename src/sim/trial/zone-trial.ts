@@ -159,7 +159,7 @@ class ZoneTrial implements Playable {
     const kind = this.#parameters.isCalm ? this.#prng.below(3) : this.#prng.below(8);
     const zone = pick(zones);
     const { name } = pick([...simulation.nodes.values()]);
-    const tell = (text: string): void =>
+    const record = (text: string): void =>
       void this.story.push(`${Math.round(simulation.nowMs)} ms: ${text}, ${lastsMs} ms`);
     const cut = (pairs: readonly string[]): (() => void) => {
       for (const pair of pairs) this.#cut.add(pair);
@@ -169,35 +169,35 @@ class ZoneTrial implements Playable {
     };
     switch (kind) {
       case 0:
-        tell(`${zone || 'members without a zone'} cut off`);
+        record(`${zone || 'members without a zone'} cut off`);
         return cut(zones.flatMap((other) => [`${zone} ${other}`, `${other} ${zone}`]));
       case 1: {
         const other = pick(zones);
-        tell(`nothing passes from ${zone} to ${other}`);
+        record(`nothing passes from ${zone} to ${other}`);
         return cut([`${zone} ${other}`]);
       }
       case 2:
-        tell('half of all packets lost on the WAN links');
+        record('half of all packets lost on the WAN links');
         this.#loss = 0.5;
         return () => {
           this.#loss = this.#parameters.loss;
         };
       case 3:
       case 4:
-        tell(`${name} crashes and restarts`);
+        record(`${name} crashes and restarts`);
         simulation.crash(name);
         return () => {
           if (!simulation.node(name).isUp) this.#restart(name);
         };
       case 5:
-        tell(`${name} is paused`);
+        record(`${name} is paused`);
         if (simulation.node(name).isUp) simulation.pause(name, Math.min(lastsMs, 10_000));
         return () => {};
       default: {
         const its = this.#zones.get(name) as string;
         if (its === '' || !simulation.node(name).isUp) return () => {};
         // It says that it is in another zone, and very old.
-        tell(`${name} says that it is in ${zone || its}`);
+        record(`${name} says that it is in ${zone || its}`);
         this.#setTags(name, zone || its, 0);
         return () => {
           if (simulation.node(name).isUp) this.#setTags(name, its, 1);

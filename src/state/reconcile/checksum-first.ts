@@ -1,5 +1,6 @@
 import { beginMessage, openMessage, readSum, writeSum } from './codec.ts';
 import { versionBytes } from './coverage.ts';
+import { BUDGET_BYTES_DEFAULT, isSame, newStats, rootOf } from './exchange-state.ts';
 import {
   type Conversation,
   type ConversationOptions,
@@ -11,7 +12,6 @@ import {
   type Strategy,
   type Turn,
 } from './port.ts';
-import { BUDGET_BYTES_DEFAULT, isSame, newStats, rootOf } from './turns.ts';
 import { GAPS_MAX } from './writer-log.ts';
 
 const FLAG = {

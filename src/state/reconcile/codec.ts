@@ -42,18 +42,18 @@ export class MessageWriter {
   }
 
   byte(value: number): void {
-    this.#room(1);
+    this.#capacity(1);
     this.#bytes[this.length++] = value;
   }
 
   word(value: number): void {
-    this.#room(4);
+    this.#capacity(4);
     for (let shift = 0; shift < 32; shift += 8) this.#bytes[this.length++] = value >>> shift;
   }
 
   /** An unsigned integer below 2^53, 7 bits per byte, the lowest first. */
   varint(value: number): void {
-    this.#room(8);
+    this.#capacity(8);
     let rest = value;
     for (; rest > 127; rest = Math.floor(rest / 128)) this.#bytes[this.length++] = (rest & 127) | 128;
     this.#bytes[this.length++] = rest;
@@ -65,7 +65,7 @@ export class MessageWriter {
   }
 
   bytes(bytes: Uint8Array): void {
-    this.#room(bytes.length);
+    this.#capacity(bytes.length);
     this.#bytes.set(bytes, this.length);
     this.length += bytes.length;
   }
@@ -74,7 +74,7 @@ export class MessageWriter {
   text(text: string): void {
     const start = this.length;
     this.varint(text.length);
-    this.#room(text.length);
+    this.#capacity(text.length);
     let bits = 0;
     for (let i = 0; i < text.length; i++) {
       const code = text.charCodeAt(i);
@@ -98,7 +98,7 @@ export class MessageWriter {
     return this.#bytes.slice(0, this.length);
   }
 
-  #room(more: number): void {
+  #capacity(more: number): void {
     if (this.length + more <= this.#bytes.length) return;
     const larger = new Uint8Array(Math.max(1024, 2 * this.#bytes.length, this.length + more));
     larger.set(this.#bytes);

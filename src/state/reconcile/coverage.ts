@@ -51,15 +51,15 @@ export function versionBytes({ writer, ahead }: WriterVersion, runsMax: number):
  * Chooses as many versions as fit into `room` bytes. Those of the writers in this conversation come first.
  * Then come others, from a place that the salt chooses, so that all get their turn.
  */
-export function versionsToTell(
+export function versionsToSend(
   log: WriterLogView,
   first: ReadonlySet<string>,
   salt: number,
-  room: number,
+  capacity: number,
   runsMax: number,
 ): WriterVersion[] {
   const chosen: WriterVersion[] = [];
-  let left = room;
+  let left = capacity;
   const take = (version: WriterVersion | undefined): void => {
     if (version === undefined || left < 0 || version.max + version.ahead.length === 0) return;
     left -= versionBytes(version, runsMax);

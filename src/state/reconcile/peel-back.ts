@@ -8,6 +8,7 @@ import {
   readSum,
   writeSum,
 } from './codec.ts';
+import { ENTRIES_MAX, ExchangeState, isSame, rootOf } from './exchange-state.ts';
 import {
   type Conversation,
   type ConversationOptions,
@@ -19,7 +20,6 @@ import {
   type StateEntry,
   type Turn,
 } from './port.ts';
-import { ENTRIES_MAX, isSame, rootOf, Turns } from './turns.ts';
 
 const FLAG = {
   /** The sender has sent everything that it has. */
@@ -56,7 +56,7 @@ export class PeelBackConversation implements Conversation {
   needsFull = false;
   readonly #store: ReconcileStore;
   readonly #id: number;
-  readonly #turns: Turns;
+  readonly #exchangeState: ExchangeState;
   readonly #entriesMax: number;
   #batchBytes = FIRST_BYTES;
   /** All records with this stamp or a later one were sent, or have arrived in the meantime. */
@@ -66,13 +66,13 @@ export class PeelBackConversation implements Conversation {
   constructor(store: ReconcileStore, options: PeelBackOptions) {
     this.#store = store;
     this.#id = options.id;
-    this.#turns = new Turns(options);
+    this.#exchangeState = new ExchangeState(options);
     this.#entriesMax = options.entriesMax ?? Number.POSITIVE_INFINITY;
     this.#before = (store.recent?.stamp ?? 0) + 1;
   }
 
   get stats(): ConversationStats {
-    return this.#turns.stats;
+    return this.#exchangeState.stats;
   }
 
   begin(_nowMs: number): Uint8Array {
@@ -81,12 +81,12 @@ export class PeelBackConversation implements Conversation {
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
     const message = decode(this.#id, bytes, this.#store);
-    if (typeof message === 'string') return this.#turns.refuse(message);
+    if (typeof message === 'string') return this.#exchangeState.refuse(message);
     const isForeign = message.keyId !== this.#store.index.keyId;
-    const refused = isForeign ? REFUSED.keyMismatch : this.#turns.problemOf(message.step);
-    if (refused !== undefined) return this.#turns.refuse(refused);
-    this.#turns.countReceived(bytes, false);
-    const { obsolete } = this.#turns.apply(this.#store, nowMs, message.entries, []);
+    const refused = isForeign ? REFUSED.keyMismatch : this.#exchangeState.problemOf(message.step);
+    if (refused !== undefined) return this.#exchangeState.refuse(refused);
+    this.#exchangeState.countReceived(bytes, false);
+    const { obsolete } = this.#exchangeState.apply(this.#store, nowMs, message.entries, []);
     if (obsolete.length > 0) this.needsFull = true;
     return this.#answer(message);
   }
@@ -99,29 +99,33 @@ export class PeelBackConversation implements Conversation {
   #answer({ flags, records }: Message): Turn {
     const isEqual = isSame(rootOf(this.#store), records);
     const isHopeless = this.#isDry && (flags & FLAG.dry) !== 0;
-    const isTold = (flags & FLAG.last) !== 0;
-    if (!isEqual && (isTold || isHopeless)) this.needsFull = true;
-    if (isTold) return this.#turns.end();
+    const isLast = (flags & FLAG.last) !== 0;
+    if (!isEqual && (isLast || isHopeless)) this.needsFull = true;
+    if (isLast) return this.#exchangeState.end();
     const isOver = isEqual || isHopeless;
-    this.#turns.isOver = isOver;
-    const room = Math.min(this.#batchBytes, this.#turns.budgetBytes - HEAD_BYTES);
+    this.#exchangeState.isOver = isOver;
+    const capacity = Math.min(this.#batchBytes, this.#exchangeState.budgetBytes - HEAD_BYTES);
     this.#batchBytes *= 2;
-    return { reply: isOver ? this.#encode(FLAG.last, 0) : this.#encode(0, room), isDone: isOver, refused: undefined };
+    return {
+      reply: isOver ? this.#encode(FLAG.last, 0) : this.#encode(0, capacity),
+      isDone: isOver,
+      refused: undefined,
+    };
   }
 
   /** Makes a message with the next most recent records, as many as fit into `room` bytes. */
-  #encode(flags: number, room: number): Uint8Array {
+  #encode(flags: number, capacity: number): Uint8Array {
     const { recent } = this.#store;
     const body = new MessageWriter();
     const writer = new EntryWriter(body);
     let entries = 0;
     let isCut = false;
-    if (room > 0) {
+    if (capacity > 0) {
       recent?.visitBefore(this.#before, (slot, stamp) => {
         const entry = this.#store.read(slot);
-        const isRoom = entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= room);
-        isCut = !isRoom && this.stats.entriesSent + entries < this.#entriesMax;
-        if (!isRoom || this.stats.entriesSent + entries >= this.#entriesMax) return false;
+        const fits = entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= capacity);
+        isCut = !fits && this.stats.entriesSent + entries < this.#entriesMax;
+        if (!fits || this.stats.entriesSent + entries >= this.#entriesMax) return false;
         writer.entry(entry);
         entries++;
         this.#before = stamp;
@@ -131,12 +135,12 @@ export class PeelBackConversation implements Conversation {
     }
     this.stats.entriesSent += entries;
     const out = beginMessage(this.#id, flags | (this.#isDry ? FLAG.dry : 0), body.length + HEAD_BYTES);
-    out.varint(this.#turns.step);
+    out.varint(this.#exchangeState.step);
     out.word(this.#store.index.keyId);
     writeSum(out, rootOf(this.#store));
     out.varint(entries);
     out.bytes(body.toBytes());
-    return this.#turns.countSent(out.toBytes());
+    return this.#exchangeState.countSent(out.toBytes());
   }
 }
 

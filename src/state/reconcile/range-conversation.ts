@@ -1,5 +1,6 @@
 import { entryBytesMax } from './codec.ts';
-import { coversOf, versionsToTell } from './coverage.ts';
+import { coversOf, versionsToSend } from './coverage.ts';
+import { ENTRIES_MAX, ExchangeState, isSame, LISTEN, rootOf } from './exchange-state.ts';
 import { shortId, shortSum } from './hashes.ts';
 import {
   type Conversation,
@@ -25,7 +26,6 @@ import {
   type Roots,
   type SumsPart,
 } from './range-message.ts';
-import { ENTRIES_MAX, isSame, LISTEN, rootOf, Turns } from './turns.ts';
 
 /** Shape of the tree over the hash space that both sides walk. */
 export interface RangePlan {
@@ -100,7 +100,7 @@ export class RangeConversation implements Conversation {
   readonly #store: ReconcileStore;
   readonly #plan: RangePlan;
   readonly #salt: number;
-  readonly #turns: Turns;
+  readonly #exchangeState: ExchangeState;
   readonly #isQuiet: boolean;
   readonly #tasks: Task[] = [];
   readonly #sum: RangeSum = { count: 0, low: 0, high: 0 };
@@ -118,12 +118,12 @@ export class RangeConversation implements Conversation {
     this.#store = store;
     this.#plan = plan;
     this.#salt = options.salt;
-    this.#turns = new Turns(options);
+    this.#exchangeState = new ExchangeState(options);
     this.#isQuiet = options.isQuiet ?? false;
   }
 
   get stats(): ConversationStats {
-    return this.#turns.stats;
+    return this.#exchangeState.stats;
   }
 
   begin(_nowMs: number): Uint8Array {
@@ -135,11 +135,11 @@ export class RangeConversation implements Conversation {
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
     const message = decodeRange(this.#plan.id, bytes, this.#plan, this.#store.hash);
-    if (typeof message === 'string') return this.#turns.refuse(message);
+    if (typeof message === 'string') return this.#exchangeState.refuse(message);
     const refused = this.#problemOf(message);
-    if (refused !== undefined) return this.#turns.refuse(refused);
+    if (refused !== undefined) return this.#exchangeState.refuse(refused);
     const isStream = (message.flags & RANGE_FLAG.stream) !== 0;
-    this.#turns.countReceived(bytes, isStream);
+    this.#exchangeState.countReceived(bytes, isStream);
     this.#theirRoots = message.roots;
     const draft = this.#draft ?? new RangeDraft();
     this.#apply(nowMs, message, draft);
@@ -151,7 +151,7 @@ export class RangeConversation implements Conversation {
   }
 
   next(_nowMs: number): Uint8Array | undefined {
-    if (!this.#turns.isStreaming) return undefined;
+    if (!this.#exchangeState.isStreaming) return undefined;
     const draft = new RangeDraft();
     this.#work(draft);
     return this.#say(draft);
@@ -159,7 +159,7 @@ export class RangeConversation implements Conversation {
 
   #problemOf({ step, keyId, flags }: RangeMessage): Refused | undefined {
     if (keyId !== this.#store.index.keyId) return REFUSED.keyMismatch;
-    const problem = this.#turns.problemOf(step);
+    const problem = this.#exchangeState.problemOf(step);
     if (problem !== undefined) return problem;
     return step === 0 && (flags & RANGE_FLAG.root) === 0 ? REFUSED.malformed : undefined;
   }
@@ -168,7 +168,7 @@ export class RangeConversation implements Conversation {
     const store = this.#store;
     for (const write of obsolete) store.discard(nowMs, write);
     if (entries.length > 0) {
-      const result = this.#turns.apply(store, nowMs, entries, []);
+      const result = this.#exchangeState.apply(store, nowMs, entries, []);
       for (const index of result.obsolete) {
         const { key, writer, sequence } = entries[index] as StateEntry;
         // Copied, because the reply may be made when this message no longer exists.
@@ -191,8 +191,8 @@ export class RangeConversation implements Conversation {
     for (const part of message.wants) tasks.push({ kind: 'give', part });
     for (const part of message.lists) tasks.push({ kind: 'compare', part });
     if (message.step === 0 && roots && !this.#isEqual(roots.records)) {
-      if (roots.records.count === 0) tasks.push({ kind: 'send', range: WHOLE });
-      else if (this.#store.index.size === 0) tasks.push({ kind: 'pull', range: WHOLE });
+      if (roots.records.count === 0) tasks.push({ kind: 'send', range: FULL_RANGE });
+      else if (this.#store.index.size === 0) tasks.push({ kind: 'pull', range: FULL_RANGE });
       else if (message.sums.length === 0) this.#open(draft);
     }
     if (!(isOpening && roots && this.#isEqual(roots.records))) {
@@ -220,11 +220,11 @@ export class RangeConversation implements Conversation {
 
   /** Does as many tasks as fit into one message. */
   #work(draft: RangeDraft): void {
-    const room = this.#turns.budgetBytes - RANGE_HEAD_BYTES;
+    const capacity = this.#exchangeState.budgetBytes - RANGE_HEAD_BYTES;
     this.#isFull = false;
     this.#visits = 0;
     if (this.stats.entriesSent > SENT_MULT * this.#store.index.size + SENT_EXTRA) this.#tasks.length = 0;
-    while (this.#tasks.length > 0 && draft.length < room && !this.#isFull && this.#visits < VISITS_MAX) {
+    while (this.#tasks.length > 0 && draft.length < capacity && !this.#isFull && this.#visits < VISITS_MAX) {
       const task = this.#tasks.pop() as Task;
       if (task.kind === 'pull') draft.pull(task.range);
       else if (task.kind === 'split') this.#split(draft, task.range);
@@ -241,7 +241,7 @@ export class RangeConversation implements Conversation {
     const { size } = this.#store.index;
     if (size === 0) return;
     const useful = Math.max(1, Math.ceil(Math.log2(size / Math.max(1, leafItems))));
-    draft.addSums(this.#sums(WHOLE, openBits === 0 ? splitBits : Math.min(openBits, useful)));
+    draft.addSums(this.#sums(FULL_RANGE, openBits === 0 ? splitBits : Math.min(openBits, useful)));
   }
 
   #isTooLarge({ prefix, depth }: Range): boolean {
@@ -333,11 +333,12 @@ export class RangeConversation implements Conversation {
    * message comes first in its own.
    */
   #put(draft: RangeDraft, slot: number, low: number, high: number, left: number[]): void {
-    const isRoom = !this.#isFull && draft.entries < ENTRIES_MAX;
-    const entry = isRoom ? this.#store.read(slot) : undefined;
+    const fits = !this.#isFull && draft.entries < ENTRIES_MAX;
+    const entry = fits ? this.#store.read(slot) : undefined;
     const isFitting =
       entry !== undefined &&
-      (draft.entries === 0 || draft.length + entryBytesMax(entry) <= this.#turns.budgetBytes - RANGE_HEAD_BYTES);
+      (draft.entries === 0 ||
+        draft.length + entryBytesMax(entry) <= this.#exchangeState.budgetBytes - RANGE_HEAD_BYTES);
     if (entry && isFitting) {
       draft.entry(entry);
       this.#touched.add(entry.writer);
@@ -364,7 +365,7 @@ export class RangeConversation implements Conversation {
   }
 
   #answer(theirs: RangeMessage, draft: RangeDraft): Turn {
-    if ((theirs.flags & RANGE_FLAG.last) !== 0) return this.#turns.end();
+    if ((theirs.flags & RANGE_FLAG.last) !== 0) return this.#exchangeState.end();
     const isWaitedFor = (theirs.flags & RANGE_FLAG.more) !== 0;
     if (this.#tasks.length > 0 || !draft.isEmpty || isWaitedFor) {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
@@ -374,12 +375,12 @@ export class RangeConversation implements Conversation {
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);
-    if (this.#isOpener && (isCovered || !isEqual)) return this.#turns.end();
+    if (this.#isOpener && (isCovered || !isEqual)) return this.#exchangeState.end();
     const versions = isCovered ? [] : this.#versions;
     // The records are equal, the coverage is not, and they have not reported theirs. So one more turn
     // follows, after which both sides have both.
     const isOneMore = isEqual && !isCovered && theirs.versions.length === 0 && !this.#isOpener;
-    this.#turns.isOver = !isOneMore;
+    this.#exchangeState.isOver = !isOneMore;
     const reply = this.#send(draft, isOneMore ? 0 : RANGE_FLAG.last, roots, versions);
     return { reply, isDone: !isOneMore, refused: undefined };
   }
@@ -388,7 +389,7 @@ export class RangeConversation implements Conversation {
   #say(draft: RangeDraft): Uint8Array {
     const hasMore = this.#tasks.length > 0;
     // Only messages with records are sent several in a row. Sums and lists should be answered first.
-    const isStream = this.#turns.stream(hasMore && draft.entries > 0);
+    const isStream = this.#exchangeState.stream(hasMore && draft.entries > 0);
     if (hasMore) return this.#send(draft, isStream ? RANGE_FLAG.stream : RANGE_FLAG.more, undefined, []);
     const roots = this.#roots();
     return this.#send(draft, 0, roots, draft.isAsking || this.#isCovered(roots) ? [] : this.#versions);
@@ -401,13 +402,15 @@ export class RangeConversation implements Conversation {
 
   #send(draft: RangeDraft, flags: number, roots: Roots | undefined, versions: readonly WriterVersion[]): Uint8Array {
     const { keyId } = this.#store.index;
-    const { step } = this.#turns;
-    return this.#turns.countSent(draft.encode(this.#plan.id, { flags, step, keyId }, roots, versions, RUNS_MAX));
+    const { step } = this.#exchangeState;
+    return this.#exchangeState.countSent(
+      draft.encode(this.#plan.id, { flags, step, keyId }, roots, versions, RUNS_MAX),
+    );
   }
 
   get #versions(): WriterVersion[] {
-    const room = Math.min(VERSIONS_BYTES_MAX, this.#turns.budgetBytes >> 1);
-    return versionsToTell(this.#store.log, this.#touched, this.#salt, room, RUNS_MAX);
+    const capacity = Math.min(VERSIONS_BYTES_MAX, this.#exchangeState.budgetBytes >> 1);
+    return versionsToSend(this.#store.log, this.#touched, this.#salt, capacity, RUNS_MAX);
   }
 
   #roots(): Roots {
@@ -420,7 +423,7 @@ export class RangeConversation implements Conversation {
   }
 }
 
-const WHOLE: Range = { prefix: 0, depth: 0 };
+const FULL_RANGE: Range = { prefix: 0, depth: 0 };
 
 function idOf(ids: Uint32Array, at: number, idWords: number): number {
   const low = ids[at] as number;

@@ -1,5 +1,6 @@
 import { beginMessage, EntryReader, EntryWriter, entryBytesMax, MessageWriter, openMessage } from './codec.ts';
 import { type Spans, uncovered, versionBytes } from './coverage.ts';
+import { ENTRIES_MAX, ExchangeState, LISTEN } from './exchange-state.ts';
 import type {
   Conversation,
   ConversationOptions,
@@ -11,7 +12,6 @@ import type {
   Turn,
   WriterVersion,
 } from './port.ts';
-import { ENTRIES_MAX, LISTEN, Turns } from './turns.ts';
 
 const FLAG = {
   /** The sender has more to send, so an answer is required, even an empty one. */
@@ -76,7 +76,7 @@ export class ScuttlebuttConversation implements Conversation {
   readonly #store: ReconcileStore;
   readonly #id: number;
   readonly #salt: number;
-  readonly #turns: Turns;
+  readonly #exchangeState: ExchangeState;
   /** Records that they do not have, as far as we know, and that we have not sent yet. */
   readonly #pending = new Map<string, Pending>();
   /** The writers of #pending, those with the most records first; undefined when more were added. */
@@ -98,41 +98,41 @@ export class ScuttlebuttConversation implements Conversation {
     this.#store = store;
     this.#id = options.id;
     this.#salt = options.salt;
-    this.#turns = new Turns(options);
+    this.#exchangeState = new ExchangeState(options);
   }
 
   get stats(): ConversationStats {
-    return this.#turns.stats;
+    return this.#exchangeState.stats;
   }
 
   begin(_nowMs: number): Uint8Array {
     const digest: WriterVersion[] = [];
     const all = this.#store.log.versions();
-    let room = this.#turns.budgetBytes - HEAD_BYTES;
+    let capacity = this.#exchangeState.budgetBytes - HEAD_BYTES;
     // Not everything fits, so start at a different place each time.
-    const start = all.length > 0 && bytesOfAll(all) > room ? this.#salt % all.length : 0;
+    const start = all.length > 0 && bytesOfAll(all) > capacity ? this.#salt % all.length : 0;
     for (let i = 0; i < all.length; i++) {
       const version = all[(start + i) % all.length] as WriterVersion;
-      room -= versionBytes(version, RUNS_MAX);
-      if (room < 0) break;
+      capacity -= versionBytes(version, RUNS_MAX);
+      if (capacity < 0) break;
       digest.push(version);
     }
-    const isWhole = digest.length === all.length;
+    const isComplete = digest.length === all.length;
     // The acceptor will then not report coverage, however often this is repeated.
-    if (!isWhole) this.needsFull = true;
-    return this.#encode(isWhole ? FLAG.whole : 0, digest);
+    if (!isComplete) this.needsFull = true;
+    return this.#encode(isComplete ? FLAG.whole : 0, digest);
   }
 
   receive(nowMs: number, bytes: Uint8Array): Turn {
     const message = decode(this.#id, bytes, this.#store);
-    if (typeof message === 'string') return this.#turns.refuse(message);
-    const refused = this.#turns.problemOf(message.step);
-    if (refused !== undefined) return this.#turns.refuse(refused);
+    if (typeof message === 'string') return this.#exchangeState.refuse(message);
+    const refused = this.#exchangeState.problemOf(message.step);
+    if (refused !== undefined) return this.#exchangeState.refuse(refused);
     const isStream = (message.flags & FLAG.stream) !== 0;
-    this.#turns.countReceived(bytes, isStream);
+    this.#exchangeState.countReceived(bytes, isStream);
     const { recent } = this.#store;
     const before = recent?.stamp ?? 0;
-    const { obsolete } = this.#turns.apply(this.#store, nowMs, message.entries, message.covers);
+    const { obsolete } = this.#exchangeState.apply(this.#store, nowMs, message.entries, message.covers);
     if (recent && recent.stamp > before) {
       // Consecutive changes from them are one pair.
       if (this.#theirs.at(-1) === before) this.#theirs.pop();
@@ -146,7 +146,7 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   next(_nowMs: number): Uint8Array | undefined {
-    return this.#turns.isStreaming ? this.#encode(0, []) : undefined;
+    return this.#exchangeState.isStreaming ? this.#encode(0, []) : undefined;
   }
 
   /** Finds out what each side lacks. */
@@ -203,22 +203,22 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   #answer(theirs: Message): Turn {
-    const isTold = (theirs.flags & FLAG.last) !== 0;
+    const isLast = (theirs.flags & FLAG.last) !== 0;
     const isNothing = !this.#hasMore && (theirs.flags & FLAG.more) === 0;
     // When there is nothing to send, the opener is told so. In all other cases a side that has finished sends
     // nothing.
-    if (isTold || (isNothing && theirs.step > 0)) return this.#turns.end();
+    if (isLast || (isNothing && theirs.step > 0)) return this.#exchangeState.end();
     const digest: WriterVersion[] = [];
-    let room = (this.#turns.budgetBytes >> 1) - HEAD_BYTES;
+    let capacity = (this.#exchangeState.budgetBytes >> 1) - HEAD_BYTES;
     for (const writer of this.#wanted) {
       const version = this.#store.log.version(writer) ?? { writer, max: 0, gc: 0, ahead: [] };
-      room -= versionBytes(version, RUNS_MAX);
-      if (room < 0 && digest.length > 0) break;
+      capacity -= versionBytes(version, RUNS_MAX);
+      if (capacity < 0 && digest.length > 0) break;
       digest.push(version);
       this.#wanted.delete(writer);
     }
     const reply = this.#encode(0, digest);
-    this.#turns.isOver = isNothing;
+    this.#exchangeState.isOver = isNothing;
     return { reply, isDone: isNothing, refused: undefined };
   }
 
@@ -228,17 +228,17 @@ export class ScuttlebuttConversation implements Conversation {
 
   /** Makes a message with as much as fits of what they lack. */
   #encode(flags: number, digest: readonly WriterVersion[]): Uint8Array {
-    const { step } = this.#turns;
+    const { step } = this.#exchangeState;
     const body = this.#body;
     body.length = 0;
     const writer = new EntryWriter(body);
     const used = digest.reduce((sum, version) => sum + versionBytes(version, RUNS_MAX), HEAD_BYTES);
-    const room = this.#turns.budgetBytes - used;
-    let entries = this.#fill(writer, body, room);
+    const capacity = this.#exchangeState.budgetBytes - used;
+    let entries = this.#fill(writer, body, capacity);
     let covers: Cover[] = [];
     if (this.#pending.size === 0 && this.#covers.length > 0 && !this.#isAsking) {
-      entries += this.#fillRecent(writer, body, room, entries);
-      covers = this.#covers.splice(0, Math.max(1, Math.floor((room - body.length) / COVER_BYTES)));
+      entries += this.#fillRecent(writer, body, capacity, entries);
+      covers = this.#covers.splice(0, Math.max(1, Math.floor((capacity - body.length) / COVER_BYTES)));
     }
     const isMore = this.#hasMore;
     this.stats.entriesSent += entries;
@@ -248,20 +248,20 @@ export class ScuttlebuttConversation implements Conversation {
     for (const version of digest) writer.version(version, RUNS_MAX);
     const isLast = step === 1 && entries === 0 && covers.length === 0 && digest.length === 0 && !isMore;
     // A digest must be answered first.
-    const isStream = this.#turns.stream(isMore && digest.length === 0 && entries > 0);
+    const isStream = this.#exchangeState.stream(isMore && digest.length === 0 && entries > 0);
     const going = (isStream ? FLAG.stream : isMore ? FLAG.more : 0) | (this.#wanted.size > 0 ? FLAG.digest : 0);
     const out = beginMessage(this.#id, flags | going | (isLast ? FLAG.last : 0), body.length + HEAD_BYTES);
     out.varint(step);
     out.varint(entries);
     out.bytes(body.written);
-    return this.#turns.countSent(out.written);
+    return this.#exchangeState.countSent(out.written);
   }
 
   /**
    * Scuttle-depth: first the writer with the most records, each writer's records in their order. Returns the
    * number of written entries.
    */
-  #fill(writer: EntryWriter, body: MessageWriter, room: number): number {
+  #fill(writer: EntryWriter, body: MessageWriter, capacity: number): number {
     const { log } = this.#store;
     let entries = 0;
     this.#order ??= [...this.#pending].sort(([, a], [, b]) => b.count - a.count).map(([name]) => name);
@@ -275,7 +275,7 @@ export class ScuttlebuttConversation implements Conversation {
         log.visitAfter(name, from, (sequence, slot) => {
           if (sequence > to) return false;
           const entry = this.#store.read(slot);
-          isFull = !isRoom(entry, body, room, entries);
+          isFull = !fits(entry, body, capacity, entries);
           if (isFull) return false;
           writer.entry(entry);
           entries++;
@@ -299,14 +299,14 @@ export class ScuttlebuttConversation implements Conversation {
    * that they cover the write. When this does not fit into the message, nothing is said about coverage, and a
    * later conversation does it.
    */
-  #fillRecent(writer: EntryWriter, body: MessageWriter, room: number, sent: number): number {
+  #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;
     let entries = 0;
     this.#store.recent?.visitBefore(Number.POSITIVE_INFINITY, (slot, stamp) => {
       if (stamp <= since) return false;
       if (isWithin(this.#theirs, stamp)) return true;
       const entry = this.#store.read(slot);
-      if (!isRoom(entry, body, room, sent + entries)) {
+      if (!fits(entry, body, capacity, sent + entries)) {
         this.#covers = [];
         return false;
       }
@@ -319,8 +319,8 @@ export class ScuttlebuttConversation implements Conversation {
   }
 }
 
-function isRoom(entry: StateEntry, body: MessageWriter, room: number, entries: number): boolean {
-  return entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= room);
+function fits(entry: StateEntry, body: MessageWriter, capacity: number, entries: number): boolean {
+  return entries === 0 || (entries < ENTRIES_MAX && body.length + entryBytesMax(entry) <= capacity);
 }
 
 /** True when a number is in one of the pairs (after, up to]. */

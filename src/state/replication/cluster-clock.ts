@@ -133,8 +133,8 @@ export class ClusterClock {
   }
 
   /** Returns the answer to a member's question; undefined when it cannot be read. */
-  answer(nowMs: number, question: Uint8Array): Uint8Array | undefined {
-    const input = new MessageReader(question);
+  answer(nowMs: number, request: Uint8Array): Uint8Array | undefined {
+    const input = new MessageReader(request);
     const [askedMs, theirMs] = [input.varint(), input.varint()];
     if (input.refused !== undefined) return undefined;
     const usedMs = this.wallMs();

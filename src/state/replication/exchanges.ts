@@ -49,7 +49,7 @@ export interface ExchangeReport {
   readonly needsFull: boolean;
 }
 
-interface Talk {
+interface Exchange {
   readonly peer: string;
   readonly id: number;
   readonly isOpener: boolean;
@@ -95,9 +95,9 @@ export interface ExchangeOptions {
  */
 export class Exchanges {
   readonly #options: ExchangeOptions;
-  readonly #talks = new Map<string, Talk>();
-  readonly #tickets = new Map<number, Talk>();
-  readonly #ready: Talk[] = [];
+  readonly #exchanges = new Map<string, Exchange>();
+  readonly #tickets = new Map<number, Exchange>();
+  readonly #ready: Exchange[] = [];
   /** The last packet of finished conversations, by their keys. The oldest first. */
   readonly #lastPackets = new Map<string, Uint8Array>();
   #lastTicket = 0;
@@ -107,22 +107,23 @@ export class Exchanges {
     this.#options = options;
   }
 
-  isTalkingTo(peer: string): boolean {
-    for (const talk of this.#talks.values()) if (talk.isOpener && talk.peer === peer) return true;
+  hasExchangeWith(peer: string): boolean {
+    for (const exchange of this.#exchanges.values()) if (exchange.isOpener && exchange.peer === peer) return true;
     return false;
   }
 
   /** When tick() is due for a retransmission. */
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
-    for (const { retransmission } of this.#talks.values()) dueMs = Math.min(dueMs, retransmission.dueMs);
+    for (const { retransmission } of this.#exchanges.values()) dueMs = Math.min(dueMs, retransmission.dueMs);
     return dueMs;
   }
 
   /** When a conversation that we have opened with this member last made progress. */
   activeMs(peer: string): number {
     let ms = Number.NEGATIVE_INFINITY;
-    for (const talk of this.#talks.values()) if (talk.isOpener && talk.peer === peer) ms = Math.max(ms, talk.touchedMs);
+    for (const exchange of this.#exchanges.values())
+      if (exchange.isOpener && exchange.peer === peer) ms = Math.max(ms, exchange.touchedMs);
     return ms;
   }
 
@@ -136,8 +137,8 @@ export class Exchanges {
     report?: (report: ExchangeReport) => void,
   ): void {
     const store = mode === 'push' ? deaf(this.#options.store) : this.#options.store;
-    const talk = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
-    this.#reply(nowMs, talk, talk.conversation.begin(nowMs), mode === 'pull');
+    const exchange = this.#open(nowMs, peer, salt, true, strategy, strategy.converse(store, { salt }), report);
+    this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
   }
 
   /** Receives a message of a conversation. `isRepeated`: its sender has had no answer to it. */
@@ -150,57 +151,57 @@ export class Exchanges {
     const key = keyOf(peer, id, isOpener);
     const number = flags >>> NUMBER_SHIFT;
     const isOpening = !isOpener && number === 0 && input.left > 0 && !this.#lastPackets.has(key);
-    const talk = this.#talks.get(key) ?? (isOpening ? this.#accept(nowMs, peer, id, flags, body) : undefined);
-    if (!talk) {
+    const exchange = this.#exchanges.get(key) ?? (isOpening ? this.#accept(nowMs, peer, id, flags, body) : undefined);
+    if (!exchange) {
       if (!isRepeated || isOpening) return;
       const gone = head(id, FLAG.busy | (isOpener ? FLAG.fromOpener : 0)).toBytes();
       this.#options.send(peer, this.#lastPackets.get(key) ?? gone, false, 0, false);
       return;
     }
     if (flags & FLAG.busy) {
-      this.#end(nowMs, talk, 'busy');
+      this.#end(nowMs, exchange, 'busy');
       return;
     }
     if (flags & FLAG.over) {
-      if (talk.inbox.length === 0) this.#end(nowMs, talk, undefined);
+      if (exchange.inbox.length === 0) this.#end(nowMs, exchange, undefined);
       return;
     }
-    if ((isRepeated && input.left === 0) || !talk.retransmission.accept(number, isRepeated, body)) return;
-    talk.areTheyDone = (flags & FLAG.last) !== 0;
-    talk.touchedMs = nowMs;
-    while (input.left > 0 && input.refused === undefined) talk.inbox.push(input.bytes(input.varint()));
-    if (input.refused !== undefined || talk.inbox.length > WINDOW_MAX) {
-      this.#end(nowMs, talk, input.refused ?? 'more messages than may wait');
+    if ((isRepeated && input.left === 0) || !exchange.retransmission.accept(number, isRepeated, body)) return;
+    exchange.areTheyDone = (flags & FLAG.last) !== 0;
+    exchange.touchedMs = nowMs;
+    while (input.left > 0 && input.refused === undefined) exchange.inbox.push(input.bytes(input.varint()));
+    if (input.refused !== undefined || exchange.inbox.length > WINDOW_MAX) {
+      this.#end(nowMs, exchange, input.refused ?? 'more messages than may wait');
       return;
     }
-    this.#ready.push(talk);
+    this.#ready.push(exchange);
   }
 
   /** A stream was written, or writing failed. */
   sent(nowMs: number, ticket: number, isWritten: boolean): void {
-    const talk = this.#tickets.get(ticket);
+    const exchange = this.#tickets.get(ticket);
     this.#tickets.delete(ticket);
-    if (!talk || !this.#isOpen(talk)) return;
-    talk.isStreamOpen = false;
+    if (!exchange || !this.#isOpen(exchange)) return;
+    exchange.isStreamOpen = false;
     if (!isWritten) {
-      this.#end(nowMs, talk, 'the stream broke');
+      this.#end(nowMs, exchange, 'the stream broke');
       return;
     }
-    talk.touchedMs = nowMs;
-    if (talk.isSending || talk.outbox.length > 0) this.#ready.push(talk);
-    else if (talk.isLast) this.#end(nowMs, talk, undefined);
-    else talk.retransmission.sentStreams(nowMs, this.#head(talk, 0).toBytes());
+    exchange.touchedMs = nowMs;
+    if (exchange.isSending || exchange.outbox.length > 0) this.#ready.push(exchange);
+    else if (exchange.isLast) this.#end(nowMs, exchange, undefined);
+    else exchange.retransmission.sentStreams(nowMs, this.#head(exchange, 0).toBytes());
   }
 
   /** Does a piece of work. Returns false when there is none. */
   work(nowMs: number): boolean {
-    const talk = this.#ready.shift();
-    if (!talk) return false;
-    if (!this.#isOpen(talk)) return this.#ready.length > 0;
-    if (talk.isSending) this.#fill(nowMs, talk);
-    else if (talk.outbox.length > 0) this.#flush(talk);
-    else this.#handle(nowMs, talk);
-    if (talk.inbox.length > 0 && !talk.isSending) this.#ready.push(talk);
+    const exchange = this.#ready.shift();
+    if (!exchange) return false;
+    if (!this.#isOpen(exchange)) return this.#ready.length > 0;
+    if (exchange.isSending) this.#fill(nowMs, exchange);
+    else if (exchange.outbox.length > 0) this.#flush(exchange);
+    else this.#handle(nowMs, exchange);
+    if (exchange.inbox.length > 0 && !exchange.isSending) this.#ready.push(exchange);
     return this.#ready.length > 0;
   }
 
@@ -208,22 +209,22 @@ export class Exchanges {
    * Repeats unanswered packets. Ends conversations without activity, and those with members that are gone.
    */
   tick(nowMs: number, isLive: (peer: string) => boolean): void {
-    for (const talk of [...this.#talks.values()]) {
-      if (!isLive(talk.peer)) this.#end(nowMs, talk, 'the other side has gone');
-      else if (nowMs - talk.touchedMs > SILENCE_MS) this.#end(nowMs, talk, 'no answer');
+    for (const exchange of [...this.#exchanges.values()]) {
+      if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
+      else if (nowMs - exchange.touchedMs > SILENCE_MS) this.#end(nowMs, exchange, 'no answer');
       else {
-        const packet = talk.retransmission.poll(nowMs);
-        if (packet) this.#options.repeat?.(talk.peer, packet);
+        const packet = exchange.retransmission.poll(nowMs);
+        if (packet) this.#options.repeat?.(exchange.peer, packet);
       }
     }
   }
 
   /** Ends all. */
   close(nowMs: number): void {
-    for (const talk of [...this.#talks.values()]) this.#end(nowMs, talk, 'closed');
+    for (const exchange of [...this.#exchanges.values()]) this.#end(nowMs, exchange, 'closed');
   }
 
-  #accept(nowMs: number, peer: string, id: number, flags: number, body: Uint8Array): Talk | undefined {
+  #accept(nowMs: number, peer: string, id: number, flags: number, body: Uint8Array): Exchange | undefined {
     // The first message comes after id, flags and its length. Its first byte names the strategy.
     const input = new MessageReader(body);
     input.bytes(5);
@@ -246,8 +247,8 @@ export class Exchanges {
     strategy: Strategy,
     conversation: Conversation,
     report: ((report: ExchangeReport) => void) | undefined,
-  ): Talk {
-    const talk: Talk = {
+  ): Exchange {
+    const exchange: Exchange = {
       peer,
       id,
       isOpener,
@@ -265,121 +266,121 @@ export class Exchanges {
       isLast: false,
       areTheyDone: false,
     };
-    this.#talks.set(keyOf(peer, id, isOpener), talk);
+    this.#exchanges.set(keyOf(peer, id, isOpener), exchange);
     if (!isOpener) this.#accepted++;
-    return talk;
+    return exchange;
   }
 
-  #isOpen(talk: Talk): boolean {
-    return this.#talks.get(keyOf(talk.peer, talk.id, talk.isOpener)) === talk;
+  #isOpen(exchange: Exchange): boolean {
+    return this.#exchanges.get(keyOf(exchange.peer, exchange.id, exchange.isOpener)) === exchange;
   }
 
-  #handle(nowMs: number, talk: Talk): void {
-    const next = talk.inbox.shift();
+  #handle(nowMs: number, exchange: Exchange): void {
+    const next = exchange.inbox.shift();
     if (!next) return;
     const message = unpackMessage(next);
     if (!message) {
-      this.#end(nowMs, talk, 'refused: cannot be unpacked');
+      this.#end(nowMs, exchange, 'refused: cannot be unpacked');
       return;
     }
-    const turn = talk.conversation.receive(nowMs, message);
+    const turn = exchange.conversation.receive(nowMs, message);
     if (turn.refused !== undefined) {
-      this.#end(nowMs, talk, `refused: ${turn.refused}`);
+      this.#end(nowMs, exchange, `refused: ${turn.refused}`);
       return;
     }
-    talk.isLast = turn.isDone;
-    if (turn.reply) this.#reply(nowMs, talk, turn.reply, false);
-    else if (turn.isDone && talk.areTheyDone) this.#end(nowMs, talk, undefined);
-    else if (turn.isDone) this.#endWith(nowMs, talk, this.#head(talk, FLAG.over).toBytes());
+    exchange.isLast = turn.isDone;
+    if (turn.reply) this.#reply(nowMs, exchange, turn.reply, false);
+    else if (turn.isDone && exchange.areTheyDone) this.#end(nowMs, exchange, undefined);
+    else if (turn.isDone) this.#endWith(nowMs, exchange, this.#head(exchange, FLAG.over).toBytes());
   }
 
   /** Sends the first message of a turn. A small message that is the only one goes as a packet. */
-  #reply(nowMs: number, talk: Talk, message: Uint8Array, isOneWay: boolean): void {
-    talk.turns++;
-    const second = talk.conversation.next(nowMs);
-    const { retransmission } = talk;
+  #reply(nowMs: number, exchange: Exchange, message: Uint8Array, isOneWay: boolean): void {
+    exchange.turns++;
+    const second = exchange.conversation.next(nowMs);
+    const { retransmission } = exchange;
     if (!second && message.length + PACKET_HEAD_BYTES <= this.#options.packetBytes) {
-      const number = talk.isOpener && talk.turns === 1 ? 0 : retransmission.nextNumber();
-      const flags = (isOneWay ? FLAG.isOneWay : 0) | (talk.isLast ? FLAG.last : 0);
-      const out = this.#head(talk, flags | (number << NUMBER_SHIFT));
+      const number = exchange.isOpener && exchange.turns === 1 ? 0 : retransmission.nextNumber();
+      const flags = (isOneWay ? FLAG.isOneWay : 0) | (exchange.isLast ? FLAG.last : 0);
+      const out = this.#head(exchange, flags | (number << NUMBER_SHIFT));
       out.varint(message.length);
       out.bytes(message);
       const packet = out.toBytes();
-      if (talk.isLast) this.#endWith(nowMs, talk, packet);
+      if (exchange.isLast) this.#endWith(nowMs, exchange, packet);
       else {
         retransmission.sentPacket(nowMs, packet);
-        this.#options.send(talk.peer, packet, false, 0, false);
+        this.#options.send(exchange.peer, packet, false, 0, false);
       }
       return;
     }
     retransmission.beginStreams();
-    this.#queue(talk, message);
-    if (second) this.#queue(talk, second);
-    talk.isSending = second !== undefined;
-    this.#ready.push(talk);
+    this.#queue(exchange, message);
+    if (second) this.#queue(exchange, second);
+    exchange.isSending = second !== undefined;
+    this.#ready.push(exchange);
   }
 
   /** Asks for further messages of a turn until a batch is full. */
-  #fill(nowMs: number, talk: Talk): void {
-    const waiting = talk.outbox.reduce((sum, { length }) => sum + length, 0);
+  #fill(nowMs: number, exchange: Exchange): void {
+    const waiting = exchange.outbox.reduce((sum, { length }) => sum + length, 0);
     if (waiting >= BATCH_BYTES) {
-      this.#flush(talk);
+      this.#flush(exchange);
       return;
     }
-    const message = talk.conversation.next(nowMs);
-    if (message) this.#queue(talk, message);
-    else talk.isSending = false;
-    this.#ready.push(talk);
+    const message = exchange.conversation.next(nowMs);
+    if (message) this.#queue(exchange, message);
+    else exchange.isSending = false;
+    this.#ready.push(exchange);
   }
 
-  #queue({ outbox, peer }: Talk, message: Uint8Array): void {
+  #queue({ outbox, peer }: Exchange, message: Uint8Array): void {
     outbox.push(this.#options.doesUnpack(peer) ? packMessage(message) : message);
   }
 
-  #flush(talk: Talk): void {
+  #flush(exchange: Exchange): void {
     // The next batch is made after this one is written. So only one is in memory, however large the state is.
-    if (talk.isStreamOpen) return;
-    const out = this.#head(talk, talk.isLast && !talk.isSending ? FLAG.last : 0);
-    for (const message of talk.outbox) {
+    if (exchange.isStreamOpen) return;
+    const out = this.#head(exchange, exchange.isLast && !exchange.isSending ? FLAG.last : 0);
+    for (const message of exchange.outbox) {
       out.varint(message.length);
       out.bytes(message);
     }
-    talk.outbox = [];
-    talk.isStreamOpen = true;
+    exchange.outbox = [];
+    exchange.isStreamOpen = true;
     const ticket = ++this.#lastTicket;
-    this.#tickets.set(ticket, talk);
-    this.#options.send(talk.peer, out.toBytes(), true, ticket, this.#options.doesUnpack(talk.peer));
+    this.#tickets.set(ticket, exchange);
+    this.#options.send(exchange.peer, out.toBytes(), true, ticket, this.#options.doesUnpack(exchange.peer));
   }
 
-  #head(talk: Talk, flags: number): MessageWriter {
-    return head(talk.id, flags | (talk.isOpener ? FLAG.fromOpener : 0));
+  #head(exchange: Exchange, flags: number): MessageWriter {
+    return head(exchange.id, flags | (exchange.isOpener ? FLAG.fromOpener : 0));
   }
 
   /** Sends the last packet of a conversation. The other side asks for it again if it is lost. */
-  #endWith(nowMs: number, talk: Talk, packet: Uint8Array): void {
+  #endWith(nowMs: number, exchange: Exchange, packet: Uint8Array): void {
     if (this.#lastPackets.size >= FINISHED_MAX)
       this.#lastPackets.delete(this.#lastPackets.keys().next().value as string);
-    this.#lastPackets.set(keyOf(talk.peer, talk.id, talk.isOpener), packet);
-    this.#options.send(talk.peer, packet, false, 0, false);
-    this.#end(nowMs, talk, undefined);
+    this.#lastPackets.set(keyOf(exchange.peer, exchange.id, exchange.isOpener), packet);
+    this.#options.send(exchange.peer, packet, false, 0, false);
+    this.#end(nowMs, exchange, undefined);
   }
 
-  #end(nowMs: number, talk: Talk, problem: string | undefined): void {
-    if (!this.#talks.delete(keyOf(talk.peer, talk.id, talk.isOpener))) return;
-    if (!talk.isOpener) this.#accepted--;
-    talk.inbox.length = 0;
+  #end(nowMs: number, exchange: Exchange, problem: string | undefined): void {
+    if (!this.#exchanges.delete(keyOf(exchange.peer, exchange.id, exchange.isOpener))) return;
+    if (!exchange.isOpener) this.#accepted--;
+    exchange.inbox.length = 0;
     const report: ExchangeReport = {
-      peer: talk.peer,
-      strategy: talk.strategy.name,
-      isOpener: talk.isOpener,
+      peer: exchange.peer,
+      strategy: exchange.strategy.name,
+      isOpener: exchange.isOpener,
       isComplete: problem === undefined,
       problem,
-      stats: { ...talk.conversation.stats },
-      roundTrips: talk.turns,
-      durationMs: nowMs - talk.beganMs,
-      needsFull: talk.conversation.needsFull,
+      stats: { ...exchange.conversation.stats },
+      roundTrips: exchange.turns,
+      durationMs: nowMs - exchange.beganMs,
+      needsFull: exchange.conversation.needsFull,
     };
-    talk.report?.(report);
+    exchange.report?.(report);
     this.#options.finished(report, nowMs);
   }
 }

@@ -12,8 +12,8 @@ import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import type { Peer } from './peers.ts';
+import { ReplicaPeers } from './replica-peers.ts';
 import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
-import { Sharers } from './sharers.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
 /** Most packets of rumors for one member per tick. */
@@ -28,7 +28,7 @@ const SOON_MS = 1000;
  * everybody, up to this number of members.
  */
 const RETRANSMIT_MULT = 4;
-const TOLD_ALL_MAX = 8;
+const SEND_TO_ALL_MAX = 8;
 /**
  * With more waiting records than this, those of others are passed on only so many times. That misses about
  * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost.
@@ -130,11 +130,11 @@ export class Replica {
   readonly #clock: ClusterClock;
   /** Those of the node, also without this map. */
   readonly #peers: ReadonlyMap<string, Peer>;
-  readonly #sharers: Sharers;
+  readonly #replicaPeers: ReplicaPeers;
   /** The number of sharers when it last doubled, or the lowest since. */
-  #sharersBefore = 0;
+  #peerCountBefore = 0;
   /** What is to be sent to other zones. */
-  readonly #abroad = new Map<string, Rumors>();
+  readonly #remoteZones = new Map<string, Rumors>();
   /** Owners that are no live members, and since when. */
   readonly #absentSince = new Map<string, number>();
   readonly #asked = new Map<string, number>();
@@ -161,7 +161,7 @@ export class Replica {
     send: Send,
   ) {
     this.#peers = peers;
-    this.#sharers = new Sharers(peers, options.isLocal);
+    this.#replicaPeers = new ReplicaPeers(peers, options.isLocal);
     this.store = store;
     this.#clock = clock;
     this.#options = options;
@@ -191,32 +191,32 @@ export class Replica {
 
   /** Known members that share the map, without this node. */
   get peers(): readonly string[] {
-    return this.#sharers.names;
+    return this.#replicaPeers.names;
   }
 
   /** A record was accepted here and should be sent to others. */
   spread(slot: number): void {
-    const n = this.#sharers.near.size + 1;
+    const n = this.#replicaPeers.near.size + 1;
     const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
     // The node that writes a record tells the other zones. Then it travels once over each line, and again if
     // that is lost.
-    if (isOurs) for (const rumors of this.#abroad.values()) rumors.add(slot, REMOTE_COPIES);
+    if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2) return;
-    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, TOLD_ALL_MAX));
-    const least = isOurs || n <= TOLD_ALL_MAX + 1 ? times : BURST_TIMES;
+    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
+    const least = isOurs || n <= SEND_TO_ALL_MAX + 1 ? times : BURST_TIMES;
     if (!this.rumors.add(slot, least, times - least)) this.#exchangeSoon();
   }
 
   /** Peers of the node have changed. */
   notePeers(nowMs: number, changes: Iterable<PeerChange>): void {
-    const sharers = this.#sharers;
-    const hadNobody = sharers.size === 0;
+    const replicaPeers = this.#replicaPeers;
+    const hadNobody = replicaPeers.size === 0;
     let isReunion = hadNobody;
-    sharers.retry(nowMs);
+    replicaPeers.retry(nowMs);
     for (const [peer, before] of changes) {
       const { name } = peer;
-      this.#collector.notePeer(nowMs, peer, sharers.update(name, before));
-      if (sharers.has(name)) {
+      this.#collector.notePeer(nowMs, peer, replicaPeers.update(name, before));
+      if (replicaPeers.has(name)) {
         isReunion ||= before?.isLive === false;
         this.#absentSince.delete(name);
         this.store.setOwnerGone(name, false);
@@ -225,24 +225,24 @@ export class Replica {
     this.#followZones();
     if (isReunion) this.#history.noteReunion();
     // This node was alone and now has company, so its copy may be out of date.
-    if (hadNobody && sharers.size > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
+    if (hadNobody && replicaPeers.size > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
     // Rumors of the last moments went only to the few members that were known to have the map.
-    const hasDoubled = sharers.size > 2 * this.#sharersBefore;
+    const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
     if (hasDoubled) this.#exchangeSoon();
-    if (hasDoubled || sharers.size < this.#sharersBefore) this.#sharersBefore = sharers.size;
+    if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
   }
 
   /** Keeps one list of rumors for each other zone. */
   #followZones(): void {
-    const { abroad } = this.#sharers;
-    for (const zone of this.#abroad.keys()) if (!abroad.has(zone)) this.#abroad.delete(zone);
-    for (const zone of abroad.keys()) {
-      if (this.#abroad.has(zone)) continue;
+    const { remoteZones } = this.#replicaPeers;
+    for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
+    for (const zone of remoteZones.keys()) {
+      if (this.#remoteZones.has(zone)) continue;
       // Without a member that has the map, the zone could not get this node's own records when they were
       // written.
       const rumors = new Rumors(this.store);
       for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
-      this.#abroad.set(zone, rumors);
+      this.#remoteZones.set(zone, rumors);
     }
   }
 
@@ -269,9 +269,10 @@ export class Replica {
   }
 
   #handle(nowMs: number, from: string, message: Uint8Array): void {
-    if (this.#sharers.isStranger(from)) return;
+    if (this.#replicaPeers.isUnknown(from)) return;
     const body = message.subarray(1);
-    const isChange = message[0] === BODY.unknown ? this.#sharers.exclude(nowMs, from) : this.#sharers.include(from);
+    const isChange =
+      message[0] === BODY.unknown ? this.#replicaPeers.exclude(nowMs, from) : this.#replicaPeers.include(from);
     if (isChange) this.#followZones();
     switch (message[0]) {
       case BODY.rumors:
@@ -305,12 +306,12 @@ export class Replica {
   /** Does a piece of the waiting work. Returns false when there is none. */
   work(nowMs: number): boolean {
     const hasMore = this.#exchanges.work(nowMs);
-    return this.#catchUp.advance(nowMs, this.#sharers.nearest) || hasMore;
+    return this.#catchUp.advance(nowMs, this.#replicaPeers.nearest) || hasMore;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    const gossipMs = this.#hasNews() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
+    const gossipMs = this.#hasUpdates() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
     return Math.min(gossipMs, this.#exchangeAtMs, this.#collectAtMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
@@ -319,9 +320,9 @@ export class Replica {
     const { gossipMs, intervalMs, collector } = this.#options;
     this.store.sweep();
     this.store.restamper.tick(nowMs);
-    this.#exchanges.tick(nowMs, (peer) => this.#sharers.has(peer));
+    this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.has(peer));
     this.#history.tick(nowMs);
-    this.#catchUp.advance(nowMs, this.#sharers.nearest);
+    this.#catchUp.advance(nowMs, this.#replicaPeers.nearest);
     if (nowMs >= this.#gossipAtMs) {
       this.#gossipAtMs = nowMs + gossipMs;
       this.#given = 0;
@@ -330,7 +331,7 @@ export class Replica {
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
       for (const owner of this.store.owners()) this.#expireOwner(nowMs, owner);
-      this.#collector.tick(nowMs, this.#sharers.names);
+      this.#collector.tick(nowMs, this.#replicaPeers.names);
       this.#askMissing(nowMs);
       this.#foldCounters(nowMs);
     }
@@ -357,7 +358,7 @@ export class Replica {
     report?: (report: ExchangeReport) => void,
     mode: ExchangeMode = this.#options.mode,
   ): void {
-    if (!report && this.#exchanges.isTalkingTo(peer)) return;
+    if (!report && this.#exchanges.hasExchangeWith(peer)) return;
     const chosen = this.#wantsFull && this.#options.strategy !== CHECKSUM_FIRST ? RANGE : this.#options.strategy;
     this.#wantsFull = false;
     this.stats.exchanges++;
@@ -373,7 +374,7 @@ export class Replica {
 
   /** Calls `done` when another member has all our writes, or that has failed. At once when nothing is due. */
   handOver(nowMs: number, done: () => void): void {
-    const peers = this.#sharers.nearest;
+    const peers = this.#replicaPeers.nearest;
     if (this.#isHandedOver || peers.length === 0) done();
     else this.exchange(nowMs, peers[this.#prng.below(peers.length)] as string, done, 'pushPull');
     this.#isHandedOver = true;
@@ -398,9 +399,9 @@ export class Replica {
   #partner(): string | undefined {
     const { distance } = this.#options;
     // All members of a zone together compare about once per interval with another zone.
-    const { abroad, near } = this.#sharers;
-    const isRemote = abroad.size > 0 && this.#prng.unit() * (near.size + 1) < 1;
-    const { names: peers } = (isRemote && [...abroad.values()][this.#prng.below(abroad.size)]) || near;
+    const { remoteZones, near } = this.#replicaPeers;
+    const isRemote = remoteZones.size > 0 && this.#prng.unit() * (near.size + 1) < 1;
+    const { names: peers } = (isRemote && [...remoteZones.values()][this.#prng.below(remoteZones.size)]) || near;
     const choice = distance && {
       exponent: distance.exponent,
       distance: (i: number) => distance.of(peers[i] as string),
@@ -426,21 +427,22 @@ export class Replica {
   }
 
   #gossip(): void {
-    const { abroad, near } = this.#sharers;
-    for (const [zone, rumors] of this.#abroad)
-      if (rumors.waiting > 0) this.#tell(rumors, abroad.get(zone)?.draw(this.#prng, 1) ?? []);
+    const { remoteZones, near } = this.#replicaPeers;
+    for (const [zone, rumors] of this.#remoteZones)
+      if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
     if (this.rumors.waiting > BURST_RECORDS && this.rumors.shorten()) this.#exchangeSoon();
-    if (this.rumors.waiting > 0 && near.size > 0) this.#tell(this.rumors, near.draw(this.#prng, this.#options.fanout));
+    if (this.rumors.waiting > 0 && near.size > 0)
+      this.#sendRumors(this.rumors, near.draw(this.#prng, this.#options.fanout));
   }
 
-  #tell(rumors: Rumors, peers: readonly string[]): void {
+  #sendRumors(rumors: Rumors, peers: readonly string[]): void {
     const { packetBytes } = this.#options;
     rumors.pack(packetBytes, PACKETS_MAX, peers, (to, packet) => this.#say(to, BODY.rumors, packet, false, 0));
   }
 
-  #hasNews(): boolean {
+  #hasUpdates(): boolean {
     if (this.rumors.waiting > 0) return true;
-    for (const rumors of this.#abroad.values()) if (rumors.waiting > 0) return true;
+    for (const rumors of this.#remoteZones.values()) if (rumors.waiting > 0) return true;
     return false;
   }
 
@@ -504,12 +506,12 @@ export class Replica {
     const { node, folds, wallMs } = this.store;
     // After a short life, or with an old snapshot, we may lack parts that other members have.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
-    if (knownMs > 0 && this.#sharers.names.every((name) => name > node))
+    if (knownMs > 0 && this.#replicaPeers.names.every((name) => name > node))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));
   }
 
   #expireOwner(nowMs: number, owner: string): void {
-    if (owner === this.store.node || this.#sharers.has(owner)) {
+    if (owner === this.store.node || this.#replicaPeers.has(owner)) {
       this.#absentSince.delete(owner);
       return;
     }

@@ -77,7 +77,7 @@ export class Rumors {
    * A packet is made once, and goes to as many of them as its first record needs. `send` must copy it.
    */
   pack(
-    room: number,
+    capacity: number,
     most: number,
     peers: readonly string[],
     send: (to: readonly string[], packet: Uint8Array) => void,
@@ -92,7 +92,7 @@ export class Rumors {
     const packetsLeft = new Map(peers.map((peer) => [peer, most]));
     for (let next = 0; next < waiting.length && packetsLeft.size > 0; ) {
       const to = [...packetsLeft.keys()].slice(0, (waiting[next] as Hot).left);
-      const draft = new Draft(room);
+      const draft = new Draft(capacity);
       for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next])
         this.#countDown(hot, to.length);
       send(to, draft.finish());
@@ -115,15 +115,15 @@ const [draftBody, draftPacket] = [new MessageWriter(), new MessageWriter()];
 
 /** One packet of rumors. */
 class Draft {
-  readonly #room: number;
+  readonly #capacity: number;
   readonly #writer = new EntryWriter(draftBody);
   readonly #names: RecordName[] = [];
   #entries = 0;
   /** Bytes beside the entries: the counts and the names. */
   #otherBytes = 8;
 
-  constructor(room: number) {
-    this.#room = room;
+  constructor(capacity: number) {
+    this.#capacity = capacity;
     draftBody.length = 0;
   }
 
@@ -131,10 +131,10 @@ class Draft {
   add(entry: StateEntry): boolean {
     const { writer, sequence } = entry;
     const bytes = entryBytesMax(entry) + writer.length;
-    const isLarge = bytes > this.#room * LARGE_SHARE;
+    const isLarge = bytes > this.#capacity * LARGE_SHARE;
     const needed = isLarge ? NAME_BYTES + writer.length : bytes;
     const isEmpty = this.#entries + this.#names.length === 0;
-    if (!isEmpty && draftBody.length + this.#otherBytes + needed > this.#room) return false;
+    if (!isEmpty && draftBody.length + this.#otherBytes + needed > this.#capacity) return false;
     if (isLarge) {
       this.#names.push({ writer, sequence });
       this.#otherBytes += needed;

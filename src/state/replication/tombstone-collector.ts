@@ -1,8 +1,8 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { MessageReader, MessageWriter, readSum, writeSum } from '../reconcile/codec.ts';
+import { isSame } from '../reconcile/exchange-state.ts';
 import { shortId } from '../reconcile/hashes.ts';
 import type { RangeSum } from '../reconcile/port.ts';
-import { isSame } from '../reconcile/turns.ts';
 import type { MapStore } from '../store/map-store.ts';
 import { recordKey, SPACE } from '../store/record.ts';
 import type { Peer } from './peers.ts';

@@ -81,7 +81,7 @@ export function checkValue({ valueBytes }: MapLimits, length: number): void {
 }
 
 /** Throws ERR_MAP_LIMIT when a map may not grow to this size. */
-export function checkRoom(limits: MapLimits, size: Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>): void {
+export function checkCapacity(limits: MapLimits, size: Pick<MapLimits, 'ownRecords' | 'records' | 'totalBytes'>): void {
   for (const name of ['ownRecords', 'records'] as const) {
     if (size[name] > limits[name])
       throw new HearsayError('ERR_MAP_LIMIT', `${name}: expected at most ${limits[name]}, tombstones included`);

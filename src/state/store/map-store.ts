@@ -14,7 +14,7 @@ import type {
 import { HybridClock, type Stamp } from './clock.ts';
 import { CounterFolds, writerOfPart } from './counter-folds.ts';
 import { DormantTombstones } from './dormant-tombstones.ts';
-import { checkRoom, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
+import { checkCapacity, checkValue, type MapLimits, RECORD_KEY_BYTES_MAX } from './limits.ts';
 import { OwnWriters } from './own-writers.ts';
 import { isAhead, isConflict, latestSeen, replaces } from './precedence.ts';
 import { PurgedTombstones } from './purged-tombstones.ts';
@@ -144,7 +144,7 @@ export class MapStore implements ReconcileStore {
     const slot = this.table.find(key);
     if (slot < 0) {
       const parsed = parseKey(key) as RecordKey;
-      checkRoom(limits, {
+      checkCapacity(limits, {
         ownRecords: parsed.space === SPACE.own ? this.#sets.groupSize(parsed) + 1 : 0,
         records: this.table.size + 1,
         totalBytes: this.table.bytes + key.length + payload.length + VALUE_HEAD_BYTES,

@@ -69,12 +69,12 @@ export class Restamper {
     for (const slot of store.all()) {
       const entry = store.read(slot);
       const { writer, timeMs, counter } = entry;
-      const isOfThisLife = this.#writers.has(writer);
+      const isOfThisBoot = this.#writers.has(writer);
       const isAhead = timeMs > limitMs;
       if (!isAhead) store.clock.observe(entry);
       const isDoubted = trusted && entry.sequence > (trusted.get(writer) ?? 0) && !isDerived(entry);
-      const isBehind = isOfThisLife && (isDoubted || (byMs > 0 && compareStamps(latestSeen(entry), entry) > 0));
-      const isDue = isAhead ? isOfThisLife || !this.#hasRestoredAhead : isBehind;
+      const isBehind = isOfThisBoot && (isDoubted || (byMs > 0 && compareStamps(latestSeen(entry), entry) > 0));
+      const isDue = isAhead ? isOfThisBoot || !this.#hasRestoredAhead : isBehind;
       if (isDue && this.isOurs(entry)) wrong.push([slot, { timeMs: Math.min(wallMs, timeMs + byMs), counter }]);
     }
     for (const [slot, stamp] of wrong) if (store.table.has(slot)) store.rewrite(slot, stamp);

@@ -3,7 +3,7 @@ import { bytesOf, concatBytes, latin1, textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry, WriterVersion } from '../reconcile/port.ts';
-import { checkRoom, checkValue } from './limits.ts';
+import { checkCapacity, checkValue } from './limits.ts';
 import type { MapStore } from './map-store.ts';
 import { readPurged, writePurged } from './purged-tombstones.ts';
 import { decodeValue, parseKey, SPACE } from './record.ts';
@@ -124,7 +124,7 @@ function checkFits(store: MapStore, entries: readonly StateEntry[]): void {
     }
     if (store.table.find(entry.key) < 0 && store.lacks(entry, key)) size.records++;
   }
-  if (size.records > store.table.size - store.tombstones) checkRoom(store.limits, size);
+  if (size.records > store.table.size - store.tombstones) checkCapacity(store.limits, size);
 }
 
 interface Contents {

@@ -9,7 +9,7 @@ let queries: BlockingQueries;
 let value: string;
 
 const ask = (query: string, topic = 'a', caller = new Caller()): Promise<HttpResponse> =>
-  queries.answer({ query: new URLSearchParams(query), caller }, { about: topic, read: () => `${topic} ${value}` });
+  queries.answer({ query: new URLSearchParams(query), caller }, { subject: topic, read: () => `${topic} ${value}` });
 const textOf = ({ body }: HttpResponse): string => String(body);
 const indexOf = ({ headers }: HttpResponse): string => headers?.['x-consul-index'] as string;
 
@@ -68,7 +68,7 @@ describe('blocking queries', () => {
   test('ten thousand clients that wait for one thing cost one timer and one look at it', async () => {
     let looks = 0;
     const question = {
-      about: 'a',
+      subject: 'a',
       variant: 'counted',
       read: () => {
         looks++;
@@ -95,7 +95,7 @@ describe('blocking queries', () => {
   test('a client that waits for one service is not woken, and costs no look, when another one changes', async () => {
     let looks = 0;
     const read = (): number => ++looks;
-    const question = { about: 'service/web', read };
+    const question = { subject: 'service/web', read };
     const caller = new Caller();
     const first = await queries.answer({ query: new URLSearchParams(), caller }, question);
     const next = queries.answer({ query: new URLSearchParams(`index=${indexOf(first)}`), caller }, question);
@@ -110,7 +110,7 @@ describe('blocking queries', () => {
   test('a question about all that begins alike is looked at when any of it changes', async () => {
     const caller = new Caller();
     let entries = 1;
-    const question = { about: 'kv/app/', isPrefix: true, read: () => entries };
+    const question = { subject: 'kv/app/', isPrefix: true, read: () => entries };
     const first = await queries.answer({ query: new URLSearchParams(), caller }, question);
     const next = queries.answer({ query: new URLSearchParams(`index=${indexOf(first)}`), caller }, question);
     entries = 2;

@@ -6,7 +6,7 @@ import { routesOf } from '../../../src/agent/api/routes.ts';
 import { listen } from '../../../src/agent/http/listen.ts';
 import type { HttpServer } from '../../../src/agent/http/port.ts';
 import { View } from '../../../src/agent/view/view.ts';
-import { systemClock } from '../../../src/cluster/link/system-clock.ts';
+import { systemClock } from '../../../src/cluster/bridge/system-clock.ts';
 import type { Cluster } from '../../../src/index.ts';
 import { fakeContext } from '../fake-context.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { PeerSet } from '../../../src/state/replication/peer-set.ts';
-import { Sharers } from '../../../src/state/replication/sharers.ts';
+import { ReplicaPeers } from '../../../src/state/replication/replica-peers.ts';
 import { Prng } from '../../../src/util/prng.ts';
 
 it('each name is drawn once per round, also when names come and go during the round', () => {
@@ -19,12 +19,12 @@ it('each name is drawn once per round, also when names come and go during the ro
 it('a member counts once when it moves to another zone just as it is tried again', () => {
   const before = { name: 'b', isLive: true, goneSinceMs: 0 };
   const peers = new Map([['b', before]]);
-  const sharers = new Sharers(peers, false);
+  const sharers = new ReplicaPeers(peers, false);
   sharers.update('b', undefined);
   sharers.exclude(0, 'b');
   expect(sharers.names).toEqual([]);
   peers.set('b', { ...before, zone: 'oslo' });
   sharers.retry(60_000);
   sharers.update('b', before);
-  expect([sharers.size, sharers.names, [...sharers.abroad.keys()]]).toEqual([1, ['b'], ['oslo']]);
+  expect([sharers.size, sharers.names, [...sharers.remoteZones.keys()]]).toEqual([1, ['b'], ['oslo']]);
 });

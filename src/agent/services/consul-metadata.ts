@@ -1,0 +1,65 @@
+import { isRecord } from '../../cluster/input/checks.ts';
+import type { Instance } from '../../index.ts';
+import { encodeRecord } from '../../registry/record.ts';
+import { type Announcement, toAnnounced } from '../../registry/registration.ts';
+import type { ServiceDefinition, TaggedAddresses } from './definition.ts';
+
+/**
+ * What Consul's API says about an instance beyond the fields of the registry. It travels in the instance's
+ * metadata, so it arrives and ends together with the record. Most instances have none.
+ */
+export interface ConsulMetadata {
+  /** Why the service, or its whole member, is in maintenance. */
+  readonly maintenance?: string | undefined;
+  readonly nodeMaintenance?: string | undefined;
+  readonly taggedAddresses?: TaggedAddresses | undefined;
+  readonly enableTagOverride?: boolean | undefined;
+}
+
+/** Consul allows no dot in the names of metadata, so no service has this one. */
+const KEY = 'hearsay.agent';
+const REASON_CHARACTERS = 100;
+
+/** What the registry announces. An annex for which the record has no room is cut down, or left out. */
+export function announcementOf(
+  { id, name, port, tags, meta, weight, address: host, taggedAddresses, enableTagOverride }: ServiceDefinition,
+  reasons: Pick<ConsulMetadata, 'maintenance' | 'nodeMaintenance'>,
+): Announcement {
+  const plain = { id, name, port, tags, meta, weight, host };
+  const cut = (length: number): ConsulMetadata => ({
+    maintenance: reasons.maintenance?.slice(0, length),
+    nodeMaintenance: reasons.nodeMaintenance?.slice(0, length),
+  });
+  for (const metadata of [{ ...cut(REASON_CHARACTERS), taggedAddresses, enableTagOverride }, cut(0)]) {
+    const announcement = { ...plain, meta: { ...meta, [KEY]: metadata } };
+    if (JSON.stringify(metadata) !== '{}' && fits(announcement)) return announcement;
+  }
+  return plain;
+}
+
+function fits(announcement: Announcement): boolean {
+  try {
+    encodeRecord({ ...toAnnounced(announcement, Date.now()), status: 'critical' });
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The annex of an instance, and its metadata without it. Any member may have written anything there. */
+export function consulMetadataOf({ meta: all }: Instance): ConsulMetadata & { readonly meta: Instance['meta'] } {
+  const { [KEY]: metadata, ...meta } = all;
+  if (!isRecord(metadata)) return { meta };
+  const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+  const isAddress = (one: unknown): boolean =>
+    isRecord(one) && typeof one['Address'] === 'string' && Number.isInteger(one['Port']);
+  const addresses = metadata['taggedAddresses'];
+  return {
+    meta,
+    maintenance: text(metadata['maintenance']),
+    nodeMaintenance: text(metadata['nodeMaintenance']),
+    taggedAddresses:
+      isRecord(addresses) && Object.values(addresses).every(isAddress) ? (addresses as TaggedAddresses) : undefined,
+    enableTagOverride: metadata['enableTagOverride'] === true,
+  };
+}

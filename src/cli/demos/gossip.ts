@@ -1,0 +1,159 @@
+import { writeFileSync } from 'node:fs';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { Command, Option } from 'commander';
+import type { ProfileName } from '../../cluster/options.ts';
+import { PROFILES } from '../../protocol/base/config.ts';
+import { DEFAULT_PROFILE } from '../../protocol/base/tuning.ts';
+import { loss } from '../../transport/faulty.ts';
+import { Prng } from '../../util/prng.ts';
+import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from '../options.ts';
+import { Terminal } from '../output/terminal.ts';
+import { Fleet } from './fleet.ts';
+import {
+  broadcast,
+  crash,
+  join,
+  type Measured,
+  recover,
+  rumor,
+  type Show,
+  silentFailure,
+  waitUntilQuiet,
+} from './gossip-acts.ts';
+import { printSummary } from './gossip-summary.ts';
+import { Theory } from './theory.ts';
+import { DidNotHappen, Interrupted, pause } from './wait.ts';
+
+interface GossipOptions {
+  readonly nodes: number;
+  readonly profile: ProfileName;
+  readonly loss: number;
+  readonly seed: number;
+  readonly udp: 'auto' | 'dgram' | 'batched';
+  readonly json?: string;
+  readonly quiet?: boolean;
+}
+
+/**
+ * How often two members compare everything. This is more often than in memberlist's profiles (30 s), so that
+ * the few pieces of news that gossip misses arrive during the demonstration. But the work grows with the
+ * square of the members, so it must not dominate.
+ */
+function pushPullIntervalMs(members: number): number {
+  return Math.max(2500, 12 * members);
+}
+
+export function gossipCommand(): Command {
+  return new Command('gossip')
+    .description('run a whole cluster on this machine and measure it against the theory')
+    .addHelpText(
+      'after',
+      `
+What happens: all nodes start and find each other; one tells a rumor, which
+spreads by gossip; one sends a broadcast over a tree; one falls silent, is found
+out and comes back; one crashes. Real sockets, one loopback address per
+node, all nodes in this process. Exit code 0: all of it happened; 1: something
+did not; 2: wrong arguments. From some 300 nodes on, this one process and its
+one core are the limit and not the protocol: acts may then time out.
+
+Examples:
+  hearsay gossip --nodes 50                      under 10 seconds
+  hearsay gossip --profile lan                   as memberlist does it
+  hearsay gossip --loss 10%                      every tenth packet is lost
+  hearsay gossip --json result.json --quiet      for programs`,
+    )
+    .option('-n, --nodes <count>', 'members of the cluster', integer(3, 5000), 100)
+    .addOption(
+      new Option('-p, --profile <name>', 'timings: fast, or those of memberlist')
+        .choices(Object.keys(PROFILES))
+        .default(DEFAULT_PROFILE),
+    )
+    .option('-l, --loss <share>', 'packets to lose, as 0.05 or 5%', ratio(0.9), 0)
+    .option('-s, --seed <number>', 'random seed', integer(0, 2 ** 32 - 1), 1)
+    .addOption(new Option('--udp <kind>', 'UDP sockets').choices(['auto', 'dgram', 'batched']).default('auto'))
+    .option('--json <file>', 'write what was measured and predicted to this file ("-": standard output)', outputFile)
+    .option('-q, --quiet', 'print nothing but errors')
+    .action(async (options: GossipOptions) => {
+      process.exitCode = await runGossip(options);
+    });
+}
+
+/** Runs the demonstration. Returns the exit code. */
+export async function runGossip(options: GossipOptions): Promise<number> {
+  const terminal = new Terminal(options.quiet === true || options.json === '-');
+  const signal = interruptSignal();
+  const config = PROFILES[options.profile]({ name: 'n', address: { ip: new Uint8Array(4), port: 1 } });
+  const fleet = new Fleet({
+    size: options.nodes,
+    rngSeed: options.seed,
+    udp: options.udp,
+    common: { profile: options.profile, tuning: { pushPullIntervalMs: pushPullIntervalMs(options.nodes) } },
+  });
+  if (options.loss > 0) fleet.network.add(loss(options.loss));
+  const show: Show = {
+    fleet,
+    terminal,
+    signal,
+    config,
+    theory: new Theory(options.nodes, config, options.loss),
+    random: new Prng(options.seed),
+  };
+  const measured: Measured = {};
+  let problem: string | undefined;
+  let interrupted = false;
+  const startedMs = performance.now();
+  const delay = monitorEventLoopDelay({ resolution: 10 });
+  delay.enable();
+  try {
+    await fleet.probeAddresses();
+    await join(show, measured, options);
+    await waitUntilQuiet(show);
+    // Starting always takes much processor time. What matters is whether the measured parts ran without
+    // delay.
+    delay.reset();
+    await rumor(show, measured);
+    await broadcast(show, measured);
+    const victim = await silentFailure(show, measured);
+    await recover(show, measured, victim);
+    // Only the ring observes a crash. The recovered member's neighbours connect to it within an interval.
+    if (config.ringIntervalMs > 0) {
+      await pause(fleet, 2 * config.ringIntervalMs, signal);
+      await crash(show, measured);
+    }
+  } catch (error) {
+    if (error instanceof Interrupted) interrupted = true;
+    else problem = explain(error);
+  }
+  terminal.clearLive();
+  if (interrupted) terminal.line('\n  interrupted');
+  else {
+    const record = await printSummary(show, measured, {
+      ...options,
+      wallMs: performance.now() - startedMs,
+      longestPauseMs: delay.max / 1e6,
+      problem,
+    });
+    if (options.json !== undefined) {
+      const text = `${JSON.stringify(record, roundMs, 2)}\n`;
+      if (options.json === '-') process.stdout.write(text);
+      else writeFileSync(options.json, text);
+    }
+  }
+  await fleet.stop();
+  if (problem !== undefined) process.stderr.write(`hearsay: ${problem}\n`);
+  return interrupted ? EXIT_INTERRUPTED : problem === undefined ? 0 : EXIT_FAILED;
+}
+
+/** The clock is not more exact than a tenth of a ms. */
+function roundMs(_key: string, value: unknown): unknown {
+  return typeof value === 'number' ? Math.round(value * 10) / 10 : value;
+}
+
+function explain(error: unknown): string {
+  if (error instanceof DidNotHappen) return error.message;
+  const message = error instanceof Error ? error.message : String(error);
+  if (/EMFILE|ENFILE/.test(message)) {
+    return `${message}: too many open files; each node needs 2 sockets, raise the limit (ulimit -n) or use fewer --nodes`;
+  }
+  return message;
+}

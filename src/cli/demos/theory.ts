@@ -1,0 +1,126 @@
+import type { EngineConfig } from '../../protocol/base/config.ts';
+import { suspicionTimeoutMs, transmitLimit } from '../../protocol/base/math.ts';
+
+/** Euler's constant: the harmonic sum 1 + 1/2 + ... + 1/n is about ln n + this. */
+const EULER = 0.5772;
+/** Bytes of one alive message in a compound, without its name. Measured; used only for predictions. */
+const ALIVE_BYTES = 58;
+
+export type Pace = Pick<
+  EngineConfig,
+  | 'gossipIntervalMs'
+  | 'gossipNodes'
+  | 'retransmitMult'
+  | 'suspicionMult'
+  | 'probeIntervalMs'
+  | 'udpBufferBytes'
+  | 'ringIntervalMs'
+  | 'ringTimeoutMs'
+  | 'fastSuspicionMs'
+>;
+
+/** With the fast profile, news of members reaches all in two hops. Each takes up to this long, ms. */
+const HOP_MS = 40;
+/** A probe on the ring fails after this many timeouts. */
+const RING_TIMEOUTS = 2.5;
+
+/**
+ * Theoretical behaviour of a cluster with n members at these intervals. Members gossip at random phases. So a
+ * member that knows a rumor passes it on at a steady rate, and the epidemic follows the logistic curve x(t) =
+ * n / (1 + (n - 1) e^(-beta t)), beta = fanout (1 - loss) / interval (Demers et al. 1987, Bailey; the same
+ * curve as in SWIM §4.1 and Serf's simulator).
+ */
+export class Theory {
+  readonly n: number;
+  readonly #pace: Pace;
+  readonly #loss: number;
+
+  constructor(n: number, pace: Pace, loss: number) {
+    this.n = n;
+    this.#pace = pace;
+    this.#loss = loss;
+  }
+
+  /** True for the fast profile: neighbours on a ring watch each other, and failures are told at once. */
+  get #isFast(): boolean {
+    return this.#pace.ringIntervalMs > 0;
+  }
+
+  /** Contacts that a knowing member makes per ms. */
+  get beta(): number {
+    return (this.#pace.gossipNodes * (1 - this.#loss)) / this.#pace.gossipIntervalMs;
+  }
+
+  /** Members that know a rumor t ms after its birth, its origin included. */
+  reached(ms: number): number {
+    return this.n / (1 + (this.n - 1) * Math.exp(-this.beta * ms));
+  }
+
+  /** Time until half of the members know the rumor, ms. */
+  halfMs(): number {
+    return Math.log(Math.max(1, this.n - 1)) / this.beta;
+  }
+
+  /**
+   * Expected time until the last member knows it, ms: the sum of the waits for the next one, (n-1) / (beta i
+   * (n-i)) each.
+   */
+  allMs(): number {
+    return (2 * (Math.log(Math.max(1, this.n - 1)) + EULER)) / this.beta;
+  }
+
+  /** How often a member sends one piece of news. */
+  get transmitLimit(): number {
+    return transmitLimit(this.#pace.retransmitMult, this.n);
+  }
+
+  /**
+   * Expected number of members that gossip alone misses: each of n x limit packets reaches a certain member
+   * with probability 1/n.
+   */
+  missed(): number {
+    return (this.n - 1) * Math.exp(-this.transmitLimit * (1 - this.#loss));
+  }
+
+  /**
+   * Time until all members know each other when all start at once, ms. Each of n pieces of news needs ln n +
+   * 0.58 transmissions per member until the last one has it (coupon collector). A member sends `fanout`
+   * packets with many pieces of news per interval. The fast profile tells each join at once, so only the last
+   * one is still on its way.
+   */
+  joinMs(nameBytes: number): number {
+    if (this.#isFast) return this.membershipMs();
+    const perPacket = Math.floor(this.#pace.udpBufferBytes / (ALIVE_BYTES + nameBytes));
+    const updatesPerMs = (this.#pace.gossipNodes * perPacket) / this.#pace.gossipIntervalMs;
+    const sends = ((Math.log(this.n) + EULER) / (1 - this.#loss)) * this.n;
+    return Math.max(this.allMs(), sends / updatesPerMs);
+  }
+
+  /** Time until the last member knows that a member joined, failed or came back, ms. */
+  membershipMs(): number {
+    return this.#isFast ? 2 * HOP_MS : this.allMs();
+  }
+
+  /**
+   * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next
+   * beat, on average half an interval after the crash, and then probes. Without it: In each period n - 1
+   * members probe one of n - 1 members. So the crashed one is probed after one period on average, and a probe
+   * needs a period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.)
+   * The wait is exponential: in a third of all runs it is more than a period longer.
+   */
+  firstSuspicionMs(): number {
+    const { ringIntervalMs, ringTimeoutMs } = this.#pace;
+    if (this.#isFast) return ringIntervalMs / 2 + RING_TIMEOUTS * ringTimeoutMs;
+    return 2 * this.#pace.probeIntervalMs;
+  }
+
+  /**
+   * Time from the first suspicion to the first dead declaration "dead", ms. The fast profile has one timeout
+   * for all clusters. Without it: the shortest timeout, when other members confirm in time (Lifeguard,
+   * LHA-Suspicion).
+   */
+  suspicionMs(): number {
+    if (this.#isFast) return this.#pace.fastSuspicionMs;
+    return suspicionTimeoutMs(this.#pace.suspicionMult, this.n, this.#pace.probeIntervalMs);
+  }
+}

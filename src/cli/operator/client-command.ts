@@ -1,0 +1,67 @@
+import { Command, Option } from 'commander';
+import { AgentClient } from '../../agent/client.ts';
+import { COMMAND_VARIABLES, InputError, readTextOrInput, variable, withoutLineEnds } from '../../agent/input/text.ts';
+import { interruptSignal } from '../options.ts';
+import { warn } from '../output/output.ts';
+
+/** Flags of all commands that talk to an agent. */
+export interface ClientFlags {
+  readonly agent?: string;
+  readonly httpAddr?: string;
+  readonly httpTokenFile?: string;
+  readonly format: 'text' | 'json';
+}
+
+/** Makes a command that talks to an agent, with examples in its help. */
+export function clientCommand(name: string, description: string, examples: string): Command {
+  return new Command(name)
+    .description(description)
+    .addOption(new Option('--format <format>', 'output format').choices(['text', 'json']).default('text'))
+    .addOption(agentOption('--agent <name>', 'ask this agent of this machine instead of the first', 'HEARSAY_AGENT'))
+    .addOption(agentOption('--http-addr <address>', 'ask the agent at this address', 'HEARSAY_HTTP_ADDR'))
+    .addOption(
+      agentOption(
+        '--http-token-file <file>',
+        'file with the token for that; also HEARSAY_HTTP_TOKEN, the token itself',
+      ),
+    )
+    .addHelpText('after', `\n${examples.includes('\n') ? 'Examples' : 'Example'}:\n${examples.replace(/^/gm, '  ')}`);
+}
+
+function agentOption(flags: string, description: string, variable?: string): Option {
+  return new Option(flags, variable ? `${description}; also ${variable}` : description).helpGroup('Which agent:');
+}
+
+/** Connects to the agent that the flags name, or else the environment. */
+export async function connect(flags: Omit<ClientFlags, 'format'>): Promise<AgentClient> {
+  await warnOfVariables();
+  const agent = flags.agent || (flags.httpAddr ? undefined : variable('HEARSAY_AGENT'));
+  const address = agent ? undefined : (flags.httpAddr || variable('HEARSAY_HTTP_ADDR'))?.trim();
+  return AgentClient.find({ agent: agent && withoutLineEnds(agent), address, token: await tokenOf(flags) });
+}
+
+/**
+ * The table of settings needs the library, so it is loaded only when there is a variable to look up in it.
+ */
+async function warnOfVariables(): Promise<void> {
+  if (!Object.keys(process.env).some((name) => /^hearsay_/i.test(name) && !COMMAND_VARIABLES.includes(name))) return;
+  const { unknownVariables } = await import('../../agent/settings/variables.ts');
+  for (const warning of unknownVariables(process.env)) warn(warning);
+}
+
+/** The file may be the agent's own, with comments and several tokens: the first is sent. */
+async function tokenOf({ httpTokenFile }: Pick<ClientFlags, 'httpTokenFile'>): Promise<string | undefined> {
+  let token = variable('HEARSAY_HTTP_TOKEN')?.trim();
+  if (httpTokenFile !== undefined) {
+    const { tokensIn } = await import('../../agent/input/secrets.ts');
+    [token] = tokensIn(await readTextOrInput(httpTokenFile), warn);
+    if (token === undefined) throw new InputError(`${httpTokenFile} holds no token`);
+  }
+  if (token === undefined || /^[!-~\u00a1-\u00ff]+$/.test(token)) return token;
+  throw new InputError(
+    `${httpTokenFile ?? 'HEARSAY_HTTP_TOKEN'}: expected one token, without spaces or control characters`,
+  );
+}
+
+/** Ctrl-C is the normal way to end a command that runs on, so it is no failure. */
+export const untilInterrupted = interruptSignal;

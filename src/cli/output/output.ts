@@ -1,0 +1,27 @@
+import { printable } from '../../util/printable.ts';
+
+// Names, keys and messages come from the cluster, and a terminal would execute their control characters.
+// Whatever may contain them is printed from here, or by alignedRows().
+
+export function printLines(lines: readonly string[]): void {
+  process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
+}
+
+/** A message on standard error. It may have several lines. */
+export function complain(message: string, prefix = 'hearsay: '): void {
+  process.stderr.write(`${prefix}${message.split('\n').map(printable).join('\n')}\n`);
+}
+
+export function warn(message: string): void {
+  complain(message, 'warning: ');
+}
+
+export function printJson(value: unknown): void {
+  printJsonText(JSON.stringify(value, undefined, 2));
+}
+
+/** JSON.stringify() leaves DEL, C1 and bidirectional controls as they are. Escaped, they mean the same. */
+export function printJsonText(json: string): void {
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  process.stdout.write(`${json.replace(/[^\n -~]/g, (char) => (printable(char) === char ? char : escaped(char)))}\n`);
+}

@@ -1,0 +1,27 @@
+import type { MapDriver } from '../../driver/map-driver.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { Logger } from '../events/logger.ts';
+import type { RuntimeSettings } from '../options.ts';
+import type { Bridge, RuntimeSink } from './bridge.ts';
+
+/**
+ * The settings that a Cluster itself reads. A simulated one has no `profile`, because its engine is
+ * configured already.
+ */
+export type ClusterSettings = Pick<RuntimeSettings, 'name' | 'keys' | 'label' | 'tuning'> &
+  Partial<Pick<RuntimeSettings, 'profile'>>;
+
+/** An engine that other code drives, for example a simulation. */
+export interface Attachment {
+  readonly settings: ClusterSettings;
+  readonly clock: Clock;
+  readonly logger?: Logger | undefined;
+  readonly openBridge: (sink: RuntimeSink) => Bridge;
+  readonly driveMaps: () => MapDriver;
+}
+
+/**
+ * Key of the function that makes a Cluster for an Attachment. A registered symbol, because hearsay and
+ * hearsay/sim are separate bundles.
+ */
+export const ATTACH: unique symbol = Symbol.for('hearsay.attach');

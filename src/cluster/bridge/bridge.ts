@@ -1,0 +1,141 @@
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { ErrorCode, WarningCode } from '../../util/errors.ts';
+import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
+import type { LogLevel } from '../events/logger.ts';
+import type { SharedArenas } from '../members/shared-arenas.ts';
+import type { RuntimeEvent } from './change-log.ts';
+import type { BroadcastMode, Delivery } from './delivery.ts';
+import type { KeyRotation, KeySurvey } from './key-rotation.ts';
+import type { RollCall } from './roll-call.ts';
+import type { ClusterStats } from './stats.ts';
+import type { SuspicionReport } from './suspicion-report.ts';
+
+/** The commands of a Cluster to its host, with their arguments and answers. */
+export interface RuntimeCommands {
+  /** Exchanges state with every address of every seed. Returns how many exchanges worked. */
+  join: { args: [seeds: readonly string[]]; answer: number };
+  /** Announces that we leave. Returns whether the update was sent before the timeout. */
+  leave: { args: [timeoutMs: number]; answer: boolean };
+  setMeta: { args: [meta: Uint8Array, timeoutMs: number]; answer: boolean };
+  /** Without `wantsReport` the answer comes at once, and counts all other members as unconfirmed. */
+  broadcast: { args: [data: Uint8Array, options: BroadcastMode]; answer: Delivery };
+  /** With `hasTopic` the data is a frame of the layer `topics`. */
+  send: { args: [to: string, data: Uint8Array, reliable: boolean, hasTopic?: boolean]; answer: undefined };
+  /** Calls a command of a layer. */
+  layer: { args: [layer: string, command: string, args?: unknown]; answer: unknown };
+  /** Announces that this node has replicated maps. */
+  replicate: { args: []; answer: undefined };
+  ping: { args: [name: string]; answer: number };
+  /** Pings all living members. */
+  callRoll: { args: []; answer: RollCall };
+  suspicions: { args: []; answer: readonly SuspicionReport[] };
+  /** Names of the members that failed at least this many ms ago. */
+  failed: { args: [olderThanMs: number]; answer: readonly string[] };
+  /** Tells all members that these failed members have left. Returns how many of them had failed. */
+  giveUp: { args: [names: readonly string[]]; answer: number };
+  /**
+   * Answers when the host has taken all earlier commands and its event loop has moved on. A worker reads its
+   * message port until that is empty, so an immediate answer would let a burst keep it from its sockets.
+   */
+  barrier: { args: []; answer: undefined };
+  stats: { args: []; answer: ClusterStats };
+  addKey: { args: [key: Uint8Array]; answer: undefined };
+  useKey: { args: [key: Uint8Array]; answer: undefined };
+  removeKey: { args: [key: Uint8Array]; answer: undefined };
+  keys: { args: []; answer: readonly Uint8Array[] };
+  /** Gives all members this key and removes their others. */
+  rotateKeys: { args: [next: Uint8Array, isForced: boolean]; answer: KeyRotation };
+  /** Does one step at all members. `key` may be a fingerprint, except for `add`. */
+  changeKeys: {
+    args: [step: 'add' | 'use' | 'remove', key: Uint8Array | string, isForced: boolean];
+    answer: KeyRotation;
+  };
+  surveyKeys: { args: []; answer: KeySurvey };
+  stop: { args: []; answer: undefined };
+}
+export type RuntimeCommandName = keyof RuntimeCommands;
+
+/** What the host reports after its start. */
+export interface RuntimeHello {
+  readonly name: string;
+  readonly backend: { readonly name: 'native' | 'js'; readonly reason: string };
+  readonly packets: 'dgram' | 'batched' | 'custom';
+  /** Number of seeds that answered the first join. */
+  readonly joined: number;
+}
+
+/** What the host reports without being asked. */
+export interface RuntimeSink<Event = GossipEvent> {
+  /** Call `taken` when the program has got all these events. At most two calls wait for that. */
+  events(events: readonly Event[], taken: () => void): void;
+  /**
+   * A line for the log. A line with a `code` must reach somebody: without a logger it becomes a warning of
+   * the process.
+   */
+  log(level: LogLevel, fields: object, message: string, code?: WarningCode): void;
+  /** What has happened on the links to other members. Their windows limit how much can wait. */
+  peerLinks(events: readonly LinkEvent[]): void;
+  /** The node has ended because of an error. Running commands are rejected with the same error. */
+  error(error: Error): void;
+  /** The shared arenas were replaced by larger ones. */
+  arenas(arenas: SharedArenas): void;
+}
+
+/** The connection of a Cluster to its host, on this thread or another. */
+export interface Bridge {
+  readonly hello: RuntimeHello;
+  call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']>;
+  /** Commands for the links to other members. They have no answer. */
+  drivePeerLinks(commands: readonly LinkCommand[]): void;
+  /** Runs in the next pass of the event loop. Default: `soon` of the clock. */
+  nextPass?(run: () => void): void;
+  members(): readonly MemberInfo[];
+  member(name: string): MemberInfo | undefined;
+  /** Shared memory with the members; undefined when they are not shared. */
+  readonly arenas: SharedArenas | undefined;
+  /** Ends the thread or the timers of the link. Call it after the answer to 'stop'. */
+  close(): Promise<void>;
+}
+
+/**
+ * An error in the form in which it is sent between threads. (Structured clone loses the class and the code.)
+ */
+export interface WireError {
+  readonly code: ErrorCode | undefined;
+  readonly message: string;
+}
+
+/**
+ * From the Cluster to the worker: a command, the report that the events of one message were delivered, or an
+ * answer after the application was reported as stalled.
+ */
+export type ToWorker =
+  | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
+  | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
+  | { readonly kind: 'taken' }
+  | { readonly kind: 'recovered' };
+
+/** From the worker to the Cluster. */
+export type FromWorker =
+  /** A batch of events that is one run of changes: its position in SharedRuns. */
+  | number
+  | { readonly kind: 'ready'; readonly hello: RuntimeHello; readonly arenas: SharedArenas }
+  /** The start failed, or the node has ended because of an error. */
+  | { readonly kind: 'failed'; readonly error: WireError }
+  | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
+  | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
+  /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
+  | { readonly kind: 'ask' }
+  | { readonly kind: 'events'; readonly events: readonly RuntimeEvent[] }
+  | { readonly kind: 'peerLinks'; readonly events: readonly LinkEvent[] }
+  | {
+      readonly kind: 'log';
+      readonly level: LogLevel;
+      readonly fields: object;
+      readonly message: string;
+      readonly code: WarningCode | undefined;
+    }
+  | { readonly kind: 'arenas'; readonly arenas: SharedArenas };

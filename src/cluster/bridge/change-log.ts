@@ -1,0 +1,136 @@
+import { type MemberTable, PROFILE } from '../../kernels/contract.ts';
+import { nextCopy } from '../../kernels/js/row-copier.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
+import type { MemberLog } from '../../protocol/base/config.ts';
+import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
+import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
+
+/** Most changes in a run. The program's thread decodes a run at once, in about a ms. */
+export const RUN_CHANGES = 1024;
+/** Room for a run of usual members. More is freed after use. */
+const WORDS_KEPT = 64 * RUN_CHANGES;
+
+/** A run of events about members, as copies of rows. In this form they cross to the program's thread. */
+export interface Changes {
+  readonly type: 'changes';
+  readonly count: number;
+  readonly words: Int32Array;
+}
+
+export type RuntimeEvent = GossipEvent | Changes;
+
+/** The members that somebody on the engine's thread needs as objects. 'remote': those not on loopback. */
+export type Wanted = 'none' | 'remote' | 'all';
+
+/** Takes the engine's events about members as bytes, so that its thread makes no objects for them. */
+export class ChangeLog implements MemberLog {
+  #table!: MemberTable;
+  #words = new Int32Array(WORDS_KEPT);
+  #end = 0;
+  /** Slots of events of one type, which one call of the kernel will copy. */
+  readonly #noted = new Int32Array(256);
+  #notedCount = 0;
+  #notedType: RowEventName = 'join';
+  /** The records [#runAt, #at) were polled from the engine, and are in no run yet. */
+  #runAt = 0;
+  #at = 0;
+  #count = 0;
+  found: MemberRow | undefined;
+
+  attach(table: MemberTable): void {
+    this.#table = table;
+  }
+
+  append(type: RowEventName, slot: number): void {
+    if (type !== this.#notedType || this.#notedCount === this.#noted.length) this.copy();
+    this.#notedType = type;
+    this.#noted[this.#notedCount++] = slot;
+  }
+
+  appendAll(type: RowEventName, slots: Int32Array): void {
+    this.copy();
+    this.#copy(type, slots);
+  }
+
+  copy(): void {
+    if (this.#notedCount > 0) this.#copy(this.#notedType, this.#noted.subarray(0, this.#notedCount));
+    this.#notedCount = 0;
+  }
+
+  #copy(type: RowEventName, slots: Int32Array): void {
+    const end = this.#table.copyRows(ROW_EVENTS.indexOf(type), slots, this.#words, this.#end);
+    if (end >= 0) {
+      this.#end = end;
+      return;
+    }
+    const words = new Int32Array(-2 * end);
+    words.set(this.#words);
+    this.#words = words;
+    this.#copy(type, slots);
+  }
+
+  get isRunFull(): boolean {
+    return this.#count >= RUN_CHANGES;
+  }
+
+  /** The type of the record that next() takes. */
+  get nextType(): RowEventName {
+    return ROW_EVENTS[this.#words[this.#at + ROW_COPY.type] as number] as RowEventName;
+  }
+
+  /**
+   * Adds up to `count` records that the engine has reported to the run, and returns how many. It stops after
+   * one that is `wanted`; then `found` is its member.
+   */
+  next(count: number, wanted: Wanted): number {
+    const words = this.#words;
+    const most = Math.min(count, RUN_CHANGES - this.#count);
+    let at = this.#at;
+    let done = 0;
+    let found: MemberRow | undefined;
+    for (; done < most && found === undefined; done++) {
+      const end = nextCopy(words, at);
+      if (wanted === 'all' || (wanted === 'remote' && !isLoopback(words, at))) {
+        const copy = words.slice(at, end);
+        found = new MemberRow(copy, bytesOfCopies(copy), 0);
+      }
+      at = end;
+    }
+    this.found = found;
+    this.#at = at;
+    this.#count += done;
+    return done;
+  }
+
+  /** Ends the run; undefined when it is empty. */
+  takeRun(): Changes | undefined {
+    if (this.#count === 0) return undefined;
+    const run = { type: 'changes', count: this.#count, words: this.#words.slice(this.#runAt, this.#at) } as const;
+    if (this.#at === this.#end) {
+      if (this.#words.length > WORDS_KEPT) this.#words = new Int32Array(WORDS_KEPT);
+      this.#end = 0;
+      this.#at = 0;
+    }
+    this.#runAt = this.#at;
+    this.#count = 0;
+    return run;
+  }
+}
+
+/** True when the member of a record has an IPv4 address of the loopback network. */
+function isLoopback(words: Int32Array, at: number): boolean {
+  const profile = at + ROW_COPY.words + (((words[at + ROW_COPY.nameBytes] as number) + 3) >> 2);
+  // The length of the IP and its first byte, little-endian.
+  return ((words[profile + PROFILE.ipLength / 4] as number) & 0xffff) === (4 | (127 << 8));
+}
+
+/** The events of a run as plain values, which can be cloned. */
+export function eventsOfRun({ words }: Changes): GossipEvent[] {
+  const bytes = bytesOfCopies(words);
+  const events: GossipEvent[] = [];
+  for (let at = 0; at < words.length; at = nextCopy(words, at)) {
+    const type = ROW_EVENTS[words[at + ROW_COPY.type] as number] as RowEventName;
+    events.push({ type, member: new MemberRow(words, bytes, at).toInfo() });
+  }
+  return events;
+}

@@ -1,0 +1,182 @@
+import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
+import { isMemberEvent, payloadBytes } from '../../protocol/base/events.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import { type Changes, eventsOfRun, RUN_CHANGES, type RuntimeEvent } from './change-log.ts';
+import { MergedEvents } from './merge-events.ts';
+
+/** Most events, and most payload bytes, in one batch. A single event may be larger. */
+const EVENTS_PER_BATCH = 256;
+const BATCH_BYTES = 1024 * 1024;
+/** Most batches that are on their way to the program. */
+const UNTAKEN_MAX = 2;
+
+/** Limits for events that wait because the program is slow. */
+export interface EventLimits {
+  /** Number of 'message', 'conflict' and 'probe' events. */
+  readonly messages: number;
+  /** Bytes of the payloads of messages. */
+  readonly messageBytes: number;
+  /** Number of events about members, per member, before they are merged. */
+  readonly memberEvents: number;
+}
+
+export const EVENT_LIMITS: EventLimits = {
+  messages: 16_384,
+  messageBytes: 64 * 1024 * 1024,
+  memberEvents: 65_536,
+};
+
+/** Counters for events on their way to the program. */
+export interface EventStats {
+  /** Events that wait, or that were sent to the program's thread but not delivered yet. */
+  waiting: number;
+  /** Payload bytes of these events. */
+  waitingBytes: number;
+  /**
+   * Dropped 'message' events (also conflicts and probes). The program was so slow that 16,384 of them, or 64
+   * MiB, were waiting already.
+   */
+  messagesDropped: number;
+  /**
+   * Events about members that were left out, because later ones about the same member say the same (see
+   * MergedEvents).
+   */
+  memberEventsMerged: number;
+}
+
+interface Handed {
+  readonly droppable: number;
+  readonly bytes: number;
+  readonly events: number;
+}
+
+/**
+ * Keeps events until the program has taken earlier ones. So the program unpacks only few events per turn,
+ * however late it is. The number of waiting events is limited, because the network decides how many arrive.
+ * Above the limit, the newest messages are dropped and counted. Events about members are never dropped: when
+ * many wait, they are merged, so that only a few per member remain.
+ */
+export class EventOutbox implements ProgramQueue {
+  readonly stats: EventStats = { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 };
+  readonly #send: (events: readonly RuntimeEvent[], taken: () => void) => void;
+  readonly #limits: EventLimits;
+  readonly #waiting: RuntimeEvent[] = [];
+  /** Events that came later, when too many events about members were waiting. */
+  readonly #merged = new MergedEvents();
+  /** Waiting events that count against `messages`, and those that the program has not taken yet. */
+  #droppable = 0;
+  /** Payloads of events that are counted already, and still to come in this turn. */
+  readonly #reserved = new Set<Uint8Array>();
+  #memberEvents = 0;
+  #untaken = 0;
+
+  /** `send` sends a batch, and calls `taken` when all of it was delivered. */
+  constructor(send: (events: readonly RuntimeEvent[], taken: () => void) => void, limits: EventLimits = EVENT_LIMITS) {
+    this.#send = send;
+    this.#limits = limits;
+  }
+
+  push(events: readonly RuntimeEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'changes') this.#addRun(event);
+      else this.#add(event);
+    }
+    this.#hand();
+  }
+
+  reserve(payload: Uint8Array): boolean {
+    if (!this.#admit(payload.length)) return false;
+    this.#reserved.add(payload);
+    return true;
+  }
+
+  cancel(payload: Uint8Array): void {
+    if (!this.#reserved.delete(payload)) return;
+    this.#droppable--;
+    this.stats.waitingBytes -= payload.length;
+  }
+
+  #addRun(run: Changes): void {
+    if (this.#memberEvents + run.count <= this.#limits.memberEvents && this.#merged.isEmpty) {
+      this.#waiting.push(run);
+      this.#memberEvents += run.count;
+      this.stats.waiting += run.count;
+      return;
+    }
+    for (const event of eventsOfRun(run)) this.#wait(event);
+  }
+
+  #add(event: GossipEvent): void {
+    const isReserved = 'payload' in event && this.#reserved.delete(event.payload);
+    if (isMemberEvent(event) || isReserved || this.#admit(payloadBytes(event))) this.#wait(event);
+    else this.stats.messagesDropped++;
+  }
+
+  /** Counts a droppable event against the limits. Returns false when it does not fit. */
+  #admit(bytes: number): boolean {
+    const { messages, messageBytes } = this.#limits;
+    if (this.#droppable >= messages || (bytes > 0 && this.stats.waitingBytes + bytes > messageBytes)) return false;
+    this.#droppable++;
+    this.stats.waitingBytes += bytes;
+    return true;
+  }
+
+  #wait(event: GossipEvent): void {
+    let more = 1;
+    if (this.#memberEvents < this.#limits.memberEvents && this.#merged.isEmpty) {
+      this.#waiting.push(event);
+      if (isMemberEvent(event)) this.#memberEvents++;
+    } else more = this.#merged.add(event);
+    this.stats.waiting += more;
+    this.stats.memberEventsMerged += 1 - more;
+  }
+
+  #hand(): void {
+    while (this.#untaken < UNTAKEN_MAX) {
+      const batch = this.#waiting.length > 0 ? this.#nextBatch() : this.#nextMerged();
+      if (batch.length === 0) return;
+      const handed = { events: 0, droppable: 0, bytes: 0 };
+      for (const event of batch) {
+        handed.events += event.type === 'changes' ? event.count : 1;
+        if (event.type === 'changes' || isMemberEvent(event)) continue;
+        handed.droppable++;
+        handed.bytes += payloadBytes(event);
+      }
+      this.#untaken++;
+      this.#send(batch, () => this.#taken(handed));
+    }
+  }
+
+  #nextBatch(): RuntimeEvent[] {
+    let end = 0;
+    for (let bytes = 0, changes = 0; end < this.#waiting.length && end < EVENTS_PER_BATCH; end++) {
+      if (bytes >= BATCH_BYTES || changes >= RUN_CHANGES) break;
+      const event = this.#waiting[end] as RuntimeEvent;
+      if (event.type === 'changes') {
+        changes += event.count;
+        this.#memberEvents -= event.count;
+      } else if (isMemberEvent(event)) this.#memberEvents--;
+      else bytes += payloadBytes(event);
+    }
+    return this.#waiting.splice(0, end);
+  }
+
+  #nextMerged(): GossipEvent[] {
+    const batch: GossipEvent[] = [];
+    for (let bytes = 0; !this.#merged.isEmpty && batch.length < EVENTS_PER_BATCH && bytes < BATCH_BYTES; ) {
+      for (const event of this.#merged.take()) {
+        bytes += payloadBytes(event);
+        batch.push(event);
+      }
+    }
+    return batch;
+  }
+
+  #taken({ events, droppable, bytes }: Handed): void {
+    this.#untaken--;
+    this.#droppable -= droppable;
+    this.stats.waiting -= events;
+    this.stats.waitingBytes -= bytes;
+    this.#hand();
+  }
+}

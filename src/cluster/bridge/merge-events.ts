@@ -1,0 +1,110 @@
+import { isMemberEvent } from '../../protocol/base/events.ts';
+import type { GossipEvent, MemberEvent, MemberEventName, MemberInfo } from '../../protocol/base/types.ts';
+
+/** The events of one member, reduced to the necessary ones. */
+interface Timeline {
+  /** True when the first event was a join: the member was not alive before. */
+  readonly beganWithJoin: boolean;
+  /** The last time it failed or left. */
+  end: MemberEvent | undefined;
+  hasJoin: boolean;
+  hasUpdate: boolean;
+  status: MemberEventName | undefined;
+  work: 'stall' | 'resume' | undefined;
+  /** A 'revised' counts only while nothing else is to be told. */
+  isRevised: boolean;
+  last: MemberInfo;
+}
+
+/**
+ * Waiting events for a program that has not taken events for a long time. At most four per member remain, at
+ * the place of its last event: its end (if it was there before), 'join' or 'update' with the present data,
+ * 'suspect' or 'alive', and 'stall' or 'resume'. A member that came and went in the meantime is left out. So
+ * the number of events is limited by the number of members then and now. Other events stay.
+ *
+ * Each event is merged when it is added. To merge a hundred thousand at once would stop the thread.
+ */
+export class MergedEvents {
+  /** Stories by the name of the member; other events by number. In the order in which they will be taken. */
+  readonly #entries = new Map<string | number, Timeline | Exclude<GossipEvent, MemberEvent>>();
+  /** It stays between two calls, because a new one would begin with all deleted entries. */
+  #order: MapIterator<[string | number, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;
+  #others = 0;
+
+  get isEmpty(): boolean {
+    return this.#entries.size === 0;
+  }
+
+  /** Adds an event. Returns how many more events wait: 0 or less when it changed or ended earlier ones. */
+  add(event: GossipEvent): number {
+    if (!isMemberEvent(event)) {
+      this.#entries.set(this.#others++, event);
+      return 1;
+    }
+    const { name } = event.member;
+    const known = this.#entries.get(name) as Timeline | undefined;
+    const before = known === undefined ? 0 : eventsOf(known).length;
+    const timeline = known === undefined || eventsOf(known)[0]?.type === 'revised' ? newTimeline(event) : known;
+    addEvent(timeline, event);
+    const now = eventsOf(timeline).length;
+    this.#entries.delete(name);
+    if (now > 0) this.#entries.set(name, timeline);
+    return now - before;
+  }
+
+  /** Removes and returns the first event that is not about a member, or the events of the first member. */
+  take(): readonly GossipEvent[] {
+    this.#order ??= this.#entries.entries();
+    const { done, value } = this.#order.next();
+    if (done) {
+      this.#order = undefined;
+      return this.isEmpty ? [] : this.take();
+    }
+    const [key, entry] = value;
+    this.#entries.delete(key);
+    return 'beganWithJoin' in entry ? eventsOf(entry) : [entry];
+  }
+}
+
+function newTimeline({ type, member }: MemberEvent): Timeline {
+  return {
+    beganWithJoin: type === 'join',
+    end: undefined,
+    hasJoin: false,
+    hasUpdate: false,
+    status: undefined,
+    work: undefined,
+    isRevised: false,
+    last: member,
+  };
+}
+
+function addEvent(timeline: Timeline, event: MemberEvent): void {
+  const { type, member } = event;
+  timeline.last = member;
+  if (type === 'revised') timeline.isRevised = true;
+  else if (type === 'update') timeline.hasUpdate = true;
+  else if (type === 'stall' || type === 'resume') timeline.work = type;
+  else {
+    timeline.status = type;
+    if (type === 'join') timeline.hasJoin = true;
+    if (type === 'dead' || type === 'leave') {
+      timeline.end = event;
+      timeline.work = undefined;
+    }
+  }
+}
+
+function eventsOf(timeline: Timeline): MemberEvent[] {
+  const { beganWithJoin, end, hasJoin, hasUpdate, status, work, last: member } = timeline;
+  const isGone = status === 'dead' || status === 'leave';
+  const merged: MemberEvent[] = [];
+  if (end && !beganWithJoin) merged.push(end);
+  if (isGone) return merged;
+  if (hasJoin) merged.push({ type: 'join', member });
+  else if (hasUpdate) merged.push({ type: 'update', member });
+  if (status === 'suspect' || (status === 'alive' && !hasJoin)) merged.push({ type: status, member });
+  if (work) merged.push({ type: work, member });
+  if (timeline.isRevised && merged.length === 0) merged.push({ type: 'revised', member });
+  return merged;
+}

@@ -1,0 +1,56 @@
+import { payloadBytes } from '../../protocol/base/events.ts';
+import type { RuntimeEvent } from './change-log.ts';
+
+/** Places in the memory that both threads share: batches that were taken, and whether the engine waits. */
+const TAKEN = 0;
+const AWAITED = 1;
+/** Bytes of this memory. */
+export const RECEIPTS_BYTES = 8;
+/** A larger payload counts noticeably against the outbox's limit, so its receipt must not be late. */
+const PROMPT_FROM_BYTES = 16_384;
+
+/**
+ * Tells the engine's thread that the program has taken batches of events. The program counts them in shared
+ * memory. It also sends a message only when the engine waits for that, because waking a thread costs more
+ * than several events.
+ */
+export class Receipts {
+  readonly #shared: Int32Array;
+  /** The batches that are not known to be taken, in their order. */
+  readonly #untaken: { readonly taken: () => void; readonly isLarge: boolean }[] = [];
+  #collected = 0;
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#shared = new Int32Array(memory);
+  }
+
+  /** For the engine's thread: a batch was posted. */
+  expect(events: readonly RuntimeEvent[], taken: () => void): void {
+    const isLarge = events.some((event) => event.type !== 'changes' && payloadBytes(event) >= PROMPT_FROM_BYTES);
+    this.#untaken.push({ taken, isLarge });
+    this.collect();
+  }
+
+  /** For the engine's thread: calls the callbacks of the batches that were taken. */
+  collect(): void {
+    const untaken = this.#untaken;
+    do {
+      while (this.#hasUncollected) {
+        this.#collected = (this.#collected + 1) | 0;
+        untaken.shift()?.taken();
+      }
+      Atomics.store(this.#shared, AWAITED, untaken.length > 1 || untaken[0]?.isLarge ? 1 : 0);
+      // The program may have taken one before it could see that.
+    } while (this.#hasUncollected);
+  }
+
+  /** For the program's thread: it has taken the next batch. Returns true when the engine has to be told. */
+  give(): boolean {
+    Atomics.add(this.#shared, TAKEN, 1);
+    return Atomics.exchange(this.#shared, AWAITED, 0) === 1;
+  }
+
+  get #hasUncollected(): boolean {
+    return Atomics.load(this.#shared, TAKEN) !== this.#collected;
+  }
+}

@@ -1,0 +1,62 @@
+import type { Registration } from '../../registry/registration.ts';
+import type { SuspicionReport } from '../bridge/suspicion-report.ts';
+import { isRecord } from '../input/checks.ts';
+
+/** What ClusterAdmin asks the application thread of another member. Question and answer are JSON. */
+export type OperatorRequest =
+  | { readonly what: 'maps' | 'drainShards' }
+  | { readonly what: 'suspicion'; readonly name: string }
+  | { readonly what: 'drain'; readonly service: string | undefined; readonly undo: boolean };
+
+/** The parts of a node that answer. */
+export interface OperatorPort {
+  mapNames(): readonly string[];
+  /** The instances that this node has registered. */
+  instances(): readonly Registration[];
+}
+
+export interface OperatorShards {
+  /** Returns the number of shards that will move. Refuses with a name that has no other host. */
+  startDrain(): number | string;
+}
+
+/** Names of maps in one answer, so that it stays within the size of an answer. */
+const NAMES_MAX = 200;
+
+/** The question is from the network. undefined: it is none that this version knows. */
+export async function answerOperator(
+  port: OperatorPort,
+  shards: OperatorShards,
+  suspicions: () => Promise<readonly SuspicionReport[]>,
+  request: unknown,
+): Promise<unknown> {
+  const { what, name, service, undo } = isRecord(request) ? request : ({} as Record<string, unknown>);
+  if (what === 'maps') return port.mapNames().slice(0, NAMES_MAX);
+  if (what === 'suspicion') return (await suspicions()).find((one) => one.name === name) ?? null;
+  if (what === 'drainShards') return shards.startDrain();
+  if (what !== 'drain') return undefined;
+  const chosen = port.instances().filter((one) => service === undefined || one.name === service);
+  for (const registration of chosen) registration.hold(undo !== true);
+  return chosen.length;
+}
+
+const OUTCOMES: readonly unknown[] = ['waiting', 'answered', 'failed', 'left'];
+const STEPS: readonly unknown[] = ['unanswered', 'suspected', 'confirmed', 'answered', 'failed', 'left'];
+
+/** Whether the answer of another member is a report. */
+export function isSuspicionReport(value: unknown): value is SuspicionReport {
+  if (!isRecord(value)) return false;
+  const { name, startedAt, longestMs, shortestMs, outcome, steps } = value;
+  const isStep = (step: unknown): boolean =>
+    isRecord(step) &&
+    STEPS.includes(step['kind']) &&
+    typeof step['by'] === 'string' &&
+    [step['afterMs'], step['leftMs']].every(Number.isFinite);
+  return (
+    typeof name === 'string' &&
+    [startedAt, longestMs, shortestMs].every(Number.isFinite) &&
+    OUTCOMES.includes(outcome) &&
+    Array.isArray(steps) &&
+    steps.every(isStep)
+  );
+}

@@ -1,0 +1,82 @@
+import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
+import type { RegistryPort } from '../../registry/port.ts';
+import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
+import { Registry, type RegistryOptions } from '../../registry/registry.ts';
+import type { MapOptions } from '../../state/map-options.ts';
+import type { Clock } from '../../util/clock.ts';
+import { zoneOf } from '../../wire/zone.ts';
+import type { ClusterSettings } from '../bridge/attachment.ts';
+import type { Bridge } from '../bridge/bridge.ts';
+import { type Logger, warn } from '../events/logger.ts';
+import type { ClusterMap } from './map.ts';
+import { distancesTo, pairsOf } from './nearest.ts';
+import type { ClusterNode } from './node.ts';
+import type { Requests } from './requests.ts';
+
+/** Name of the map that contains the registry's data. */
+export const SERVICES_MAP = 'hearsay.services';
+/**
+ * Records are small, and changes must reach everybody within a second. Records are kept longer than the
+ * registry may offer them after a mass loss.
+ */
+const OPTIONS: MapOptions = {
+  gossipIntervalMs: 100,
+  // A member that misses the update that an instance is draining continues to call it until the next
+  // comparison.
+  antiEntropyIntervalMs: 5000,
+  ownerTtlMs: 120_000,
+  // So a member that lists millions of services cannot fill the memory of others. Closed instances count for
+  // some minutes.
+  limits: { keyBytes: KEY_BYTES_MAX, valueBytes: RECORD_BYTES_MAX, ownRecords: 4 * INSTANCES_MAX },
+};
+
+interface RegistryNode extends ClusterNode {
+  map(name: string, options: MapOptions): ClusterMap;
+  ping(member: string): Promise<number>;
+}
+
+/** Makes the registry of a cluster. Warns once when failures will be detected late. */
+export function openRegistry(
+  cluster: RegistryNode,
+  bridge: Bridge,
+  clock: Clock,
+  { profile, tuning }: ClusterSettings,
+  logger: Logger,
+  requests: Requests,
+  options: RegistryOptions | undefined,
+): Registry {
+  const warnOnce: RegistryPort['warn'] = (code, fields, message) => {
+    // A simulation has no operator.
+    if (profile !== undefined) warn(logger, code, { cluster: cluster.name, ...fields }, message);
+  };
+  const port: RegistryPort = {
+    node: cluster.name,
+    startedMs: cluster.self.startedAt ?? 0,
+    clock,
+    map: cluster.map(SERVICES_MAP, OPTIONS),
+    members: () => bridge.members(),
+    distances: async () => pairsOf(await distancesTo(bridge.members(), cluster)),
+    zoneOf: (meta) => zoneOf(meta)?.name,
+    ping: (member) => cluster.ping(member),
+    explain: (member, key) => clock.during(requests.explain(member, key)),
+    warn: warnOnce,
+  };
+  const registry = new Registry(port, options);
+  requests.explainer = (key) => registry.explainOwn(key);
+  if (zoneOf(cluster.self.meta)) void noteLostZones(cluster, registry);
+  if (profile !== 'fast' && !tuning.ringIntervalMs) {
+    warnOnce(
+      'HEARSAY_SLOW_REGISTRY',
+      { profile },
+      `${JSON.stringify(cluster.name)} has the profile '${profile}', so a crashed instance stays in rotation for 5 to 15 s; with profile: 'fast' on all members it is 1 s`,
+    );
+  }
+  return registry;
+}
+
+/** Tells a new registry of the zones that are lost already. */
+async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
+  // A cluster that has stopped meanwhile does not answer.
+  const lines = (await cluster.callLayer('zones', 'lines').catch(() => [])) as readonly ZoneLinkStatus[];
+  for (const { zone, isReachable } of lines) if (!isReachable) registry.onZoneChange(zone, true);
+}

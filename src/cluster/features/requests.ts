@@ -1,0 +1,264 @@
+import { isUint8Array } from 'node:util/types';
+import type { Handler } from '../../calls/request.ts';
+import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
+import type { TreeAnswerRequest } from '../../layers/broadcast/receiver.ts';
+import type { Tally } from '../../layers/broadcast/tally.ts';
+import { REQUESTS_OPEN_MAX } from '../../layers/messages/answers.ts';
+import type { AnswerRequest } from '../../layers/messages/messages.ts';
+import {
+  type AskRequest,
+  type AskResult,
+  OUTCOME,
+  REQUEST_BYTES_MAX,
+  REQUEST_KIND,
+} from '../../layers/messages/requests.ts';
+import { parseFrame } from '../../layers/topics/frame.ts';
+import { bytesOf, textOf } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { AS_IS, MS } from '../../util/options.ts';
+import {
+  dataArgument,
+  framedArgument,
+  functionArgument,
+  msArgument,
+  optionsArgument,
+  targetsArgument,
+  topicArgument,
+} from '../input/arguments.ts';
+import { dataProblem } from '../input/checks.ts';
+import { AskRouter } from './ask-router.ts';
+import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
+import { type MemberCalls, prefixed } from './member-calls.ts';
+
+/** Most characters of an error that are sent to the asking member. */
+const ERROR_CHARACTERS = 1000;
+const ASK_TIMEOUT_MS = 5000;
+/** Longest question to all members. It has to fit into a packet. */
+const ASKED_ALL_BYTES_MAX = 1000;
+/** Time for a member to describe the problem of its service, ms. */
+const EXPLAIN_TIMEOUT_MS = 5000;
+
+/** A question of another member's program, or our own. */
+export interface Question {
+  /** Name of the member that asks. */
+  readonly from: string;
+  readonly data: Uint8Array;
+}
+
+/** Answers a question. If it throws, the asking member finds the message under `errors`. */
+export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
+type Answer = Uint8Array | string | number;
+
+/** An answer as the layers take it. */
+interface Reply {
+  /** Of OUTCOME. */
+  readonly outcome: number;
+  readonly data: Uint8Array;
+}
+
+/** The result of a question to several members. Each member is in exactly one of the four groups. */
+export interface Answers {
+  /** Answers by the members' names. */
+  readonly answers: ReadonlyMap<string, Uint8Array>;
+  /** Errors that the programs of these members threw, by name. */
+  readonly errors: ReadonlyMap<string, string>;
+  /** Members that did not answer in time, are dead or have left. */
+  readonly silent: readonly string[];
+  /** Members that cannot answer: they run memberlist or Serf, or their program has not called answer(). */
+  readonly unable: readonly string[];
+}
+
+/** The layers that carry questions. `topics` carries those to all members that have a topic. */
+export type RequestLayer = 'messages' | 'broadcast' | 'topics';
+
+/** Sends a command to a layer that carries questions. */
+type CallLayer = (
+  layer: RequestLayer,
+  command: 'ask' | 'answer',
+  args: AskRequest | AnswerRequest | TreeAskRequest | TreeAnswerRequest,
+) => Promise<unknown>;
+
+/** Questions and answers between programs, on the application's thread. */
+export class Requests {
+  readonly #call: CallLayer;
+  readonly #router: AskRouter;
+  /** By topic. Questions without a topic go to the handler of ''. */
+  readonly #handlers = new Map<string, QuestionHandler>();
+  /** Describes the problem of an instance that runs on this node. */
+  explainer: ((instance: string) => string) | undefined;
+  /** Saves the keys after another member has changed them. */
+  keySaver: (() => Promise<void>) | undefined;
+  /** Answers the JSON of an operator's question. undefined: it does not know the question. */
+  operator: ((request: unknown) => Promise<unknown>) | undefined;
+  /** Number of questions that the handler has not answered yet. */
+  #open = 0;
+
+  constructor(call: CallLayer, links: MemberCalls, clock: Clock) {
+    this.#call = call;
+    this.#router = new AskRouter(links, clock, (request) => call('messages', 'ask', request) as Promise<AskResult>);
+  }
+
+  /** Answers a question that has come on a link. */
+  readonly handler: Handler = (from, body, reply) => {
+    const isOfProgram = body[0] === REQUEST_KIND.program || body[0] === REQUEST_KIND.topic;
+    if (!isOfProgram || body.length > 1 + REQUEST_BYTES_MAX) reply(undefined);
+    else
+      void this.#answer(from, body.slice(1), body[0] === REQUEST_KIND.topic).then(({ outcome, data }) =>
+        reply(prefixed(outcome, data)),
+      );
+  };
+
+  /** Checks the arguments of Cluster.answer(). */
+  setHandler(handler: QuestionHandler | undefined, options: unknown): void {
+    const { topic } = optionsArgument(options, { topic: AS_IS });
+    const key = topic === undefined ? '' : topicArgument(topic);
+    if (functionArgument('handler', handler)) this.#handlers.set(key, handler as QuestionHandler);
+    else this.#handlers.delete(key);
+  }
+
+  /** Checks the arguments of Cluster.ask(), in either form. */
+  async askAny([first, second, third = {}]: readonly unknown[]): Promise<Answers | Combined[Combine]> {
+    if (!Array.isArray(first)) return this.#askAll(dataArgument('question', first), second as CombineOptions);
+    const { timeoutMs, topic } = optionsArgument(third, { timeoutMs: MS, topic: AS_IS });
+    const waitMs = msArgument('timeoutMs', timeoutMs, ASK_TIMEOUT_MS);
+    const requestKind = topic === undefined ? REQUEST_KIND.program : REQUEST_KIND.topic;
+    return this.#ask(targetsArgument('members', first), requestKind, framedArgument('data', second, topic), waitMs);
+  }
+
+  async #ask(to: readonly string[], requestKind: number, data: Uint8Array, timeoutMs: number): Promise<Answers> {
+    if (data.length > REQUEST_BYTES_MAX) {
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `ask: expected a question of at most ${REQUEST_BYTES_MAX} bytes, got ${data.length}`,
+      );
+    }
+    const result = await this.#router.ask({ to, requestKind, data, timeoutMs });
+    const answers = new Map<string, Uint8Array>();
+    const errors = new Map<string, string>();
+    const unable: string[] = [];
+    for (const answer of result.answers) {
+      if (answer.outcome === OUTCOME.answer) answers.set(answer.name, answer.data);
+      else if (answer.outcome === OUTCOME.unable) unable.push(answer.name);
+      else errors.set(answer.name, textOf(answer.data));
+    }
+    return { answers, errors, silent: result.silent, unable };
+  }
+
+  /** Asks all members, which combine their answers on the way back. */
+  async #askAll(data: Uint8Array, options: CombineOptions): Promise<Combined[Combine]> {
+    const request = combineArguments(data, options);
+    const { length } = request.text;
+    if (length > ASKED_ALL_BYTES_MAX) {
+      throw new HearsayError(
+        'ERR_MESSAGE_TOO_LARGE',
+        `ask: expected a question to all of at most ${ASKED_ALL_BYTES_MAX} bytes, got ${length}`,
+      );
+    }
+    const { combine, topic } = options;
+    const layer = topic === undefined ? 'broadcast' : 'topics';
+    return combinedAnswer(combine, (await this.#call(layer, 'ask', request)) as Tally);
+  }
+
+  /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
+  async explain(member: string, instance: string): Promise<string> {
+    const request = {
+      to: [member],
+      requestKind: REQUEST_KIND.services,
+      data: bytesOf(instance),
+      timeoutMs: EXPLAIN_TIMEOUT_MS,
+    };
+    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    if (answers[0]) return textOf(answers[0].data);
+    throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
+  }
+
+  /** Asks members a question of ClusterAdmin. undefined is the answer of a member that does not know it. */
+  async askOperator(to: readonly string[], body: object, timeoutMs: number): Promise<Map<string, unknown>> {
+    const request = { to, requestKind: REQUEST_KIND.operator, data: bytesOf(JSON.stringify(body)), timeoutMs };
+    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    return new Map(
+      answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOf(data) : undefined]),
+    );
+  }
+
+  /** Receives a question for this thread: its id (f64), its subject (u8) and the data. */
+  async receive(layer: RequestLayer, from: string, event: Uint8Array): Promise<void> {
+    const id = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
+    const { outcome, data } = await (layer === 'messages'
+      ? this.#reply(from, event[8], event.subarray(9))
+      : this.#answer(from, event.subarray(8), layer === 'topics'));
+    // When the node stops, nobody waits for the answer.
+    await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
+  }
+
+  #reply(from: string, requestKind: number | undefined, asked: Uint8Array): Reply | Promise<Reply> {
+    if (requestKind === REQUEST_KIND.program || requestKind === REQUEST_KIND.topic)
+      return this.#answer(from, asked, requestKind === REQUEST_KIND.topic);
+    if (requestKind === REQUEST_KIND.keys) return this.#saveKeys();
+    return requestKind === REQUEST_KIND.operator ? this.#answerOperator(asked) : this.#explain(requestKind, asked);
+  }
+
+  async #saveKeys(): Promise<Reply> {
+    try {
+      await this.keySaver?.();
+      return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
+    } catch (error) {
+      return failed(`cannot save its keys: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  #explain(requestKind: number | undefined, instance: Uint8Array): Reply {
+    if (requestKind !== REQUEST_KIND.services || !this.explainer)
+      return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
+    return { outcome: OUTCOME.answer, data: bytesOf(this.explainer(textOf(instance))) };
+  }
+
+  async #answerOperator(data: Uint8Array): Promise<Reply> {
+    const answer = await this.operator?.(jsonOf(data)).catch(() => undefined);
+    if (answer === undefined) return { outcome: OUTCOME.unable, data: bytesOf('it answers no such questions') };
+    return { outcome: OUTCOME.answer, data: bytesOf(JSON.stringify(answer)) };
+  }
+
+  async #answer(from: string, asked: Uint8Array, hasTopic: boolean): Promise<Reply> {
+    const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
+    const handler = frame && this.#handlers.get(frame.topic);
+    if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
+    // The engine forgets questions for which nobody waits any more. With a handler that never answers, this
+    // object would keep them all.
+    if (this.#open >= REQUESTS_OPEN_MAX) return failed(`${REQUESTS_OPEN_MAX} questions wait for this member's program`);
+    this.#open++;
+    try {
+      const result = handler({ from, data: frame.data });
+      // Bytes are copied before the next request can reuse the handler's buffer.
+      const given = isUint8Array(result) ? result : await result;
+      const answer = typeof given === 'number' ? String(given) : given;
+      const problem = dataProblem('answer', answer);
+      if (problem !== undefined) return failed(problem);
+      const data = typeof answer === 'string' ? bytesOf(answer) : new Uint8Array(answer);
+      if (data.length <= REQUEST_BYTES_MAX) return { outcome: OUTCOME.answer, data };
+      return failed(`answer: expected at most ${REQUEST_BYTES_MAX} bytes, got ${data.length}`);
+    } catch (error) {
+      return failed(error instanceof Error ? error.message : String(error));
+    } finally {
+      this.#open--;
+    }
+  }
+}
+
+/** True for the notice of another member that it had declared this one dead. The engine has answered it. */
+export function isDeathNotice(event: Uint8Array): boolean {
+  return event[8] === REQUEST_KIND.declaredDead;
+}
+
+function jsonOf(data: Uint8Array): unknown {
+  try {
+    return JSON.parse(textOf(data));
+  } catch {
+    return undefined;
+  }
+}
+
+function failed(why: string): Reply {
+  return { outcome: OUTCOME.error, data: bytesOf(why.slice(0, ERROR_CHARACTERS)) };
+}

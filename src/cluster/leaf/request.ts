@@ -1,0 +1,48 @@
+import type { ServiceOptions } from '../../registry/registration.ts';
+import type { Meta, ServiceStatus } from '../../registry/types.ts';
+import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
+
+/** A service that a leaf offers. */
+export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'> {
+  /** Where it listens. Default: the address from which the leaf speaks to its core members. */
+  readonly host?: string;
+}
+
+/** What a leaf asks the program of its core member. Values and data are bytes behind it. */
+export type LeafRequest =
+  | { readonly do: 'get' | 'delete'; readonly map: string; readonly key: string }
+  | { readonly do: 'set'; readonly map: string; readonly key: string; readonly ttlMs?: number | undefined }
+  | { readonly do: 'entries'; readonly map: string; readonly prefix: string }
+  | { readonly do: 'services' }
+  | { readonly do: 'instances'; readonly service: string; readonly tag?: string | undefined }
+  | {
+      readonly do: 'offer';
+      readonly service: LeafService;
+      readonly status: ServiceStatus;
+      readonly reason: string;
+    }
+  | { readonly do: 'withdraw'; readonly service: Pick<LeafService, 'name' | 'port'> }
+  | { readonly do: 'ask'; readonly members: readonly string[]; readonly timeoutMs: number };
+
+/** Plain data as JSON, and bytes behind it. */
+export function encodeMixed(head: unknown, ...bytes: readonly Uint8Array[]): Uint8Array {
+  const text = bytesOf(JSON.stringify(head));
+  const length = new Uint8Array(4);
+  new DataView(length.buffer).setUint32(0, text.length, true);
+  return concatBytes([length, text, ...bytes]);
+}
+
+/** Throws when the bytes are cut off or contain no JSON. */
+export function parseMixed(data: Uint8Array): { readonly head: unknown; readonly bytes: Uint8Array } {
+  const end = 4 + new DataView(data.buffer, data.byteOffset, data.length).getUint32(0, true);
+  return { head: JSON.parse(textOf(data.subarray(4, end))), bytes: data.subarray(end) };
+}
+
+/** Divides bytes into pieces of these lengths. */
+export function piecesOf(bytes: Uint8Array, lengths: readonly number[]): Uint8Array[] {
+  let at = 0;
+  return lengths.map((length) => {
+    at += length;
+    return bytes.slice(at - length, at);
+  });
+}

@@ -1,0 +1,40 @@
+import { type BackendRequest, chooseBackend } from '../../kernels/backend.ts';
+import type { EngineKernels } from '../../kernels/contract.ts';
+import type { RuntimeHello } from '../bridge/bridge.ts';
+import type { RuntimeSettings } from '../options.ts';
+
+/**
+ * Codec and interners that all inline engines of this thread share, by backend. Names and profiles are stored
+ * only once for all of them. This makes it possible to run a whole cluster in one process.
+ */
+const ofThread = new Map<string, Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles'>>();
+
+/**
+ * Initial room in shared memory: about 200 KiB. Readers have to be told whenever it grows, so most clusters
+ * should never need to grow.
+ */
+const SHARED_MEMBERS = 1024;
+/** Initial room of a table that only its own thread reads. A process may have hundreds. */
+const INLINE_MEMBERS = 64;
+
+/**
+ * Makes the kernels for one engine. When other threads read them, all are its own and in shared memory.
+ * Otherwise the engine gets its own table and queue, and shares the rest with the thread.
+ */
+export function acquireKernels(
+  settings: RuntimeSettings,
+  shared: boolean,
+  port: number,
+  membersMax: number,
+): { kernels: EngineKernels; backend: RuntimeHello['backend'] } {
+  const chosen = chooseBackend(settings.backend as BackendRequest | undefined);
+  const backend = { name: chosen.name, reason: chosen.reason };
+  const options = { rngSeed: settings.rngSeed, shared, defaultPort: port };
+  // The table needs no more rows than members are allowed: above that it refuses new ones.
+  const maxMembers = Math.min(membersMax, shared ? SHARED_MEMBERS : INLINE_MEMBERS);
+  if (shared) return { kernels: chosen.createEngineKernels({ ...options, maxMembers }), backend };
+  const kernels = chosen.createEngineKernels({ ...options, ...ofThread.get(chosen.name), maxMembers });
+  const { codec, stateCodec, names, profiles } = kernels;
+  ofThread.set(chosen.name, { codec, stateCodec, names, profiles });
+  return { kernels, backend };
+}

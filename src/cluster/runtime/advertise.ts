@@ -1,0 +1,111 @@
+import { networkInterfaces } from 'node:os';
+import { type Address, formatIp, isLoopback, parseIp, sameEndpoint, sameHost } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { isWildcard } from '../input/checks.ts';
+import { invalidValue } from '../input/describe.ts';
+import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, LOCAL_PORTS, parseHostPort } from '../input/resolve.ts';
+import type { RuntimeSettings } from '../options.ts';
+
+/**
+ * Chooses where a node listens, which address it tells the others, and its name, when the program does not.
+ */
+
+/**
+ * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. So a
+ * second process needs no settings, and usually gets the same port after a restart. `usesV6`: without a host,
+ * listen on IPv6 as well as IPv4.
+ */
+export function bindCandidates(bind: HostPort | undefined, isLocal: boolean, usesV6 = false): readonly HostPort[] {
+  const wildcard = usesV6 ? '::' : '0.0.0.0';
+  if (bind) return [bind.host === ANY_HOST ? { ...bind, host: wildcard } : bind];
+  const host = isLocal ? '127.0.0.1' : wildcard;
+  return [...LOCAL_PORTS, 0].map((port) => ({ host, port }));
+}
+
+/**
+ * True when all seeds are on 127.0.0.1. Usually such a cluster is only on this machine: it works without a
+ * network, and cannot be reached from outside.
+ */
+export function hasLocalSeeds({ advertise, seeds }: Pick<RuntimeSettings, 'advertise' | 'seeds'>): boolean {
+  return !advertise && seeds.length > 0 && seeds.every(isLocalSeed);
+}
+
+function isLocalSeed(seed: string): boolean {
+  const { host } = parseHostPort(seed, DEFAULT_PORT, 'seeds');
+  return host === 'localhost' || host.startsWith('127.');
+}
+
+/**
+ * Adds the name of this node to the settings. If the program gave none, it is the host name, with the port
+ * when that is not 7946. So two processes of one host have different names, and a restarted process usually
+ * gets its old name.
+ */
+export function withName(settings: RuntimeSettings, self: Address): RuntimeSettings {
+  if (settings.naming === 'given') return settings;
+  const address = settings.naming === 'address' ? `-${formatIp(self.ip)}` : '';
+  const port = self.port === DEFAULT_PORT ? '' : `-${self.port}`;
+  return { ...settings, name: `${settings.name}${address}${port}` };
+}
+
+/**
+ * The address that this node tells the others: the option `advertise`, else the bound address. When bound to
+ * all addresses: `routed`, from which it sends to its seeds, else a guess.
+ */
+export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
+  if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };
+  const ip = parseIp(advertise.host);
+  if (!ip) throw new HearsayError('ERR_CONFIG_INVALID', invalidValue('advertise', advertise.host, 'an IP address'));
+  return { ip, port: advertise.port === 0 ? bound.port : advertise.port };
+}
+
+/**
+ * Bridges and tunnels for the containers and virtual machines of this host. Other hosts have the same
+ * addresses.
+ */
+const VIRTUAL_INTERFACE = /^(docker|br-[0-9a-f]{12}$|virbr|veth|cni|podman|lx[cd]br|flannel|cali|kube-|vboxnet|vmnet)/;
+
+/**
+ * The addresses of this machine that others may reach. Those on interfaces for guests count only when there
+ * are no others.
+ */
+function outerAddresses(): NetworkInterface[] {
+  const usable = Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
+    entries.filter(({ internal, address }) => !internal && !isLinkLocal(address)).map((entry) => ({ name, entry })),
+  );
+  const outer = usable.filter(({ name }) => !VIRTUAL_INTERFACE.test(name));
+  return (outer.length > 0 ? outer : usable).map(({ entry }) => entry);
+}
+
+/** True when this machine has addresses for others, and none of them is IPv4. */
+export function hasOnlyV6(): boolean {
+  const all = outerAddresses();
+  return all.length > 0 && all.every(({ family }) => family === 'IPv6');
+}
+
+/** The machine's first private IPv4 address, else its first one, else loopback. */
+function guessedIp(boundIp: Uint8Array): Uint8Array {
+  const wanted = outerAddresses().filter(({ family }) => boundIp.length === 16 || family === 'IPv4');
+  const best = wanted.find((entry) => isPrivateV4(entry.address)) ?? wanted[0];
+  const ip = best && parseIp(best.address);
+  return ip ?? (boundIp.length === 4 ? Uint8Array.of(127, 0, 0, 1) : (parseIp('::1') as Uint8Array));
+}
+
+/** True when `address` is that of this node, which listens on `bound` and tells the others `advertised`. */
+export function isSelf(address: Address, bound: Address, advertised: Address): boolean {
+  if (sameEndpoint(address, advertised) || sameEndpoint(address, bound)) return true;
+  return address.port === bound.port && isWildcard(bound.ip) && isOwnIp(address.ip);
+}
+
+/** True for loopback and for the addresses of this machine's interfaces. */
+export function isOwnIp(ip: Uint8Array): boolean {
+  return isLoopback(ip) || ownAddresses().some((entry) => sameHost(parseIp(entry.address) ?? ip.subarray(0, 0), ip));
+}
+
+function ownAddresses(): NetworkInterface[] {
+  return Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+}
+type NetworkInterface = NonNullable<ReturnType<typeof networkInterfaces>[string]>[number];
+
+function isPrivateV4(text: string): boolean {
+  return /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.|100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\.)/.test(text);
+}

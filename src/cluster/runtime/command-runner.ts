@@ -1,0 +1,335 @@
+import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
+import type { BroadcastResult } from '../../layers/broadcast/index.ts';
+import type { LeafMail } from '../../layers/leaves/index.ts';
+import { deliveryError } from '../../layers/leaves/mail.ts';
+import { DELIVERY } from '../../layers/leaves/message.ts';
+import { isSealed } from '../../layers/messages/key-steps.ts';
+import type { TopicMail } from '../../layers/messages/messages.ts';
+import type { AskResult } from '../../layers/messages/requests.ts';
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import { type Address, formatAddress } from '../../util/address.ts';
+import type { Clock } from '../../util/clock.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { fingerprintOf, type Keyring } from '../../wire/keyring.ts';
+import { stopped } from '../bridge/abort.ts';
+import type { RuntimeCommandName, RuntimeCommands } from '../bridge/bridge.ts';
+import { checkBroadcast, checkLeafMessage, checkTopicMessage, deliveryOf } from '../bridge/delivery.ts';
+import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from '../bridge/key-rotation.ts';
+import { callRoll } from '../bridge/roll-call.ts';
+import type { ClusterStats } from '../bridge/stats.ts';
+import { reportSuspicions, steadyEpoch } from '../bridge/suspicion-report.ts';
+import { REFUSED, type SerfPool } from '../features/serf-pool.ts';
+import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts';
+
+/** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
+const PING_TIMEOUT_MS = 5000;
+/** Most name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed again. */
+export const CONFLICT_CHECKS_MAX = 3;
+/**
+ * Pauses between the questions whether the others see this node, ms: the first one, which doubles each time,
+ * and the last.
+ */
+const SEEN_PAUSE_MS = 10;
+const SEEN_PAUSE_MAX_MS = 1280;
+
+/** Drives the engine: a ClusterHost with the machine's clock and sockets, or a simulation. */
+export interface CommandDriver {
+  readonly engine: GossipEngine;
+  readonly keyring: Keyring;
+  readonly clock: Clock;
+  readonly pool?: SerfPool | undefined;
+  /** Calls the engine, then does what it asks for. */
+  turn<T>(step: (nowMs: number) => T): T;
+  resolve(seeds: readonly string[]): Promise<ResolvedSeeds>;
+  stats(): ClusterStats;
+  /** The node is about to leave, so it stops looking for other members. */
+  leaving(): void;
+  stop(): Promise<void>;
+}
+
+type DoneEvent = Extract<GossipEvent, { readonly type: 'done' }>;
+type ConflictEvent = Extract<GossipEvent, { readonly type: 'conflict' }>;
+type Outcome = Pick<DoneEvent, 'ok' | 'detail' | 'value'>;
+
+/** Runs the commands of a Cluster on its engine. */
+export class CommandRunner {
+  readonly #driver: CommandDriver;
+  /** Callbacks for 'done' events, by the engine's request id. */
+  readonly #waiters = new Map<number, (outcome: Outcome) => void>();
+  #isClosed = false;
+  #conflictChecks = 0;
+  /** The time of the wall clock when the engine's clock was 0. */
+  #epochMs = 0;
+
+  constructor(driver: CommandDriver) {
+    this.#driver = driver;
+  }
+
+  async call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
+    const command = this.#commands[name] as (
+      ...args: RuntimeCommands[K]['args']
+    ) => Promise<RuntimeCommands[K]['answer']>;
+    return command(...args);
+  }
+
+  /** The engine has reported the outcome of a request. */
+  onDone(outcome: DoneEvent): void {
+    this.#waiters.get(outcome.request)?.(outcome);
+  }
+
+  /** Ends all running commands. */
+  close(): void {
+    this.#isClosed = true;
+    for (const settle of [...this.#waiters.values()]) settle({ ok: false, detail: 'stopped' });
+  }
+
+  /** Joins through all addresses of all seeds. */
+  async join(seeds: readonly string[]): Promise<JoinOutcome> {
+    const { others, neighbours = [], problems, found } = await this.#driver.resolve(seeds);
+    const [asked, near] = await Promise.all([this.joinAddresses(others), this.joinAddresses(neighbours)]);
+    const joined = asked.joined + near.joined;
+    return {
+      joined,
+      problems: [...problems.map((why) => ({ why })), ...asked.problems],
+      onlySelf: joined === 0 && others.length === 0 && found > 0,
+    };
+  }
+
+  /**
+   * After a join: asks the seeds that answered for their state until it contains this node. The first answer
+   * cannot contain it, because a seed answers before it has read who asks. Returns false when no seed lists
+   * this node within some seconds.
+   */
+  async untilSeen(seeds: readonly Address[]): Promise<boolean> {
+    const { engine } = this.#driver;
+    for (let pauseMs = SEEN_PAUSE_MS; !engine.isSeen && pauseMs <= SEEN_PAUSE_MAX_MS; pauseMs *= 2) {
+      await new Promise<void>((resolve) => this.#driver.clock.after(pauseMs, resolve));
+      if (this.#isClosed) return false;
+      await this.joinAddresses(seeds);
+    }
+    return engine.isSeen;
+  }
+
+  /**
+   * True when two living processes have the name of a conflict. Otherwise the member has restarted at another
+   * address, and we have heard of its new life before the end of the old one, or the other way round.
+   */
+  async isConflictReal({ member, other }: ConflictEvent): Promise<boolean> {
+    const { clock, engine } = this.#driver;
+    // The engine reports a conflict about its own name only after the other process has answered.
+    if (member.name === engine.config.name) return true;
+    if (this.#conflictChecks >= CONFLICT_CHECKS_MAX) return false;
+    this.#conflictChecks++;
+    // The engine is still reporting events.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    const ask = async (at: Address): Promise<boolean> =>
+      !this.#isClosed && (await this.#run((it, now) => it.ping(now, member.name, at))).ok;
+    const answers = await Promise.all([ask(member.address), ask(other)]);
+    this.#conflictChecks--;
+    return !answers.includes(false);
+  }
+
+  /** The address of a living member that accepts links. A node without the layer finds none. */
+  findLinkable(member: string): Promise<Address | undefined> {
+    return this.call('layer', 'links', 'find', member).catch(() => undefined) as Promise<Address | undefined>;
+  }
+
+  /** Joins through each address, a few at a time. Each answers with everything that it knows. */
+  async joinAddresses(addresses: readonly Address[]): Promise<Omit<JoinOutcome, 'onlySelf'>> {
+    const left = addresses.entries();
+    const outcomes: Outcome[] = [];
+    const work = async (): Promise<void> => {
+      for (const [i, address] of left) {
+        if (this.#isClosed) return;
+        outcomes[i] = await this.#run((engine, now) => engine.join(now, [address]));
+      }
+    };
+    await Promise.all(Array.from({ length: Math.min(JOINS_AT_A_TIME, addresses.length) }, work));
+    const problems = addresses.flatMap((address, i) => {
+      const { ok, detail } = outcomes[i] ?? { ok: false, detail: 'stopped' };
+      return ok ? [] : [{ at: formatAddress(address), why: detail }];
+    });
+    return { joined: addresses.length - problems.length, problems };
+  }
+
+  readonly #commands: {
+    [K in RuntimeCommandName]: (...args: RuntimeCommands[K]['args']) => Promise<RuntimeCommands[K]['answer']>;
+  } = {
+    join: async (seeds) => {
+      const { joined, problems } = await this.join(seeds);
+      if (joined === 0) throw joinFailed(seeds, problems);
+      if (await this.#driver.pool?.isRefused()) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
+      return joined;
+    },
+    leave: async (timeoutMs) => {
+      const { clock, pool } = this.#driver;
+      this.#driver.leaving();
+      let leftMs = timeoutMs;
+      if (pool) {
+        const beganMs = clock.now();
+        await pool.leave(timeoutMs / 2 || Number.POSITIVE_INFINITY);
+        if (this.#isClosed) return false;
+        leftMs &&= Math.max(1, leftMs - (clock.now() - beganMs));
+      }
+      return (await this.#run((engine, now) => engine.leave(now), leftMs)).ok;
+    },
+    setMeta: async (meta, timeoutMs) => (await this.#run((engine, now) => engine.setMeta(now, meta), timeoutMs)).ok,
+    broadcast: async (data, { hasTopic, ...options }) => {
+      const { engine } = this.#driver;
+      const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };
+      if (engine.config.extensions) {
+        checkBroadcast(data);
+        const result = await this.call('layer', hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
+        return deliveryOf(result as BroadcastResult | undefined) ?? unconfirmed;
+      }
+      if (hasTopic) throw noTopics('this node has `extensions` off');
+      this.#driver.turn((now) => engine.broadcast(now, data));
+      return unconfirmed;
+    },
+    send: async (to, data, reliable, hasTopic) => {
+      if (hasTopic) return this.#sendWithTopic(to, data, reliable);
+      const target = this.#driver.engine.member(to) ? to : targetAddress(to);
+      if (target === undefined) return this.#sendToLeaf(to, data);
+      const outcome = await this.#run((engine, now) => engine.send(now, target, data, reliable));
+      if (!outcome.ok) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${outcome.detail}`);
+      return undefined;
+    },
+    layer: async (layer, command, args) => {
+      const outcome = await this.#run((engine, now) => engine.commandLayer(now, layer, command, args));
+      if (!outcome.ok && this.#isClosed) throw stopped();
+      if (!outcome.ok) throw new HearsayError('ERR_LAYER_FAILED', `${layer}: ${outcome.detail}`);
+      return outcome.value;
+    },
+    replicate: async () => {
+      this.#driver.turn((now) => this.#driver.engine.setReplicates(now, true));
+      await this.call('layer', 'maps', 'open');
+      return undefined;
+    },
+    ping: async (name) => {
+      if (!this.#driver.engine.member(name))
+        throw new HearsayError('ERR_MEMBER_UNKNOWN', `ping: no member is named ${JSON.stringify(name)}`);
+      const sentMs = this.#driver.clock.now();
+      const outcome = await this.#run((engine, now) => engine.ping(now, name), PING_TIMEOUT_MS);
+      if (!outcome.ok) throw new HearsayError('ERR_TIMEOUT', `ping ${name}: no answer`);
+      return this.#driver.clock.now() - sentMs;
+    },
+    callRoll: async () => {
+      const others = this.#driver.engine.members().filter(({ name, status }) => {
+        return status <= STATUS.suspect && name !== this.#driver.engine.self.name;
+      });
+      return callRoll(
+        others.map(({ name }) => name),
+        (name) => this.call('ping', name),
+        this.#driver.clock,
+      );
+    },
+    suspicions: async () => {
+      const { clock, engine } = this.#driver;
+      return this.#driver.turn((now) => {
+        this.#epochMs = steadyEpoch(this.#epochMs, clock.wallMs() - now);
+        return reportSuspicions(engine.suspicions(now), this.#epochMs);
+      });
+    },
+    failed: async (olderThanMs) =>
+      this.#driver.turn((now) =>
+        this.#driver.engine
+          .members()
+          .filter(({ status, statusSinceMs }) => status === STATUS.dead && now - statusSinceMs >= olderThanMs)
+          .map(({ name }) => name),
+      ),
+    giveUp: async (names) => {
+      const gone = this.#driver.turn((now) => names.filter((name) => this.#driver.engine.giveUp(now, name)));
+      this.#driver.pool?.forceLeave(gone);
+      return gone.length;
+    },
+    barrier: () => new Promise((resolve) => this.#driver.clock.soon(() => resolve(undefined))),
+    stats: async () => this.#driver.stats(),
+    addKey: async (key) => {
+      if (this.#driver.keyring.size === 0) {
+        throw new HearsayError(
+          'ERR_ENCRYPTION_OFF',
+          'keys.add: this node runs without encryption, and the first key would separate it at once from members without one; ' +
+            'restart it with `keys`, and with verifyIncoming and verifyOutgoing false until all nodes have the key',
+        );
+      }
+      this.#driver.keyring.add(key);
+    },
+    useKey: async (key) => void this.#driver.keyring.use(key),
+    removeKey: async (key) => void this.#driver.keyring.remove(key),
+    keys: async () => this.#driver.keyring.keys,
+    rotateKeys: async (next, isForced) => rotateKeys(next, this.#keyPort(), isForced),
+    changeKeys: async (step, key, isForced) => {
+      const port = this.#keyPort();
+      if (step === 'remove') return removeFromAll(typeof key === 'string' ? key : fingerprintOf(key), port, isForced);
+      const found = typeof key === 'string' ? this.#driver.keyring.find(key) : key;
+      if (found) return stepOnAll(step, found, port, isForced);
+      throw new HearsayError('ERR_KEY_NOT_FOUND', `keys.change: this node has no key ${key}; add the key first`);
+    },
+    surveyKeys: async () => surveyKeys(this.#keyPort()),
+    stop: async () => void (await this.#driver.stop()),
+  };
+
+  async #sendWithTopic(to: string, frame: Uint8Array, isReliable: boolean): Promise<undefined> {
+    const { engine } = this.#driver;
+    if (!engine.config.extensions) throw noTopics('this node has `extensions` off');
+    if ((engine.member(to)?.status ?? STATUS.dead) > STATUS.suspect)
+      throw new HearsayError('ERR_MEMBER_UNKNOWN', `send: no living member is named ${JSON.stringify(to)}`);
+    checkTopicMessage(frame, isReliable);
+    if (to !== engine.self.name && !(await this.call('layer', 'topics', 'has', to)))
+      throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
+    const mail: TopicMail = { to, frame, isReliable };
+    const problem = await this.call('layer', 'messages', 'sendTopic', mail);
+    if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${problem}`);
+  }
+
+  async #sendToLeaf(to: string, data: Uint8Array): Promise<undefined> {
+    if (!this.#driver.engine.config.extensions) throw unknownTarget(to);
+    checkLeafMessage('send', data);
+    const mail: LeafMail = { to, data };
+    const delivery = (await this.call('layer', 'leaves', 'send', mail)) as number;
+    const error = delivery === DELIVERY.absent ? unknownTarget(to) : deliveryError(to, delivery);
+    if (error) throw error;
+  }
+
+  #keyPort(): KeyPort {
+    const { engine } = this.#driver;
+    if (!isSealed(engine.config)) {
+      throw new HearsayError(
+        'ERR_ENCRYPTION_OFF',
+        'keys: keys would be sent in plain text; start all nodes with `keys`, and with verifyIncoming and verifyOutgoing true',
+      );
+    }
+    const named = (isWanted: (status: number) => boolean): readonly string[] =>
+      engine.members().flatMap(({ name, status }) => (isWanted(status) ? [name] : []));
+    return {
+      members: () => named((status) => status <= STATUS.suspect),
+      failed: () => named((status) => status === STATUS.dead),
+      ask: async (request) => (await this.call('layer', 'messages', 'ask', request)) as AskResult,
+    };
+  }
+
+  /**
+   * Runs a step that the engine answers with a 'done' event. Without such an event before the timeout (0 =
+   * none) the result is a failure.
+   */
+  #run(start: (engine: GossipEngine, nowMs: number) => number, timeoutMs = 0): Promise<Outcome> {
+    return new Promise((resolve) => {
+      this.#driver.turn((now) => {
+        const request = start(this.#driver.engine, now);
+        const settle = (outcome: Outcome): void => {
+          this.#waiters.delete(request);
+          forget?.();
+          resolve(outcome);
+        };
+        const giveUp = (): void => settle({ ok: false, detail: `no result after ${timeoutMs} ms` });
+        const forget = timeoutMs > 0 ? this.#driver.clock.after(timeoutMs, giveUp) : undefined;
+        this.#waiters.set(request, settle);
+      });
+    });
+  }
+}

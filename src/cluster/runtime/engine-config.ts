@@ -1,0 +1,53 @@
+import { randomFillSync } from 'node:crypto';
+import type { ProgramQueue } from '../../layers/broadcast/receiver.ts';
+import { layersOf } from '../../layers/index.ts';
+import { type EngineConfig, PROFILES, type Stopwatch } from '../../protocol/base/config.ts';
+import type { LayerSetup } from '../../protocol/layer.ts';
+import type { Address } from '../../util/address.ts';
+import { systemNonces } from '../../wire/crypto.ts';
+import type { Keyring } from '../../wire/keyring.ts';
+import { engineOptions } from '../input/engine-options.ts';
+import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+
+/**
+ * The wall time in microseconds. The system reports whole milliseconds. The rest comes from the monotonic
+ * clock and need not be exact.
+ */
+function wallUs(): number {
+  return Date.now() * 1000 + ((performance.now() * 1000) % 1000);
+}
+
+const STOPWATCH: Stopwatch = {
+  nowUs: () => Math.round(performance.now() * 1000),
+  workedUs: () => {
+    const { user, system } = process.cpuUsage();
+    return user + system;
+  },
+};
+
+/** The settings of the engine, with what only its host has: its address, secrets, clocks and layers. */
+export function engineConfig(
+  settings: RuntimeSettings,
+  hooks: RuntimeHooks,
+  address: Address,
+  keyring: Keyring,
+  layers: readonly LayerSetup[] = [],
+  queue?: ProgramQueue,
+): EngineConfig {
+  return PROFILES[settings.profile]({
+    ...engineOptions(settings, address),
+    startedMs: Date.now(),
+    syncKey: randomFillSync(new Uint32Array(4)),
+    keyring,
+    nonces: systemNonces(wallUs),
+    layers: [
+      ...layersOf({ ...settings, keyring }, settings.zone !== '', randomFillSync(new Uint8Array(32)), queue),
+      ...layers,
+    ],
+    stopwatch: STOPWATCH,
+    aliveFilter: hooks.aliveFilter,
+    mergeFilter: hooks.mergeFilter,
+    localState: hooks.localState,
+    mergeRemoteState: hooks.mergeRemoteState,
+  });
+}

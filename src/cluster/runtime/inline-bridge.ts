@@ -1,0 +1,65 @@
+import type { MemberInfo } from '../../protocol/base/types.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
+import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
+import type { RuntimeEvent } from '../bridge/change-log.ts';
+import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { NodeRuntime } from './runtime.ts';
+
+/** A host on the caller's thread. It needs no messages between threads, but a busy event loop delays it. */
+class InlineBridge implements Bridge {
+  readonly hello: RuntimeHello;
+  readonly arenas = undefined;
+  readonly #runtime: NodeRuntime;
+
+  constructor(runtime: NodeRuntime, hello: RuntimeHello) {
+    this.#runtime = runtime;
+    this.hello = hello;
+  }
+
+  call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
+    return this.#runtime.call(name, ...args);
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    this.#runtime.drivePeerLinks(commands);
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#runtime.members();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#runtime.member(name);
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+/**
+ * Starts a host on this thread. Resolves when it is bound and the first join was tried. When `signal` aborts
+ * before that, it closes the host and rejects.
+ */
+export async function startInline(
+  settings: RuntimeSettings,
+  hooks: RuntimeHooks,
+  requireJoin: boolean,
+  sink: RuntimeSink,
+  signal: AbortSignal | undefined,
+): Promise<Bridge> {
+  // It may have aborted while this file was loaded.
+  signal?.throwIfAborted();
+  // A host on this thread makes no runs of changes.
+  const runtime = new NodeRuntime(settings, hooks, false, sink as RuntimeSink<RuntimeEvent>);
+  const abort = (): void => void runtime.stop();
+  signal?.addEventListener('abort', abort, { once: true });
+  try {
+    return new InlineBridge(runtime, await runtime.start(requireJoin));
+  } finally {
+    signal?.removeEventListener('abort', abort);
+  }
+}

@@ -1,0 +1,30 @@
+import { TcpEndpoint } from '../../transport/tcp.ts';
+import { type Address, isLoopback } from '../../util/address.ts';
+import type { RuntimeSettings } from '../options.ts';
+import { readMemberList } from './member-list.ts';
+import { findSeeds } from './seeds.ts';
+
+/** Time limit for the answer of a node on this machine, ms. */
+const ANSWER_MS = 1000;
+
+/**
+ * Asks the seeds on this machine whether their cluster has members outside of 127.0.0.1. A cluster of Serf
+ * agents has. Then this node also needs such an address, and must know this before it announces itself.
+ * Returns false when no seed answers.
+ */
+export async function knowsOtherMachines(settings: RuntimeSettings): Promise<boolean> {
+  const { others, neighbours } = await findSeeds(settings.seeds, () => false);
+  const endpoint = new TcpEndpoint({ stream: (connection) => connection.destroy() });
+  const ask = async (address: Address): Promise<boolean> => {
+    try {
+      const members = await readMemberList(endpoint, address, settings, ANSWER_MS);
+      return members.some((member) => !isLoopback(member.address.ip));
+    } catch {
+      // Nobody listens there. If it is a seed, the join will report it.
+      return false;
+    }
+  };
+  const answers = await Promise.all([...others, ...neighbours].map(ask));
+  await endpoint.close();
+  return answers.includes(true);
+}

@@ -1,0 +1,73 @@
+import { nativeUdp } from '../../transport/native.ts';
+import { NetTransport } from '../../transport/net-transport.ts';
+import type { Transport, TransportHandlers } from '../../transport/transport.ts';
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import { streamTimeoutMs } from '../input/engine-options.ts';
+import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
+import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from './advertise.ts';
+import { knowsOtherMachines } from './local-seeds.ts';
+import { routeToSeeds } from './route.ts';
+
+export interface OpenTransport {
+  readonly transport: Transport;
+  readonly packets: 'dgram' | 'batched' | 'custom';
+  readonly bound: Address;
+  /** The address from which this machine sends to the seeds, when that was needed and is known. */
+  readonly routed?: Uint8Array | undefined;
+}
+
+/**
+ * Starts the user's transport, or else UDP and TCP on the address to bind. Without `bind` it uses the first
+ * free port.
+ */
+export async function openTransport(
+  settings: RuntimeSettings,
+  hooks: RuntimeHooks,
+  handlers: TransportHandlers,
+): Promise<OpenTransport> {
+  if (hooks.transport) {
+    return { transport: hooks.transport, packets: 'custom', bound: await hooks.transport.start(handlers) };
+  }
+  const { advertise, bind: wanted, seeds } = settings;
+  const isLocal = !wanted && hasLocalSeeds(settings) && !(await knowsOtherMachines(settings));
+  const host = wanted?.host ?? ANY_HOST;
+  const isAny = !isLocal && [ANY_HOST, '0.0.0.0', '::'].includes(host);
+  const route = await routeToSeeds(isAny ? seeds : [], host !== '0.0.0.0');
+  const isV6Given = [advertise?.host ?? '', ...seeds].some((text) => /:.*:/.test(text));
+  const usesV6 = isAny && (route.needsV6 || isV6Given || (route.ip === undefined && hasOnlyV6()));
+  const candidates = bindCandidates(wanted, isLocal, usesV6);
+  for (const [i, bind] of candidates.entries()) {
+    const transport = await netTransport(settings, bind);
+    try {
+      return { transport, packets: transport.udp, bound: await transport.start(handlers), routed: route.ip };
+    } catch (error) {
+      if (i === candidates.length - 1 || !isPortTaken(error)) throw error;
+    }
+  }
+  throw new Error('unreachable: the last candidate returns or throws');
+}
+
+async function netTransport(settings: RuntimeSettings, bind: HostPort): Promise<NetTransport> {
+  const [ip] = await resolveHost(bind.host, 'bind');
+  if (!ip) throw new HearsayError('ERR_RESOLVE_FAILED', `bind: ${JSON.stringify(bind.host)} has no address`);
+  // 'js' means no native code at all, so that tests use only the fallback.
+  const wantsNative = settings.transport === 'batched' || (settings.transport === 'auto' && settings.backend !== 'js');
+  const transport = new NetTransport({
+    bind: { ip, port: bind.port },
+    udp: settings.transport,
+    native: wantsNative ? nativeUdp() : undefined,
+    // A stream may be silent as long as the whole exchange may take, because the other side may be busy with
+    // a large state.
+    idleTimeoutMs: streamTimeoutMs(settings),
+  });
+  if (settings.unref) transport.unref();
+  return transport;
+}
+
+/** Windows returns EACCES for ports that it reserves for itself. */
+function isPortTaken(error: unknown): boolean {
+  const { code } = ((error as Error).cause ?? {}) as { code?: string };
+  return code === 'EADDRINUSE' || code === 'EACCES';
+}

@@ -1,0 +1,290 @@
+import { performance } from 'node:perf_hooks';
+import type { JoinOutcome } from '../../driver/seed-watch.ts';
+import { isKeyProblem } from '../../driver/stream-problems.ts';
+import type { GossipEvent, ReachabilityState } from '../../protocol/base/types.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import { type Address, formatAddress, formatIp, isLoopback } from '../../util/address.ts';
+import { lacksDescriptors, NO_DESCRIPTORS } from '../../util/descriptors.ts';
+import type { WarningCode } from '../../util/errors.ts';
+import { REJECT } from '../../wire/constants.ts';
+import type { RuntimeSink } from '../bridge/bridge.ts';
+import { REFUSED } from '../features/serf-pool.ts';
+import type { RuntimeSettings } from '../options.ts';
+import { isOwnIp } from './advertise.ts';
+import { formatProblems } from './targets.ts';
+
+/**
+ * A conflict about the same name is reported again only after this time, ms. The other side repeats its claim
+ * in every round of gossip.
+ */
+const CONFLICT_QUIET_MS = 30_000;
+/** Most names whose conflicts are reported in this time. Further ones are only counted. */
+const CONFLICTS_MAX = 256;
+/** Pause between two checks for rejected senders, ms. */
+const LOOK_MS = 500;
+/**
+ * When a warning has changed, it is repeated after this time, ms, then after twice as long, and so on up to
+ * the second number.
+ */
+const REPEAT_MS = 10_000;
+const REPEAT_MAX_MS = 3_600_000;
+
+/**
+ * Services that start together find each other within this time, ms. Until then a silent seed is no problem.
+ */
+const QUIET_MS = 1500;
+/**
+ * The first node of a cluster waits for others this many rejoin intervals before it reports that it is alone.
+ */
+const QUIET_INTERVALS = 1.5;
+
+/** Packets and streams that are rejected for these reasons come from nodes with other settings. */
+const MISMATCHES = [REJECT.decryptFailed, REJECT.notEncrypted, REJECT.labelMismatch] as const;
+
+/**
+ * Warns the operator about problems in the setup: once for each problem, and again when it has changed. The
+ * number of warnings depends on the kinds of problems, not on the number of packets. So unknown senders
+ * cannot fill a log.
+ */
+export class OperatorWarnings {
+  readonly #sink: Pick<RuntimeSink, 'log'>;
+  readonly #settings: RuntimeSettings;
+  readonly #self: Address;
+  /** When a conflict about each name was reported, oldest first. */
+  readonly #conflicts = new Map<string, number>();
+  readonly #startedMs = performance.now();
+  /**
+   * True when there were other members at some time. If this node is alone later, its setup is not the
+   * reason.
+   */
+  #hasMet = false;
+  /** True while no seed has answered, although one was asked. */
+  #isWaiting = false;
+  #nextLookMs = 0;
+  /** The last rejected sender at our last check, by REJECT code. */
+  readonly #rejected: (Address | undefined)[] = [];
+  readonly #reported = new Map<WarningCode, { message: string; pauseMs: number; quietUntilMs: number }>();
+  /**
+   * Warnings that wait until start() has resolved. If it rejects, its error contains the same information.
+   */
+  #held: (() => void)[] | undefined = [];
+  /** Address of another living process with our name. */
+  nameConflict: string | undefined;
+  /** Number of temporary socket errors. */
+  faults = 0;
+
+  /** `self` is the address that this node tells the others. */
+  constructor(sink: Pick<RuntimeSink, 'log'>, settings: RuntimeSettings, self: Address) {
+    this.#self = self;
+    this.#sink = sink;
+    this.#settings = settings;
+  }
+
+  /** start() is about to resolve. */
+  begin(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const report of held) report();
+  }
+
+  /**
+   * Checks an event of the engine. Returns false when the program need not get it, because it repeats a
+   * conflict.
+   */
+  shouldReport(event: GossipEvent): boolean {
+    if (event.type === 'layerStopped') return this.#noteLayer(event.layer, event.reason);
+    if (event.type === 'layerFault') return this.#noteFault(event.layer, event.from, event.reason);
+    if (event.type === 'conflict') return this.#isNewConflict(event.member.name, event.other);
+    if (event.type === 'reachability') this.#noteReachability(event.state);
+    if (event.type === 'join' && event.member.name !== this.#settings.name) {
+      this.#hasMet = true;
+      this.#checkNetwork(event.member.address);
+    }
+    return true;
+  }
+
+  /** False when isNews() would learn nothing from the join of a member. */
+  needsJoin(isLoopback: boolean): boolean {
+    return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN'));
+  }
+
+  /** Always returns false: the program cannot correct this. */
+  #noteLayer(layer: string, reason: string): false {
+    const message = `the layer ${JSON.stringify(layer)} was stopped, and this node continues without it: ${reason}`;
+    this.#warn('HEARSAY_LAYER_STOPPED', { layer }, message);
+    return false;
+  }
+
+  #noteFault(layer: string, from: string, reason: string): false {
+    const message = `the layer ${JSON.stringify(layer)} cannot read what ${JSON.stringify(from)} sends, and drops it: ${reason}`;
+    this.#warn('HEARSAY_LAYER_FAULT', { layer, from }, message);
+    return false;
+  }
+
+  #isNewConflict(name: string, other: Address): boolean {
+    if (name === this.#settings.name) this.#noteNameTaken(other);
+    if (!this.wouldReport(name)) return false;
+    this.#conflicts.set(name, performance.now());
+    return true;
+  }
+
+  /** False when a conflict about this name was reported a moment ago, or too many others were. */
+  wouldReport(name: string): boolean {
+    const nowMs = performance.now();
+    for (const [known, reportedMs] of this.#conflicts) {
+      if (nowMs - reportedMs < CONFLICT_QUIET_MS) break;
+      this.#conflicts.delete(known);
+    }
+    return !this.#conflicts.has(name) && this.#conflicts.size < CONFLICTS_MAX;
+  }
+
+  #noteReachability(state: ReachabilityState): void {
+    const address = formatAddress(this.#self);
+    if (state === 'reachable') this.#sink.log('info', { address }, 'the other members reach this node again');
+    else if (state === 'tcpOnly') {
+      const message = `probes of this node are answered only over TCP: UDP to or from ${address} seems to be blocked. The node stays a member, but gossip and unreliable messages do not arrive. Allow UDP on that port.`;
+      this.#warn('HEARSAY_UDP_BLOCKED', { address }, message);
+    } else {
+      const cause = isOwnIp(this.#self.ip) ? '' : ', which is no address of this machine';
+      const message = `this node reaches the other members, but none of them reaches it at ${address}${cause}. Set \`advertise\` to an address that they can reach, or open TCP and UDP on that port. If the machine's address has changed, start the node again.`;
+      this.#warn('HEARSAY_UNREACHABLE', { address }, message);
+    }
+  }
+
+  /**
+   * Checks whether nodes with other settings were rejected, whether a member is far away, and how many
+   * packets the system dropped because its receive buffer was full. May be called often.
+   */
+  checkRejected(engine: GossipEngine, overflowed: () => number): void {
+    const nowMs = performance.now();
+    if (nowMs < this.#nextLookMs) return;
+    this.#nextLookMs = nowMs + LOOK_MS;
+    for (const code of MISMATCHES) {
+      const from = engine.rejectedFrom(code);
+      if (from === undefined || from === this.#rejected[code]) continue;
+      if (this.#noteMismatch(code, from)) this.#rejected[code] = from;
+    }
+    this.#checkDistance(engine);
+    const dropped = overflowed();
+    if (dropped === 0) return;
+    const message =
+      'the system dropped packets because its receive buffer was full: allow a larger one with the system setting net.core.rmem_max (4194304 is a good value), then start the node again';
+    this.#warn('HEARSAY_BUFFER_FULL', { dropped }, message);
+  }
+
+  #checkDistance({ distantMember }: GossipEngine): void {
+    if (distantMember === undefined || this.#reported.has('HEARSAY_FAR_MEMBER')) return;
+    const { name, roundTripMs } = distantMember;
+    const message = `a round trip to ${JSON.stringify(name)} takes ${roundTripMs} ms, so this node detects all failures more slowly. If the members run at several sites, give each site its own \`zone\`.`;
+    this.#warn('HEARSAY_FAR_MEMBER', { member: name, roundTripMs }, message);
+  }
+
+  /** Returns the error of a stream that could not be opened. It is reported if this process is its cause. */
+  noteStreamError(error: Error): Error {
+    const text = `${error.message} ${(error.cause as Error | undefined)?.message}`;
+    if (lacksDescriptors(text)) this.noteFault(new Error(NO_DESCRIPTORS));
+    return error;
+  }
+
+  /** Counts a temporary socket error. */
+  noteFault(error: Error): void {
+    this.faults++;
+    this.#warn(
+      'HEARSAY_SOCKET_FAULT',
+      { faults: this.faults },
+      `a socket had an error and continues: ${error.message}`,
+    );
+  }
+
+  /** Reports what the operator must know about an attempt to join through the seeds. */
+  noteSeeds(outcome: JoinOutcome): void {
+    const { joined, onlySelf } = outcome;
+    const { rejoinIntervalMs } = this.#settings;
+    if (joined > 0 && this.#isWaiting) this.#sink.log('info', { joined }, 'joined through a seed');
+    this.#isWaiting = joined === 0 && !onlySelf && (this.#isWaiting || !this.#hasMet);
+    const waitedMs = performance.now() - this.#startedMs;
+    const isPatient = onlySelf
+      ? rejoinIntervalMs === 0 || waitedMs < QUIET_INTERVALS * rejoinIntervalMs
+      : rejoinIntervalMs > 0 && waitedMs < QUIET_MS;
+    if (joined > 0 || this.#hasMet) this.#noteOtherKeys(outcome);
+    else if (!isPatient) this.#noteAlone(outcome);
+  }
+
+  noteRefused(): void {
+    this.#warn('HEARSAY_JOIN_REFUSED', {}, `${REFUSED}.`);
+  }
+
+  /** A seed that is not running is normal, but one with other keys will never answer. */
+  #noteOtherKeys({ problems }: JoinOutcome): void {
+    const deaf = problems.filter(({ why }) => isKeyProblem(why));
+    if (deaf.length === 0) return;
+    const message = `a seed does not understand this node. ${formatProblems(deaf)}. All nodes of a cluster need the same \`keys\`.`;
+    this.#warn('HEARSAY_KEYS_DIFFER', { problems: deaf }, message);
+  }
+
+  /** No seed has answered, and nobody has joined this node either. */
+  #noteAlone({ problems, onlySelf }: JoinOutcome): void {
+    const { seeds, rejoinIntervalMs } = this.#settings;
+    const name = JSON.stringify(this.#settings.name);
+    if (onlySelf) {
+      const others = isLoopback(this.#self.ip)
+        ? 'It listens on this machine only. If the others run on other machines, name one of those in `seeds`.'
+        : `This is normal for the first node. The others join it with \`seeds: ['${formatAddress(this.#self)}']\`.`;
+      this.#warn('HEARSAY_ONLY_SEED', { seeds }, `${name} is alone: its only seed is itself. ${others}`);
+      return;
+    }
+    const next = rejoinIntervalMs > 0 ? ' and keeps trying' : '';
+    const message = `${name} is alone${next}, because no seed answered. ${formatProblems(problems)}`;
+    this.#warn('HEARSAY_NO_SEED', { seeds, problems }, message);
+  }
+
+  #noteNameTaken(other: Address): void {
+    const { name } = this.#settings;
+    this.nameConflict = formatAddress(other);
+    const message = `another node, at ${this.nameConflict}, also has the name ${JSON.stringify(name)}. The others see only the one that was there first. Give each node its own \`name\`.`;
+    this.#warn('HEARSAY_NAME_TAKEN', { name, other: this.nameConflict }, message);
+  }
+
+  /** Returns false when it must be reported later. */
+  #noteMismatch(code: (typeof MISMATCHES)[number], from: Address): boolean {
+    const { keys, label } = this.#settings;
+    const ip = formatIp(from.ip);
+    const ignored = `a node at ${ip} is ignored`;
+    if (code === REJECT.labelMismatch) {
+      // Clusters with different labels may share a machine, and new nodes search for others there.
+      if (isOwnIp(from.ip)) return true;
+      const ours = label === '' ? 'this node has none' : `this node has ${JSON.stringify(label)}`;
+      return this.#warn('HEARSAY_LABEL_DIFFERS', { from: ip }, `${ignored}: its \`label\` differs; ${ours}.`);
+    }
+    const encrypted =
+      keys.length > 0 ? 'its `keys` differ from those of this node' : 'it encrypts, and this node has no `keys`';
+    const why = code === REJECT.notEncrypted ? 'it does not encrypt, and this node does' : encrypted;
+    const message = `${ignored}: ${why}. All nodes of a cluster need the same \`keys\`.`;
+    return this.#warn('HEARSAY_KEYS_DIFFER', { from: ip }, message);
+  }
+
+  /**
+   * Without keys, only its network protects a cluster. On one machine this needs no warning. Warn when the
+   * first node of another machine joins.
+   */
+  #checkNetwork(member: Address): void {
+    if (this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN') || isOwnIp(member.ip)) return;
+    const message =
+      'the cluster spans several machines and has no `keys`: everybody on the network can read and change it. Give all nodes the same `keys` (`openssl rand -base64 32` makes one).';
+    this.#warn('HEARSAY_OPEN', { member: formatAddress(member) }, message);
+  }
+
+  /** Returns false when it is too early to repeat a changed warning. */
+  #warn(code: WarningCode, fields: object, message: string): boolean {
+    const nowMs = performance.now();
+    const last = this.#reported.get(code);
+    if (last?.message === message) return true;
+    if (last && nowMs < last.quietUntilMs) return false;
+    const pauseMs = last ? Math.min(2 * last.pauseMs, REPEAT_MAX_MS) : REPEAT_MS;
+    this.#reported.set(code, { message, pauseMs, quietUntilMs: nowMs + pauseMs });
+    const report = (): void => this.#sink.log('warn', fields, message, code);
+    if (this.#held) this.#held.push(report);
+    else report();
+    return true;
+  }
+}

@@ -1,0 +1,25 @@
+import { type Logger, warn } from '../events/logger.ts';
+import type { RuntimeSettings } from '../options.ts';
+
+interface Started {
+  readonly name: string;
+  readonly isStopped: boolean;
+}
+
+/** On the global object, because a hot reload may load this module again too. */
+const LAST_START = Symbol.for('hearsay.lastStart');
+const holder = globalThis as { [LAST_START]?: { readonly key: string; readonly cluster: WeakRef<Started> } };
+
+/**
+ * Warns when a start repeats that of a member that still runs, as after a hot reload. With a `name` or a
+ * `bind`, a repeated start fails by itself or is intended.
+ */
+export function noteStart(cluster: Started, { naming, bind, seeds, label }: RuntimeSettings, logger: Logger): void {
+  if (naming === 'given' || bind !== undefined) return;
+  const key = JSON.stringify([seeds, label]);
+  const earlier = holder[LAST_START]?.key === key ? holder[LAST_START].cluster.deref() : undefined;
+  holder[LAST_START] = { key, cluster: new WeakRef(cluster) };
+  if (earlier === undefined || earlier.isStopped) return;
+  const text = `this process already runs the member ${JSON.stringify(earlier.name)} with the same seeds. After a hot reload, let that one leave() first; otherwise give each member a name`;
+  warn(logger, 'HEARSAY_REPEATED_START', { cluster: cluster.name }, text);
+}

@@ -1,0 +1,461 @@
+import { performance } from 'node:perf_hooks';
+import { NodeDriver } from '../../driver/node-driver.ts';
+import { Rejoiner } from '../../driver/rejoiner.ts';
+import type { JoinOutcome, Seeds, SeedWatch } from '../../driver/seed-watch.ts';
+import { STREAM_BYTES_MAX } from '../../driver/stream-budget.ts';
+import type { NodeWorld } from '../../driver/world.ts';
+import type { EngineKernels } from '../../kernels/contract.ts';
+import { HEADER } from '../../kernels/layout.ts';
+import { preparePiscina } from '../../pool/piscina.ts';
+import { workerFileProblem } from '../../pool/worker-file.ts';
+import { validateConfig } from '../../protocol/base/config.ts';
+import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
+import { GossipEngine } from '../../protocol/engine.ts';
+import type { Transport, TransportHandlers } from '../../transport/transport.ts';
+import type { Address } from '../../util/address.ts';
+import { HearsayError } from '../../util/errors.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
+import { Prng } from '../../util/prng.ts';
+import { Keyring } from '../../wire/keyring.ts';
+import { stopped } from '../bridge/abort.ts';
+import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
+import { ChangeLog, type RuntimeEvent, type Wanted } from '../bridge/change-log.ts';
+import { EventOutbox } from '../bridge/event-outbox.ts';
+import { StallWatch } from '../bridge/stall-watch.ts';
+import { type ClusterStats, statsOfEngine } from '../bridge/stats.ts';
+import { systemClock } from '../bridge/system-clock.ts';
+import { REFUSED, SerfPool } from '../features/serf-pool.ts';
+import { loadLayers } from '../input/layer-modules.ts';
+import { arenasOf, type SharedArenas } from '../members/shared-arenas.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
+import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { acquireKernels } from './acquire-kernels.ts';
+import { advertisedAddress, isSelf, withName } from './advertise.ts';
+import { CommandRunner } from './command-runner.ts';
+import { engineConfig } from './engine-config.ts';
+import { openTransport } from './open-transport.ts';
+import { OperatorWarnings } from './operator-warnings.ts';
+import { PoolJobs } from './pool-jobs.ts';
+import { findSeeds } from './seeds.ts';
+import { joinFailed } from './targets.ts';
+
+/** Pause between two tries within `joinTimeoutMs`, ms. */
+const JOIN_RETRY_MS = 250;
+
+/** Longest delay of setTimeout. With a longer one it fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/**
+ * Connects the driver of one engine with the machine's clock and sockets. Only here do they meet. It runs in
+ * a worker thread or inline, without knowing which.
+ */
+export class NodeRuntime {
+  readonly #settings: RuntimeSettings;
+  readonly #hooks: RuntimeHooks;
+  readonly #shared: boolean;
+  readonly #sink: RuntimeSink<RuntimeEvent>;
+  readonly #keyring: Keyring;
+  readonly #startedMs = performance.now();
+  #engine!: GossipEngine;
+  #driver!: NodeDriver;
+  /** Created together with the engine. */
+  #commands: CommandRunner | undefined;
+  #kernels!: EngineKernels;
+  #transport!: Transport;
+  readonly #jobs = new PoolJobs();
+  readonly #streamBytesMax: number;
+  #hello: RuntimeHello | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #stallWatch: StallWatch | undefined;
+  #rejoiner: Rejoiner | undefined;
+  #pool: SerfPool | undefined;
+  #arenas: SharedArenas | undefined;
+  #members: SharedTableReader | undefined;
+  #operatorWarnings!: OperatorWarnings;
+  readonly #outbox: EventOutbox;
+  /** Events of the engine in this turn. */
+  #events: RuntimeEvent[] = [];
+  /** undefined when the program runs on this thread. */
+  readonly #changes: ChangeLog | undefined;
+  #stopped = false;
+  /** The error that ended this node. */
+  #failure: HearsayError | undefined;
+  #isBound = false;
+  #closing: Promise<void> | undefined;
+
+  /**
+   * `shared`: keep the member table in shared memory, for readers on other threads. `streamBytesMax` limits
+   * the memory for unfinished messages of all streams that others opened.
+   */
+  constructor(
+    settings: RuntimeSettings,
+    hooks: RuntimeHooks,
+    shared: boolean,
+    sink: RuntimeSink<RuntimeEvent>,
+    streamBytesMax = STREAM_BYTES_MAX,
+  ) {
+    this.#streamBytesMax = streamBytesMax;
+    this.#settings = settings;
+    this.#hooks = hooks;
+    this.#shared = shared;
+    this.#changes = shared ? new ChangeLog() : undefined;
+    this.#sink = sink;
+    this.#outbox = new EventOutbox((events, taken) => sink.events(events, taken));
+    this.#keyring = Keyring.create(settings.keys, settings.keys[0] ?? new Uint8Array(0));
+  }
+
+  /** Binds, starts the engine, and waits until a seed has answered or all have failed. */
+  async start(requireJoin: boolean): Promise<RuntimeHello> {
+    const handlers: TransportHandlers = {
+      packet: (from, bytes) => this.#receive(from, bytes),
+      turn: () => this.#driver.handlePackets(),
+      stream: (connection) => this.#driver.accept(connection),
+      isMember: (ip) => this.#engine.isMemberHost(this.#now(), ip),
+      error: (error) => this.#fail(error),
+      fault: (error) => this.#operatorWarnings.noteFault(error),
+      unreachable: (to) => this.#driver.unreachable(to),
+    };
+    if (!preparePiscina(this.#settings.workerFile)) {
+      const why = workerFileProblem(this.#settings.workerFile) ?? 'the worker file of hearsay cannot be loaded';
+      this.#sink.log('warn', {}, `large messages are compressed and read on this thread: ${why}`);
+    }
+    const layers = await loadLayers(this.#settings.layers);
+    // From here on packets arrive. So do not await anything before the engine exists.
+    const { transport, packets, bound, routed } = await openTransport(this.#settings, this.#hooks, handlers);
+    this.#transport = transport;
+    this.#isBound = true;
+    try {
+      this.#assertRunning();
+      const self = advertisedAddress(this.#settings.advertise, bound, routed);
+      const settings = withName(this.#settings, self);
+      this.#operatorWarnings = new OperatorWarnings(this.#sink, settings, self);
+      const resolve = (seeds: readonly string[]) =>
+        findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
+      const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
+      validateConfig(config);
+      const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
+      this.#kernels = kernels;
+      this.#changes?.attach(kernels.table);
+      this.#jobs.start(backend.name, this.#settings.workerFile);
+      this.#engine = new GossipEngine({ ...config, memberLog: this.#changes }, kernels);
+      this.#members = SharedTableReader.of(kernels);
+      this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
+      this.#driver.watchesForCrashes = true;
+      this.#pool = settings.serfPool ? this.#makePool(settings) : undefined;
+      const commands = new CommandRunner({
+        pool: this.#pool,
+        engine: this.#engine,
+        keyring: this.#keyring,
+        clock: systemClock(false),
+        turn: (step) => this.#driver.turn(step),
+        resolve,
+        stats: () => this.#stats(),
+        leaving: () => this.#rejoiner?.stop(),
+        stop: () => this.stop(),
+      });
+      this.#commands = commands;
+      this.#driver.linkOwner = {
+        find: (member) => commands.findLinkable(member),
+        deliver: (events) => this.#sink.peerLinks(events),
+      };
+      this.#driver.turn((now) => this.#engine.start(now));
+      this.#rejoiner = this.#makeRejoiner(settings, (seed, done) => void resolve([seed]).then(done));
+      const { seeds } = this.#rejoiner;
+      const first = seeds && (await this.#firstJoin(settings, seeds, commands, requireJoin));
+      this.#assertRunning();
+      this.#hello = { name: settings.name, backend, packets, joined: first?.joined ?? 0 };
+      this.#operatorWarnings.begin();
+      return this.#hello;
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+  }
+
+  /** Closes everything. May be called during start(), which then rejects, and may be called twice. */
+  async stop(): Promise<void> {
+    if (!this.#stopped) {
+      this.#stopped = true;
+      clearTimeout(this.#timer);
+      this.#rejoiner?.stop();
+      this.#pool?.stop();
+      this.#commands?.close();
+      this.#driver?.stop();
+    }
+    // If the transport is still binding, start() closes it afterwards.
+    if (!this.#isBound) return;
+    this.#closing ??= this.#close();
+    await this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    await this.#transport.close();
+    await this.#jobs.close();
+  }
+
+  /** From now on tells the others when the application's thread is stalled. `ask` asks it for an answer. */
+  watchApplication(memory: SharedArrayBuffer, ask: () => void): StallWatch | undefined {
+    const { stallAfterMs } = this.#settings;
+    if (stallAfterMs === 0) return undefined;
+    const report = (isStalled: boolean) => this.#driver.turn((now) => this.#engine.setStalled(now, isStalled));
+    this.#stallWatch = new StallWatch(memory, stallAfterMs, systemClock(true), ask, report);
+    return this.#stallWatch;
+  }
+
+  /** The arenas that readers on other threads need. */
+  arenas(): SharedArenas {
+    return arenasOf(this.#kernels);
+  }
+
+  /** All rows, with dead and left members. Returns the same array until something changes. */
+  members(): readonly MemberInfo[] {
+    return (this.#members as SharedTableReader).read();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#members?.find(name);
+  }
+
+  /** Runs a command of the Cluster object. */
+  async call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
+    this.#assertRunning();
+    return (this.#commands as CommandRunner).call(name, ...args);
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    this.#driver.links?.run(commands);
+  }
+
+  #assertRunning(): void {
+    if (this.#failure) throw this.#failure;
+    if (this.#stopped) throw stopped();
+  }
+
+  /** The transport is broken, so the node ends. A running start() rejects with the same error. */
+  #fail(cause: Error): void {
+    if (this.#stopped) return;
+    this.#failure = new HearsayError(
+      'ERR_TRANSPORT_FAILED',
+      `the node has stopped because its transport failed: ${cause.message}; start a new cluster`,
+      { cause },
+    );
+    void this.stop();
+    if (this.#hello) this.#sink.error(this.#failure);
+  }
+
+  /** Integer ms of a clock that never goes back. */
+  #now(): number {
+    return Math.floor(performance.now() - this.#startedMs);
+  }
+
+  /**
+   * Collects the datagrams of a turn, so that they need only one call of the kernel. This is not possible
+   * when other engines of this thread use the same codec in between.
+   */
+  #receive(from: Address, bytes: Uint8Array): void {
+    this.#driver.addPacket(from, bytes);
+    if (!this.#shared) this.#driver.handlePackets();
+  }
+
+  #world(): NodeWorld {
+    const { unref } = this.#settings;
+    return {
+      ...systemClock(unref),
+      now: () => performance.now() - this.#startedMs,
+      jobs: this.#jobs,
+      send: (to, bytes) => this.#transport.send(to, bytes),
+      flush: () => this.#transport.flush(),
+      connect: (to, timeoutMs, done) =>
+        void this.#transport
+          .connect(to, timeoutMs)
+          .catch((error: Error) => this.#operatorWarnings.noteStreamError(error))
+          .then(done),
+      onEvent: (event) => this.#onEvent(event),
+      wakeAt: (dueMs) => {
+        clearTimeout(this.#timer);
+        // A timer may fire a fraction of a ms too early for the rounded clock. Then the engine simply asks
+        // again.
+        const inMs = Math.min(TIMER_MS_MAX, Math.max(0, dueMs - this.#now()));
+        this.#timer = setTimeout(() => {
+          this.#stallWatch?.look(this.#now());
+          this.#driver.wake(dueMs);
+        }, inMs);
+        if (unref) this.#timer.unref();
+      },
+      onTurnEnd: () => this.#onTurnEnd(),
+    };
+  }
+
+  #onEvent(event: GossipEvent): void {
+    if (event.type === 'logged') this.#onLogged(this.#changes as ChangeLog, event.count);
+    else if (!this.#pool?.takes(event)) this.#onObject(event);
+  }
+
+  #onLogged(changes: ChangeLog, count: number): void {
+    const type = changes.nextType;
+    for (let left = count; left > 0; ) {
+      left -= changes.next(left, this.#wanted(type));
+      if (changes.found) {
+        const event = { type, member: changes.found };
+        this.#pool?.takes(event);
+        this.#rejoiner?.onEvent(event);
+        this.#operatorWarnings.shouldReport(event);
+      }
+      if (changes.isRunFull) this.#endRun();
+    }
+  }
+
+  #wanted(type: RowEventName): Wanted {
+    if (type !== 'join') return type === 'dead' || type === 'leave' ? 'all' : 'none';
+    if (this.#pool !== undefined || this.#rejoiner?.hasFailed || this.#operatorWarnings.needsJoin(true)) return 'all';
+    return this.#operatorWarnings.needsJoin(false) ? 'remote' : 'none';
+  }
+
+  #endRun(): void {
+    const run = this.#changes?.takeRun();
+    if (run) this.#events.push(run);
+  }
+
+  #onObject(event: GossipEvent): void {
+    this.#rejoiner?.onEvent(event);
+    if (event.type === 'done') this.#commands?.onDone(event);
+    else if (event.type === 'conflict' && event.member.name !== this.#engine.config.name) {
+      if (this.#operatorWarnings.wouldReport(event.member.name)) void this.#checkConflict(event);
+    } else if (this.#operatorWarnings.shouldReport(event)) {
+      this.#endRun();
+      this.#events.push(event);
+    }
+  }
+
+  async #checkConflict(event: Extract<GossipEvent, { readonly type: 'conflict' }>): Promise<void> {
+    if ((await this.#commands?.isConflictReal(event)) && this.#operatorWarnings.shouldReport(event))
+      this.#outbox.push([event]);
+  }
+
+  /** In a Serf pool, the user state of a push/pull is Serf's. */
+  #engineHooks(): RuntimeHooks {
+    if (!this.#settings.serfPool) return this.#hooks;
+    return {
+      ...this.#hooks,
+      localState: () => (this.#pool as SerfPool).localState(),
+      mergeRemoteState: (state) => this.#pool?.mergeRemoteState(state),
+    };
+  }
+
+  #makePool({ rngSeed }: RuntimeSettings): SerfPool {
+    return new SerfPool(
+      {
+        engine: this.#engine,
+        clock: systemClock(false),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+      },
+      () => this.#operatorWarnings.noteRefused(),
+    );
+  }
+
+  #makeRejoiner({ rejoinIntervalMs, rngSeed, seeds, unref }: RuntimeSettings, resolve: Seeds['resolve']): Rejoiner {
+    return new Rejoiner(
+      {
+        engine: this.#engine,
+        clock: systemClock(unref),
+        turn: (step) => this.#driver.turn(step),
+        prng: new Prng(rngSeed),
+        intervalMs: rejoinIntervalMs,
+      },
+      seeds.length > 0
+        ? { names: seeds, resolve, report: (outcome) => this.#operatorWarnings.noteSeeds(outcome) }
+        : undefined,
+    );
+  }
+
+  #onTurnEnd(): void {
+    this.#operatorWarnings.checkRejected(this.#engine, () => this.#transport.stats.packetsOverflowed ?? 0);
+    this.#publishArenas();
+    this.#endRun();
+    if (this.#events.length === 0) return;
+    const events = this.#events;
+    this.#events = [];
+    // Do this last: inline, the program's listeners run here, and one that throws must not stop the clock.
+    this.#outbox.push(events);
+  }
+
+  #publishArenas(): void {
+    if (!this.#shared) return;
+    const arenaEpoch = this.#kernels.table.u32[HEADER.arenaEpoch / 4] as number;
+    if (this.#arenas?.home === arenaEpoch) return;
+    const isFirst = this.#arenas === undefined;
+    this.#arenas = this.arenas();
+    if (!isFirst) this.#sink.arenas(this.#arenas);
+  }
+
+  async #firstJoin(
+    settings: RuntimeSettings,
+    watch: SeedWatch,
+    commands: CommandRunner,
+    requireJoin: boolean,
+  ): Promise<JoinOutcome> {
+    const { name, naming, seeds } = settings;
+    const untilMs = this.#now() + settings.joinTimeoutMs;
+    const [first, answered] = await new Promise<[JoinOutcome, readonly Address[]]>((resolve) =>
+      watch.start((...result) => resolve(result)),
+    );
+    this.#assertRunning();
+    const isWaiting = first.joined === 0 && !first.onlySelf;
+    const outcome = isWaiting && (await this.#joinUntil(untilMs, seeds, commands)) ? { ...first, joined: 1 } : first;
+    const { joined, problems, onlySelf } = outcome;
+    const { nameConflict } = this.#operatorWarnings;
+    // Do not fail when the host name is taken: Cluster.start() tries again with a longer name.
+    if (nameConflict && (requireJoin || (naming === 'host' && !this.#hooks.transport))) {
+      throw new HearsayError(
+        'ERR_NAME_CONFLICT',
+        `name: the node at ${nameConflict} also has the name ${JSON.stringify(name)}; give each node its own name`,
+      );
+    }
+    if (await this.#pool?.isRefused()) {
+      if (requireJoin) throw new HearsayError('ERR_JOIN_FAILED', REFUSED);
+      return { ...outcome, joined: 0 };
+    }
+    if (requireJoin && joined > 0 && !(await commands.untilSeen(answered))) {
+      this.#assertRunning();
+      throw new HearsayError(
+        'ERR_JOIN_FAILED',
+        `the seeds ${seeds.join(', ')} answered, but none of them lists this node as a member; check their allowedCidrs, filters and membersMax`,
+      );
+    }
+    if (requireJoin && joined === 0 && !onlySelf) throw joinFailed(seeds, problems);
+    return outcome;
+  }
+
+  /** Tries the seeds until a member lists this node. Resolves with false at `untilMs`. */
+  async #joinUntil(untilMs: number, seeds: readonly string[], commands: CommandRunner): Promise<boolean> {
+    let isTrying = false;
+    const end = (): void => {
+      isTrying = false;
+    };
+    while (this.#now() < untilMs) {
+      // A try is not awaited, because it lasts as long as its slowest seed.
+      if (!isTrying) commands.call('join', seeds).then(end, end);
+      isTrying = true;
+      await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));
+      this.#assertRunning();
+      if (this.#engine.isSeen) return true;
+    }
+    return false;
+  }
+
+  #stats(): ClusterStats {
+    const { backend, packets } = this.#hello as RuntimeHello;
+    return {
+      backend: backend.name,
+      packets,
+      uptimeMs: this.#now(),
+      ...statsOfEngine(this.#engine),
+      transport: { ...this.#transport.stats, faults: this.#operatorWarnings.faults },
+      events: { ...this.#outbox.stats },
+    };
+  }
+}

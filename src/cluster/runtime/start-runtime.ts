@@ -1,0 +1,41 @@
+import type { Clock } from '../../util/clock.ts';
+import type { HearsayError } from '../../util/errors.ts';
+import { aborted, calledFromHere } from '../bridge/abort.ts';
+import type { Bridge, RuntimeSink } from '../bridge/bridge.ts';
+import { PacedBridge } from '../bridge/paced-bridge.ts';
+import type { ResolvedOptions } from '../input/resolve-options.ts';
+import { WorkerBridge } from './worker-bridge.ts';
+
+/** Starts the host of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
+export async function startRuntime(
+  { settings, hooks, thread, requireJoin }: ResolvedOptions,
+  sink: RuntimeSink,
+  clock: Clock,
+  signal: AbortSignal | undefined,
+): Promise<Bridge> {
+  try {
+    const bridge =
+      thread === 'worker'
+        ? await WorkerBridge.start(settings, requireJoin, sink, signal)
+        : await (await import('./inline-bridge.ts')).startInline(settings, hooks, requireJoin, sink, signal);
+    return new PacedBridge(bridge, clock);
+  } catch (error) {
+    throw signal?.aborted ? aborted(signal) : calledFromHere(error);
+  }
+}
+
+/** Calls `start` a second time, with the address in the name, when another node has the name of this host. */
+export async function withFreeName<T>(
+  resolved: ResolvedOptions,
+  start: (resolved: ResolvedOptions) => Promise<T>,
+): Promise<T> {
+  const { settings, hooks } = resolved;
+  try {
+    return await start(resolved);
+  } catch (error) {
+    const isHostNameTaken = settings.naming === 'host' && (error as HearsayError).code === 'ERR_NAME_CONFLICT';
+    // A transport of the program cannot be started twice.
+    if (!isHostNameTaken || hooks.transport) throw error;
+    return start({ ...resolved, settings: { ...settings, naming: 'address' } });
+  }
+}

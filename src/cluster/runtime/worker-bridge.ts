@@ -1,0 +1,235 @@
+import { Worker } from 'node:worker_threads';
+import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import { type ErrorCode, HearsayError } from '../../util/errors.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
+import { workerOptions } from '../../util/node-options.ts';
+import { stopped } from '../bridge/abort.ts';
+import type {
+  Bridge,
+  FromWorker,
+  RuntimeCommandName,
+  RuntimeCommands,
+  RuntimeHello,
+  RuntimeSink,
+  ToWorker,
+  WireError,
+} from '../bridge/bridge.ts';
+import type { RuntimeEvent } from '../bridge/change-log.ts';
+import { RECEIPTS_BYTES, Receipts } from '../bridge/receipts.ts';
+import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
+import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
+import { RowCache } from '../members/row-cache.ts';
+import type { SharedArenas } from '../members/shared-arenas.ts';
+import { SharedTableReader } from '../members/shared-table.ts';
+import type { RuntimeSettings } from '../options.ts';
+
+/** Longest wait for the end of a thread, ms. */
+const TERMINATE_MS = 1000;
+
+/** The data for a new worker. */
+export interface WorkerInput {
+  /** The purpose of the thread. The pool's threads start from the same file (scripts/worker.mjs). */
+  readonly hearsay: 'engine';
+  readonly settings: RuntimeSettings;
+  readonly requireJoin: boolean;
+  /** Shared memory for a StallWatch. */
+  readonly stallWatch: SharedArrayBuffer;
+  /** Shared memory for Receipts. */
+  readonly receipts: SharedArrayBuffer;
+  /** Shared memory for SharedRuns. */
+  readonly runs: SharedArrayBuffer;
+}
+
+/** A host in its own thread. */
+export class WorkerBridge implements Bridge {
+  readonly hello: RuntimeHello;
+  arenas: SharedArenas;
+  readonly #worker: Worker;
+  readonly #reader: SharedTableReader;
+  readonly #sink: RuntimeSink;
+  readonly #pending = new Map<number, { resolve: (value: unknown) => void; reject: (error: Error) => void }>();
+  #nextId = 1;
+  #closing = false;
+
+  private constructor(worker: Worker, hello: RuntimeHello, arenas: SharedArenas, sink: RuntimeSink, rows: RowCache) {
+    this.#worker = worker;
+    this.hello = hello;
+    this.arenas = arenas;
+    this.#reader = new SharedTableReader(arenas, rows);
+    this.#sink = sink;
+  }
+
+  /**
+   * Starts the thread. Resolves when its engine is bound and the first join was tried. When `signal` aborts
+   * before that, it ends the thread and rejects.
+   */
+  static start(
+    settings: RuntimeSettings,
+    requireJoin: boolean,
+    sink: RuntimeSink,
+    signal: AbortSignal | undefined,
+  ): Promise<WorkerBridge> {
+    const problem = workerFileProblem(settings.workerFile);
+    if (problem) return Promise.reject(new HearsayError('ERR_WORKER_FILE_MISSING', problem));
+    const stallWatch = new SharedArrayBuffer(STALL_WATCH_BYTES);
+    const receipts = new SharedArrayBuffer(RECEIPTS_BYTES);
+    const runs = new SharedArrayBuffer(SHARED_RUNS_BYTES);
+    const rows = new RowCache();
+    const answers = new Int32Array(stallWatch);
+    // A layer in TypeScript may depend on a loader in NODE_OPTIONS.
+    const needsLoader = settings.layers.some(({ module }) => !/\.[cm]?js$/.test(module));
+    const worker = new Worker(engineFile(settings.workerFile), {
+      workerData: { hearsay: 'engine', settings, requireJoin, stallWatch, receipts, runs } satisfies WorkerInput,
+      name: `hearsay ${settings.name}`.slice(0, 15),
+      ...workerOptions(process.env, needsLoader),
+    });
+    const report = reportsTo(sink, worker, new Receipts(receipts), new SharedRuns(runs), rows);
+    return new Promise((resolve, reject) => {
+      let bridge: WorkerBridge | undefined;
+      const abort = (): void => void terminate(worker).then(() => reject(stopped()));
+      signal?.addEventListener('abort', abort, { once: true });
+      const fail = (error: Error): void => {
+        signal?.removeEventListener('abort', abort);
+        if (bridge) bridge.#lost(error);
+        else reject(error);
+      };
+      worker.on('message', (message: FromWorker) => {
+        if (typeof message === 'number') report(message);
+        else if (message.kind === 'ready') {
+          bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows);
+          if (settings.unref) worker.unref();
+          signal?.removeEventListener('abort', abort);
+          resolve(bridge);
+        } else if (message.kind === 'failed') {
+          fail(revive(message.error));
+          void worker.terminate();
+        } else if (message.kind === 'ask') {
+          if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
+        } else if (!bridge || !bridge.#receive(message)) report(message);
+      });
+      worker.on('error', (cause) => {
+        fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread failed: ${cause.message}`, { cause }));
+      });
+      worker.on('exit', (code) => {
+        if (!bridge || !bridge.#closing)
+          fail(new HearsayError('ERR_WORKER_FAILED', `the engine's thread ended unexpectedly (exit code ${code})`));
+      });
+    });
+  }
+
+  call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
+    if (this.#closing) return Promise.reject(stopped());
+    const id = this.#nextId++;
+    return new Promise((resolve, reject) => {
+      this.#pending.set(id, { resolve: resolve as (value: unknown) => void, reject });
+      this.#worker.postMessage({ kind: 'call', id, name, args } satisfies ToWorker);
+    });
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    if (!this.#closing) this.#worker.postMessage({ kind: 'peerLinks', commands } satisfies ToWorker);
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#reader.read();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#reader.find(name);
+  }
+
+  async close(): Promise<void> {
+    this.#closing = true;
+    await terminate(this.#worker);
+    this.#rejectAll(new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster was stopped before it answered'));
+  }
+
+  /** Returns false for a report. */
+  #receive(message: Exclude<FromWorker, number>): boolean {
+    switch (message.kind) {
+      case 'answer':
+        this.#removeWaiter(message.id)?.resolve(message.value);
+        break;
+      case 'refused':
+        this.#removeWaiter(message.id)?.reject(revive(message.error));
+        break;
+      case 'arenas':
+        this.arenas = message.arenas;
+        this.#reader.replace(message.arenas);
+        this.#sink.arenas(message.arenas);
+        break;
+      default:
+        return false;
+    }
+    return true;
+  }
+
+  #removeWaiter(id: number): { resolve: (value: unknown) => void; reject: (error: Error) => void } | undefined {
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    return pending;
+  }
+
+  #lost(error: Error): void {
+    this.#closing = true;
+    this.#rejectAll(error);
+    this.#sink.error(error);
+  }
+
+  #rejectAll(error: Error): void {
+    for (const { reject } of this.#pending.values()) reject(error);
+    this.#pending.clear();
+  }
+}
+
+/**
+ * Ends a thread. A lookup of a host name cannot be cancelled, and the thread ends only after it. With a
+ * silent name server that takes many seconds, so do not wait for it.
+ */
+async function terminate(worker: Worker): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise((resolve) => {
+    timer = setTimeout(resolve, TERMINATE_MS);
+  });
+  await Promise.race([worker.terminate(), late]);
+  clearTimeout(timer);
+}
+
+/** Returns the handler of reports. They may arrive before the link exists (events of the first join). */
+function reportsTo(
+  sink: RuntimeSink,
+  worker: Worker,
+  receipts: Receipts,
+  runs: SharedRuns,
+  rows: RowCache,
+): (message: FromWorker) => void {
+  const taken = (): void => {
+    if (receipts.give()) worker.postMessage({ kind: 'taken' } satisfies ToWorker);
+  };
+  return (message) => {
+    if (typeof message === 'number') {
+      const events: GossipEvent[] = [];
+      rows.take(runs.read(message), events);
+      sink.events(events, taken);
+    } else if (message.kind === 'events') sink.events(expand(message.events, rows), taken);
+    else if (message.kind === 'peerLinks') sink.peerLinks(message.events);
+    else if (message.kind === 'log') sink.log(message.level, message.fields, message.message, message.code);
+  };
+}
+
+function expand(received: readonly RuntimeEvent[], rows: RowCache): GossipEvent[] {
+  const events: GossipEvent[] = [];
+  for (const event of received) {
+    if (event.type === 'changes') rows.take(event.words, events);
+    else events.push(event);
+  }
+  return events;
+}
+
+function revive(error: WireError): Error {
+  return new HearsayError((error.code ?? 'ERR_WORKER_FAILED') as ErrorCode, error.message);
+}

@@ -1,0 +1,66 @@
+import { parentPort, workerData } from 'node:worker_threads';
+import { HearsayError } from '../../util/errors.ts';
+import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
+import { Poster } from '../bridge/poster.ts';
+import { Receipts } from '../bridge/receipts.ts';
+import { SharedRuns } from '../bridge/shared-runs.ts';
+import type { StallWatch } from '../bridge/stall-watch.ts';
+import { NodeRuntime } from './runtime.ts';
+import type { WorkerInput } from './worker-bridge.ts';
+
+/** The thread of an engine: a ClusterHost whose commands and reports are sent as messages. */
+export function runEngineThread(): void {
+  const port = parentPort;
+  if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
+  const { settings, requireJoin, stallWatch, receipts: taken, runs } = workerData as WorkerInput;
+  const poster = new Poster((message, moved) => port.postMessage(message, moved), setImmediate);
+  const post = (message: FromWorker): void => poster.post(message);
+
+  let watch: StallWatch | undefined;
+  const receipts = new Receipts(taken);
+  const shared = new SharedRuns(runs);
+
+  const runtime = new NodeRuntime(settings, {}, true, {
+    events: (events, done) => {
+      const only = events.length === 1 ? events[0] : undefined;
+      const at = only?.type === 'changes' ? shared.write(only.words) : undefined;
+      post(at ?? { kind: 'events', events });
+      receipts.expect(events, done);
+    },
+    peerLinks: (events) => post({ kind: 'peerLinks', events }),
+    log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
+    error: (error) => post({ kind: 'failed', error: flatten(error) }),
+    arenas: (arenas) => post({ kind: 'arenas', arenas }),
+  });
+
+  port.on('message', (message: ToWorker) => {
+    receipts.collect();
+    if (message.kind === 'taken') return;
+    if (message.kind === 'peerLinks') {
+      runtime.drivePeerLinks(message.commands);
+      return;
+    }
+    if (message.kind === 'recovered') {
+      watch?.recovered();
+      return;
+    }
+    const answer = runtime.call(message.name, ...(message.args as never));
+    answer.then(
+      (value) => post({ kind: 'answer', id: message.id, value }),
+      (error: unknown) => post({ kind: 'refused', id: message.id, error: flatten(error) }),
+    );
+  });
+
+  runtime.start(requireJoin).then(
+    (hello) => {
+      watch = runtime.watchApplication(stallWatch, () => post({ kind: 'ask' }));
+      post({ kind: 'ready', hello, arenas: runtime.arenas() });
+    },
+    (error: unknown) => post({ kind: 'failed', error: flatten(error) }),
+  );
+}
+
+function flatten(error: unknown): WireError {
+  if (error instanceof HearsayError) return { code: error.code, message: error.message };
+  return { code: undefined, message: error instanceof Error ? (error.stack ?? error.message) : String(error) };
+}

@@ -1,0 +1,206 @@
+import type { Suspicion, SuspicionStep } from '../../agent/view/messages.ts';
+import { useAnswer } from '../parts/answer.tsx';
+import { because, declarer } from '../parts/because.ts';
+import { ticks } from '../parts/scale.ts';
+import { now } from '../state/live.ts';
+import type { Picture } from '../state/picture.ts';
+import { many, span } from '../text.ts';
+
+/** Members that fail within this time in one zone have something in common, ms. */
+const TOGETHER_MS = 5000;
+/** Two members that date a failure within this time mean the same one, ms. Their clocks may differ. */
+const SAME_MS = 60_000;
+/** Height of the picture of the time that is left, and of a line for a member. */
+const HIGH = 120;
+const LANE = 28;
+const WITNESSES_MAX = 8;
+/** What is over sooner is told in milliseconds: the fast profile. */
+const FAST_MS = 2000;
+
+interface TimelineProps {
+  readonly picture: Picture;
+  readonly timeline: Suspicion;
+  readonly all: readonly Suspicion[];
+  readonly width: number;
+}
+
+/** One suspicion. When another member has found the failure, that member is asked what it saw. */
+export function Timeline(props: TimelineProps) {
+  const by = declarer(props.timeline);
+  return by === undefined ? <TimelineText {...props} /> : <Hearsay {...props} by={by} />;
+}
+
+function Hearsay({ by, ...props }: TimelineProps & { readonly by: string }) {
+  const { id, name, startedAt } = props.timeline;
+  const path = `suspicions/${encodeURIComponent(name)}?at=${encodeURIComponent(by)}`;
+  const { value } = useAnswer<Suspicion | null>(path, () => 0, startedAt);
+  // Its latest suspicion may be another one than that which we heard of.
+  const endedAt = value ? value.startedAt + (value.steps.at(-1)?.afterMs ?? 0) : 0;
+  const isSame = value?.outcome === 'failed' && Math.abs(endedAt - startedAt) < SAME_MS;
+  return (
+    <>
+      <TimelineText {...props} timeline={value && isSame ? { ...value, id, startedAt } : props.timeline} />
+      {value !== undefined && (
+        <p class="small soft">
+          {isSame ? `This is what ${by} saw.` : `${by} was asked, and has no record of the suspicion.`}
+        </p>
+      )}
+    </>
+  );
+}
+
+/** A sentence, a picture of the time that was left to answer, and the steps. */
+function TimelineText({ picture, timeline, all, width }: TimelineProps) {
+  const { name, outcome, startedAt } = timeline;
+  const { zones } = picture.members;
+  const zone = zones[timeline.id];
+  const others = new Set(
+    all
+      .filter(
+        (one) =>
+          one.id !== timeline.id &&
+          one.outcome === 'failed' &&
+          zones[one.id] === zone &&
+          Math.abs(one.startedAt - startedAt) < TOGETHER_MS,
+      )
+      .map(({ id }) => id),
+  );
+  const title = {
+    failed: `Why was ${name} declared dead?`,
+    waiting: `${name} does not answer`,
+    answered: `Why was ${name} suspected?`,
+    left: `Why was ${name} suspected?`,
+  }[outcome];
+  const isFast = (timeline.steps.at(-1)?.afterMs ?? 0) < FAST_MS;
+  return (
+    <>
+      <h2 class="name">{title}</h2>
+      <p class="reason">
+        {because(timeline, now.value)}
+        {outcome === 'failed' && others.size > 0 && (
+          <b>
+            {' '}
+            {many(others.size, 'other member')}
+            {zone && ` of ${zone}`} failed with it: look for what they share.
+          </b>
+        )}
+      </p>
+      {timeline.longestMs > 0 && <TimeLeft timeline={timeline} width={width} />}
+      <ol class="steps">
+        {timeline.steps.map((step) => (
+          <li key={`${step.afterMs}${step.kind}${step.by}`}>
+            <span class="soft">{isFast ? `${step.afterMs} ms` : `${(step.afterMs / 1000).toFixed(1)} s`}</span>
+            <span>
+              <Step step={step} />
+            </span>
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}
+
+function Step({ step: { kind, by, leftMs } }: { readonly step: SuspicionStep }) {
+  const who = by || 'Another member';
+  switch (kind) {
+    case 'unanswered':
+    case 'suspected':
+      return (
+        <>
+          {who} probed it repeatedly and got no answer. <b>Suspected.</b> It has {span(leftMs)} to answer.
+        </>
+      );
+    case 'confirmed':
+      return (
+        <>
+          {who} got no answer either. {span(leftMs)} left.
+        </>
+      );
+    case 'answered':
+      return (
+        <>
+          <b>It answered</b> that it is alive. The suspicion ended.
+        </>
+      );
+    case 'left':
+      return <b>It had left on purpose.</b>;
+    default:
+      return (
+        <>
+          <b class="bad">Declared dead</b>
+          {by ? ` by ${by}.` : '.'}
+        </>
+      );
+  }
+}
+
+/**
+ * The time left falls, drops with each member that gets no answer either, and ends at zero or when it speaks.
+ */
+function TimeLeft({ timeline, width }: { readonly timeline: Suspicion; readonly width: number }) {
+  const { name, outcome, startedAt, steps, longestMs } = timeline;
+  const isWaiting = outcome === 'waiting';
+  const last = steps.at(-1)?.afterMs ?? 0;
+  const end = isWaiting ? Math.max(last, now.value - startedAt) : last;
+  const shown = Math.max(end * 1.06, longestMs / 8);
+  const gutter = Math.min(168, width * 0.4);
+  const isWide = width > 500;
+  // A little of the time before, in which the probes went unanswered.
+  const before = shown * 0.06;
+  const x = (ms: number): number => Math.round(gutter + ((ms + before) / (shown + before)) * (width - gutter - 8));
+  const y = (leftMs: number): number => Math.round(14 + HIGH * (1 - leftMs / longestMs));
+  const lane = (i: number): number => HIGH + 48 + i * LANE;
+  const seen = steps.filter(({ kind }) => kind === 'unanswered' || kind === 'suspected' || kind === 'confirmed');
+  const witnesses = seen.slice(0, WITNESSES_MAX);
+  const corners = seen.flatMap(({ afterMs, leftMs }, i) => {
+    const to = seen[i + 1]?.afterMs ?? end;
+    return [`${x(afterMs)} ${y(leftMs)}`, `${x(to)} ${y(Math.max(0, leftMs - (to - afterMs)))}`];
+  });
+  const bottom = lane(witnesses.length) + 16;
+  return (
+    <svg width={width} height={bottom + 24} role="img" aria-label="Time left to answer. The list below says the same.">
+      {ticks(shown, isWide ? 7 : 3).map((ms) => (
+        <g key={ms}>
+          <path d={`M${x(ms)} 14V${bottom}`} stroke="var(--line)" />
+          <text x={x(ms)} y={bottom + 18} text-anchor="middle">
+            {shown < FAST_MS ? `${ms} ms` : `${ms / 1000} s`}
+          </text>
+        </g>
+      ))}
+      <text y="18" class="ink">
+        Time left to answer
+      </text>
+      {isWide && (
+        <>
+          <text y="34">less with each member</text>
+          <text y="50">that gets no answer</text>
+        </>
+      )}
+      <path d={`M${corners.join('L')}V${y(0)}H${x(0)}Z`} class="left-area" />
+      <path d={`M${corners.join('L')}`} class="left-line" />
+      <path d={`M${gutter} ${y(0)}H${width}`} stroke="var(--soft)" />
+      {seen.map(({ afterMs, leftMs }) => (
+        <text key={afterMs} x={x(afterMs) + 6} y={y(leftMs) - 6}>
+          {span(leftMs)}
+        </text>
+      ))}
+      <text y={lane(0) + 4} class="ink">
+        {name}
+      </text>
+      <path d={`M${gutter} ${lane(0)}H${x(end)}`} class="was-silent" />
+      {outcome === 'failed' && <path d={`M${x(end) - 5} ${lane(0) - 5}l10 10m0-10l-10 10`} class="mark-failed" />}
+      {outcome === 'answered' && <path d={`M${x(end)} ${lane(0)}H${width - 8}`} class="was-alive" />}
+      {witnesses.map(({ by, afterMs }, i) => (
+        <g key={`${by}${afterMs}`}>
+          <text y={lane(i + 1) + 4} class="ink">
+            {by}
+          </text>
+          <circle cx={x(afterMs)} cy={lane(i + 1)} r="4" class="no-answer" />
+          <text x={x(afterMs) + 12} y={lane(i + 1) + 4}>
+            no answer
+          </text>
+        </g>
+      ))}
+    </svg>
+  );
+}

@@ -1,0 +1,27 @@
+import { ByteReader, ByteWriter } from '../../wire/binary.ts';
+import type { Combination } from './combine.ts';
+
+/**
+ * What a question over the tree is about: for the program; which members do you see; have you got all parts
+ * of a message? The engine's thread answers the last two.
+ */
+export const ASKED = { program: 0, members: 1, message: 2 } as const;
+
+/** The data of a message that is a question: kind of combination u8 | limit u16 | about u8 | the question. */
+export interface TreeRequest extends Combination {
+  /** Of ASKED. */
+  readonly requestKind: number;
+  readonly text: Uint8Array;
+}
+
+const HEADER_BYTES = 4;
+
+export function encodeRequest({ kind, limit, requestKind, text }: TreeRequest): Uint8Array {
+  return new ByteWriter(HEADER_BYTES + text.length).u8(kind).u16(limit).u8(requestKind).bytes(text).finish();
+}
+
+export function parseRequest(data: Uint8Array): TreeRequest | undefined {
+  const input = new ByteReader(data);
+  const request = { kind: input.u8(), limit: input.u16(), requestKind: input.u8(), text: input.rest() };
+  return input.isWhole ? request : undefined;
+}

@@ -1,0 +1,207 @@
+import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { ByteWriter } from '../../wire/binary.ts';
+
+/**
+ * The subject of a question. The engine's thread answers questions about keys, and confirms the notice
+ * that the asker had declared this member dead. All but those about keys go to the application's thread.
+ */
+export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
+
+/** How a member has answered. */
+export const OUTCOME = {
+  answer: 0,
+  /** The data is the text of an error. */
+  error: 1,
+  /** The member does not answer such questions; the data is the reason. */
+  unable: 2,
+} as const;
+
+/** Most bytes of a question's data, and of an answer's. */
+export const REQUEST_BYTES_MAX = 65_536;
+/** Most calls of ask() at the same time. */
+export const ASKS_MAX = 64;
+/** Questions are sent in steps with pauses between them. Each step has at most this many packets. */
+export const REQUESTS_PER_STEP = 20;
+export const STEP_MS = 10;
+/** A question over a stream counts as this many packets. */
+const STREAM_WEIGHT = 10;
+/** A question is repeated after this time until its answer comes, ms. */
+const REPEAT_MS = 500;
+/**
+ * Changes of members are looked at together after this time, ms. It also lets the answer of a member arrive
+ * that leaves in reply to the question.
+ */
+const GONE_MS = 50;
+/** Longer data is sent over a stream. */
+export const PACKET_DATA_MAX = 1024;
+
+/** Argument of the command `ask`. */
+export interface AskRequest {
+  readonly to: readonly string[];
+  readonly requestKind: number;
+  readonly data: Uint8Array;
+  readonly timeoutMs: number;
+}
+
+/** Result of the command `ask`. */
+export interface AskResult {
+  readonly answers: readonly MemberAnswer[];
+  /** Members that did not answer in time, or are dead or gone. */
+  readonly silent: readonly string[];
+}
+
+export interface MemberAnswer {
+  readonly name: string;
+  readonly outcome: number;
+  readonly data: Uint8Array;
+}
+
+interface Ask {
+  readonly id: number;
+  /** The encoded question. */
+  readonly data: Uint8Array;
+  /** Members whose answer is missing, each with the life that we asked; undefined while we do not know it. */
+  readonly waiting: Map<string, MemberRef | undefined>;
+  readonly silent: string[];
+  readonly answers: MemberAnswer[];
+  readonly timeoutMs: number;
+  /** Known after the last question was sent. */
+  endMs: number;
+  readonly done: (result: AskResult) => void;
+}
+
+interface OpenRequest {
+  readonly ask: Ask;
+  readonly to: string;
+  readonly dueMs: number;
+}
+
+export interface AskerPort {
+  randomId(): number;
+  readonly members: Pick<LayerPort, 'find' | 'isGone'>;
+  /** Returns false when the member does not run this layer, and so accepts no questions. */
+  send(nowMs: number, to: string, id: number, data: Uint8Array): boolean;
+}
+
+/**
+ * The layers' requests: sends them a few at a time, repeats them until answered, and collects the answers.
+ */
+export class Asker {
+  readonly #port: AskerPort;
+  readonly #asksMax: number;
+  readonly #asks = new Map<number, Ask>();
+  /** Questions that are not sent yet. */
+  #fresh: OpenRequest[] = [];
+  #next = 0;
+  /** Sent questions that will be repeated, in the order of dueMs. */
+  #repeats: OpenRequest[] = [];
+  /** When to look for members that are gone. */
+  #goneDueMs: number | undefined;
+  dueMs: number | undefined;
+
+  constructor(port: AskerPort, asksMax = ASKS_MAX) {
+    this.#asksMax = asksMax;
+    this.#port = port;
+  }
+
+  /** Does not throw. The result is an Error when too many calls are running. */
+  ask(
+    nowMs: number,
+    { to, requestKind, data, timeoutMs }: AskRequest,
+    done: (result: AskResult | Error) => void,
+  ): void {
+    if (this.#asks.size >= this.#asksMax) {
+      done(new Error(`${this.#asksMax} calls of ask() are under way; wait for one of them`));
+      return;
+    }
+    const id = this.#port.randomId();
+    const request = new ByteWriter(5 + data.length).u8(requestKind).u32(timeoutMs).bytes(data).finish();
+    const waiting = new Map<string, MemberRef | undefined>(to.map((name) => [name, undefined]));
+    const endMs = Number.POSITIVE_INFINITY;
+    const ask: Ask = { id, data: request, waiting, silent: [], answers: [], timeoutMs, endMs, done };
+    this.#asks.set(id, ask);
+    this.#dropGone(ask);
+    for (const name of waiting.keys()) this.#fresh.push({ ask, to: name, dueMs: nowMs });
+    if (waiting.size > 0) this.tick(nowMs);
+  }
+
+  /** Members have changed. Those that are gone now will not answer. */
+  onMembersChanged(nowMs: number): void {
+    if (this.#asks.size === 0) return;
+    this.#goneDueMs ??= nowMs + GONE_MS;
+    this.dueMs = Math.min(this.dueMs ?? this.#goneDueMs, this.#goneDueMs);
+  }
+
+  /** Stops waiting for members that are dead, have left or were restarted. */
+  #dropGone(ask: Ask): void {
+    const { members } = this.#port;
+    for (const [name, asked] of ask.waiting) {
+      const member = members.find(name);
+      if (asked === undefined ? members.isGone(name) : member !== asked) {
+        ask.waiting.delete(name);
+        ask.silent.push(name);
+      } else ask.waiting.set(name, member);
+    }
+    if (ask.waiting.size === 0) this.#finish(ask);
+  }
+
+  /** A member has answered. */
+  onAnswer(id: number, name: string, data: Uint8Array): void {
+    const ask = this.#asks.get(id);
+    if (ask?.waiting.delete(name) !== true) return;
+    ask.answers.push({ name, outcome: data[0] ?? OUTCOME.error, data: data.slice(1) });
+    if (ask.waiting.size === 0) this.#finish(ask);
+  }
+
+  /** Sends the questions of one step, and ends calls that have taken too long. */
+  tick(nowMs: number): void {
+    if (this.#goneDueMs !== undefined && nowMs >= this.#goneDueMs) {
+      this.#goneDueMs = undefined;
+      for (const ask of [...this.#asks.values()]) this.#dropGone(ask);
+    }
+    let left = REQUESTS_PER_STEP;
+    while (left > 0 && this.#next < this.#fresh.length) {
+      const request = this.#fresh[this.#next++] as OpenRequest;
+      left -= this.#send(nowMs, request);
+      if (this.#fresh[this.#next]?.ask !== request.ask) request.ask.endMs = nowMs + request.ask.timeoutMs;
+    }
+    if (this.#next === this.#fresh.length) {
+      this.#fresh = [];
+      this.#next = 0;
+    }
+    let sent = 0;
+    for (; left > 0 && (this.#repeats[sent]?.dueMs ?? Number.POSITIVE_INFINITY) <= nowMs; sent++)
+      left -= this.#send(nowMs, this.#repeats[sent] as OpenRequest);
+    if (sent > 0) this.#repeats.splice(0, sent);
+    for (const ask of [...this.#asks.values()]) if (nowMs >= ask.endMs) this.#finish(ask);
+    this.#plan(nowMs);
+  }
+
+  /** Sends a question if it has no answer yet. Returns its weight in packets. */
+  #send(nowMs: number, { ask, to }: OpenRequest): number {
+    if (!ask.waiting.has(to) || !this.#asks.has(ask.id)) return 0;
+    if (!this.#port.send(nowMs, to, ask.id, ask.data)) {
+      this.onAnswer(ask.id, to, Uint8Array.of(OUTCOME.unable));
+      return 0;
+    }
+    this.#repeats.push({ ask, to, dueMs: nowMs + REPEAT_MS });
+    return ask.data.length > PACKET_DATA_MAX ? STREAM_WEIGHT : 1;
+  }
+
+  #finish(ask: Ask): void {
+    this.#asks.delete(ask.id);
+    ask.done({ answers: ask.answers, silent: [...ask.silent, ...ask.waiting.keys()] });
+  }
+
+  #plan(nowMs: number): void {
+    if (this.#asks.size === 0) {
+      this.#repeats = [];
+      this.#goneDueMs = undefined;
+      this.dueMs = undefined;
+      return;
+    }
+    let dueMs = this.#fresh.length > 0 ? nowMs : (this.#repeats[0]?.dueMs ?? Number.POSITIVE_INFINITY);
+    for (const { endMs } of this.#asks.values()) dueMs = Math.min(dueMs, endMs);
+    this.dueMs = Math.max(Math.min(dueMs, this.#goneDueMs ?? dueMs), nowMs + STEP_MS);
+  }
+}

@@ -1,0 +1,133 @@
+import type { MemberRef, ZoneView } from '../../protocol/layer.ts';
+import type { ZoneLinkReport } from './message.ts';
+
+/** A zone is silent when nobody has heard from it for this long, ms. */
+const SILENT_MS = 3000;
+/** A shorter difference is an update that is still on its way, ms. */
+const DIFFERENCE_MS = 1000;
+/** The same for the second and the third relay, when they are in a hurry. The first one does not wait. */
+const HURRIED_MS = 400;
+/** How long a hurry lasts, ms. */
+const EXCHANGE_SOON_MS = 5000;
+/** Pause between two exchanges with one zone, if the first one was not enough, ms. */
+const EXCHANGE_MS = 10_000;
+/** A liar can raise the turn by at most this much, so that it can still be corrected. */
+const LEAP_MAX = 16;
+
+/** Bytes in a second are an average of so many seconds. */
+const RATE_S = 10;
+
+type Bytes = ReturnType<ZoneView['bytes']>;
+
+/** What a member knows about the line to another zone, or about the other relays of its own zone. */
+export class ZoneLink {
+  /** The last round trip, ms; undefined before the first one. */
+  roundTripMs: number | undefined;
+  /** When we last heard from the zone, and when somebody said that it still hears from it. */
+  heardMs: number;
+  #confirmedMs: number;
+  /** Raised with each change. Odd: the zone cannot be reached. */
+  linkEpoch = 0;
+  /** Since when it cannot be reached. */
+  lostMs = 0;
+  /** Since when our lists of members have differed, and the member that has the other list. */
+  #differsMs: number | undefined;
+  #partner: MemberRef | undefined;
+  /** When our lists were the same for the last time. */
+  #equalMs: number;
+  /** Bytes of the last seconds, the latest last. */
+  readonly #measured: (Bytes & { readonly atMs: number })[] = [];
+  #exchangedMs = Number.NEGATIVE_INFINITY;
+  /** Until this time a difference is a reason to exchange lists at once. */
+  #hurriedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(nowMs: number) {
+    this.heardMs = nowMs;
+    this.#confirmedMs = nowMs;
+    this.#equalMs = nowMs;
+  }
+
+  get isLost(): boolean {
+    return this.linkEpoch % 2 === 1;
+  }
+
+  /** True when we have heard from the zone ourselves in the last seconds. */
+  isHeard(nowMs: number): boolean {
+    return nowMs - this.heardMs <= SILENT_MS;
+  }
+
+  /** True when neither we nor anybody else hears from the zone. */
+  isSilent(nowMs: number): boolean {
+    return !this.isHeard(nowMs) && nowMs - this.#confirmedMs > SILENT_MS;
+  }
+
+  /** Another relay says that it hears from this zone. */
+  onConfirmed(nowMs: number): void {
+    this.#confirmedMs = nowMs;
+  }
+
+  /** Compares our list of members with that of a member of the zone. */
+  onCompared(nowMs: number, isEqual: boolean, member: MemberRef): void {
+    this.#differsMs = isEqual ? undefined : (this.#differsMs ?? nowMs);
+    this.#partner = isEqual ? undefined : member;
+    if (isEqual) this.#equalMs = nowMs;
+  }
+
+  /** Call this once a second with all bytes so far. */
+  measure(atMs: number, { sent, received }: Bytes): void {
+    this.#measured.push({ atMs, sent, received });
+    if (this.#measured.length > RATE_S + 1) this.#measured.shift();
+  }
+
+  report(nowMs: number): ZoneLinkReport {
+    const isEqual = this.#differsMs === undefined && this.isHeard(nowMs);
+    const nothing = { atMs: nowMs, sent: 0, received: 0 };
+    const { [0]: first = nothing, length } = this.#measured;
+    const { atMs, sent, received } = this.#measured[length - 1] ?? nothing;
+    const inSecond = (bytes: number): number =>
+      Math.round((1000 * Math.max(0, bytes)) / Math.max(1, atMs - first.atMs));
+    return {
+      linkEpoch: this.linkEpoch,
+      roundTripMs: this.roundTripMs,
+      lagMs: isEqual ? 0 : nowMs - this.#equalMs,
+      sent,
+      received,
+      sentPerSecond: inSecond(sent - first.sent),
+      receivedPerSecond: inSecond(received - first.received),
+    };
+  }
+
+  /**
+   * Returns the member with which to exchange lists now, if any. `rank` is our place among the relays: the
+   * next one waits a little longer, and usually has nothing left to do.
+   */
+  dueExchange(nowMs: number, rank: number): MemberRef | undefined {
+    if (this.#differsMs === undefined) return undefined;
+    const waitedMs = nowMs - this.#differsMs;
+    const isDue = waitedMs >= DIFFERENCE_MS * (1 + rank) && nowMs - this.#exchangedMs >= EXCHANGE_MS;
+    if (!isDue && !(nowMs < this.#hurriedUntilMs && waitedMs >= HURRIED_MS * rank)) return undefined;
+    this.#hurriedUntilMs = Number.NEGATIVE_INFINITY;
+    this.#exchangedMs = nowMs;
+    return this.#partner;
+  }
+
+  /** An update has probably been lost. */
+  exchangeSoon(nowMs: number): void {
+    this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
+  }
+
+  /** Somebody in our zone tells us a turn. Returns false when it is not new. */
+  acceptEpoch(nowMs: number, linkEpoch: number): boolean {
+    if (linkEpoch <= this.linkEpoch) return false;
+    const isLeap = linkEpoch - this.linkEpoch > LEAP_MAX;
+    this.setEpoch(nowMs, isLeap ? this.linkEpoch + 2 - ((linkEpoch - this.linkEpoch) % 2) : linkEpoch);
+    return true;
+  }
+
+  setEpoch(nowMs: number, linkEpoch: number): void {
+    if (!this.isLost) this.lostMs = nowMs;
+    this.linkEpoch = linkEpoch;
+    // When a line is back there are probably many updates.
+    this.exchangeSoon(nowMs);
+  }
+}

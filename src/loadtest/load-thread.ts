@@ -1,0 +1,568 @@
+import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
+import { FailedMembers } from '../driver/failed-members.ts';
+import { localJobs } from '../driver/local-jobs.ts';
+import { NodeDriver } from '../driver/node-driver.ts';
+import { acquaintLike } from '../kernels/arenas/acquaint.ts';
+import { type Backend, chooseBackend } from '../kernels/backend.ts';
+import type { EngineKernels } from '../kernels/contract.ts';
+import { broadcast } from '../layers/broadcast/index.ts';
+import { type EngineConfig, PROFILES } from '../protocol/base/config.ts';
+import type { GossipEvent } from '../protocol/base/types.ts';
+import { GossipEngine } from '../protocol/engine.ts';
+import { nativeUdp } from '../transport/native.ts';
+import type { PacketHandlers, PacketSocket } from '../transport/packet-socket.ts';
+import { TcpEndpoint } from '../transport/tcp.ts';
+import { BatchedSocket } from '../transport/udp-batched.ts';
+import { DgramSocket } from '../transport/udp-dgram.ts';
+import type { Address } from '../util/address.ts';
+import { HearsayError } from '../util/errors.ts';
+import { Prng } from '../util/prng.ts';
+import type { StreamConnection } from '../util/stream-connection.ts';
+import { STATUS } from '../wire/constants.ts';
+import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
+import { Broadcasts, timedMessage } from './broadcasts.ts';
+import { Faults } from './faults.ts';
+import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
+import { introduction, stateOf } from './introduction.ts';
+import { type LoadNode, NEVER_MS } from './load-node.ts';
+import { PortPerNode } from './loopback.ts';
+import { type ThreadWorld, WorldOfNode } from './node-world.ts';
+import { Scheduler } from './scheduler.ts';
+import { clockOf, Stopwatch } from './stopwatch.ts';
+import { Tally } from './tally.ts';
+import type { Fault, Sample, ThreadInput } from './types.ts';
+import { viewSizes } from './view.ts';
+
+/**
+ * Some nodes of a load test on one thread. Each node has the engine and driver of production. All share a
+ * clock, a listener for streams and a UDP socket. This socket is bound to all addresses, and the destination
+ * of a packet shows which node is meant. With dgram each node has its own socket.
+ */
+export class LoadThread {
+  readonly #input: ThreadInput;
+  readonly #backend: Backend;
+  readonly #nodes: LoadNode[] = [];
+  /** By index among the nodes of all shards. */
+  readonly #byIndex: (LoadNode | undefined)[];
+  readonly #scheduler: Scheduler;
+  readonly #heartbeats: HeartbeatBoard;
+  readonly #heartbeatWork: HeartbeatWork = {
+    send: (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
+    onSilence: (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
+  };
+  readonly #time = new Stopwatch(() => performance.now());
+  readonly #luck: Prng;
+  readonly #streams = new TcpEndpoint(
+    { stream: (connection) => this.#accept(connection, connection.localIp ? indexOf(connection.localIp) : -1) },
+    { streamsAcceptedMax: STREAMS_MAX },
+  );
+  readonly #clock = clockOf(this.#time);
+  readonly #delay = monitorEventLoopDelay({ resolution: 5 });
+  readonly #translation: PortPerNode | undefined;
+  #sockets: PacketSocket[] = [];
+  #ports: readonly number[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #world: ThreadWorld | undefined;
+  /** When the present batch of packets, and the present events of a node, began to be handled. */
+  #packetsMs: number | undefined;
+  #eventsMs: number | undefined;
+  #isTurnPlanned = false;
+  readonly #faults = new Faults();
+  readonly #tally: Tally;
+  readonly #broadcasts = new Broadcasts();
+  #dropsBefore = 0;
+  #sentBefore = 0;
+  /** Packets since timers were last handled, and how often timers had to wait for more packets. */
+  #received = 0;
+  #deferrals = 0;
+  #pendingJoins: LoadNode[] = [];
+  readonly #rejoiner: NodeJS.Timeout;
+  #stopped = false;
+
+  constructor(input: ThreadInput) {
+    this.#input = input;
+    this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
+    this.#tally = new Tally(input.nodes);
+    this.#byIndex = Array.from({ length: input.nodes });
+    this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.threads), this.#now());
+    this.#heartbeats = new HeartbeatBoard(input.nodes);
+    this.#backend = chooseBackend(input.backend);
+    this.#luck = new Prng(input.seed ^ (input.index * 7919));
+    this.#delay.enable();
+    this.#rejoiner = setInterval(() => this.#rejoin(), REJOIN_LOOK_MS);
+  }
+
+  /** Binds the sockets. Returns the port of the shard, or that of each of its nodes. */
+  async bind(): Promise<{ readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }> {
+    const wildcard = { ip: new Uint8Array(4), port: 0 };
+    const native = this.#input.udp === 'dgram' || this.#translation ? undefined : nativeUdp();
+    if (this.#input.udp === 'batched' && native === undefined) {
+      throw new HearsayError(
+        'ERR_BACKEND_UNAVAILABLE',
+        "udp: 'batched' needs the addon, Linux, and a HEARSAY_BACKEND other than js; use 'auto' or 'dgram'",
+      );
+    }
+    if (this.#translation) return { ports: await this.#bindPorts(this.#translation), packets: 'dgram' };
+    const { port } = await this.#streams.listen(wildcard);
+    if (native === undefined) {
+      await this.#bindEach(port);
+      return { ports: [port], packets: 'dgram' };
+    }
+    const socket = new BatchedSocket({ ip: wildcard.ip, port }, this.#handlers(undefined), native, {
+      bufferBytes: BUFFER_BYTES,
+      passPackets: PASS_PACKETS,
+    });
+    await socket.open();
+    this.#sockets = [socket];
+    return { ports: [port], packets: 'batched' };
+  }
+
+  async #bindEach(port: number): Promise<void> {
+    for (let index = this.#input.index; index < this.#input.nodes; index += this.#input.threads) {
+      const socket = new DgramSocket({ ip: ipOf(index), port }, this.#handlers(index));
+      await socket.open();
+      this.#sockets.push(socket);
+    }
+  }
+
+  async #bindPorts(translation: PortPerNode): Promise<number[]> {
+    const ports: number[] = [];
+    for (let index = this.#input.index; index < this.#input.nodes; index += this.#input.threads) {
+      const { socket, port } = await translation.bind(this.#handlers(index), (stream) => this.#accept(stream, index));
+      this.#sockets.push(socket);
+      ports.push(port);
+    }
+    return ports;
+  }
+
+  /** Creates the nodes and starts them. They do not know each other. */
+  start(ports: readonly number[]): void {
+    this.#ports = ports;
+    if (this.#translation) this.#translation.ports = ports;
+    const { index: first, nodes, threads } = this.#input;
+    let shared: EngineKernels | undefined;
+    for (let index = first; index < nodes; index += threads) {
+      const node = this.#startEngine(index, 0, shared);
+      shared ??= node.kernels;
+      this.#nodes.push(node);
+      this.#byIndex[index] = node;
+    }
+    // To create thousands of nodes takes long. So they start afterwards, and no timer is late.
+    for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.start(now));
+    this.#wake();
+  }
+
+  /** Creates the engine and the driver for a start or restart of a node. */
+  #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
+    const { engine, kernels } = this.#makeEngine(index, seed, shared);
+    this.#world ??= this.#makeWorld(kernels);
+    return {
+      index,
+      pausedUntilMs: 0,
+      held: [],
+      socket: (this.#sockets[Math.floor(index / this.#input.threads)] ?? this.#sockets[0]) as PacketSocket,
+      engine,
+      driver: new NodeDriver(engine, new WorldOfNode(this.#world, index)),
+      kernels,
+      isUp: true,
+      dueMs: NEVER_MS,
+      urgentMs: NEVER_MS,
+      periodicMs: NEVER_MS,
+      isLeader: false,
+      failed: new FailedMembers(),
+      packetsBefore: 0,
+      bytesBefore: 0,
+    };
+  }
+
+  #makeEngine(
+    index: number,
+    seed: number,
+    shared: EngineKernels | undefined,
+  ): { engine: GossipEngine; kernels: EngineKernels } {
+    const { nodes, profile, tuning } = this.#input;
+    const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
+    const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
+    const nonces = new Prng(rngSeed);
+    const config: EngineConfig = PROFILES[profile]({
+      // No compression: one listener serves all streams of a shard. Compressing the states of thousands of
+      // nodes on two processors would take most of the time.
+      compression: false,
+      layers: [{ kind: broadcast }],
+      sharesProcess: true,
+      // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
+      // in the names that they share.
+      syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
+      beats: this.#sockets[0] instanceof BatchedSocket ? this.#heartbeats.keeper(index) : undefined,
+      ...tuning,
+      memberEvents: COUNTED_EVENTS,
+      startedMs: Date.now(),
+      nonces: (out) => nonces.fill(out),
+      name: nameOf(index),
+      address: addressOf(index, this.#ports),
+      rngSeed,
+    });
+    return { engine: new GossipEngine(config, kernels), kernels };
+  }
+
+  /**
+   * Makes all nodes know each other at once: one node merges all others, and the rest get copies of its
+   * table. This takes long, so the clock of the nodes is paused until go(), and none of their timers is
+   * late.
+   */
+  acquaint(): void {
+    const [first, ...others] = this.#nodes;
+    if (!first) return;
+    const { nodes } = this.#input;
+    const message = introduction(nodes, this.#ports, stateOf(first.engine));
+    let nowMs = this.#now();
+    first.engine.handleStream(nowMs, first.engine.config.address, message);
+    // A large state is merged in several turns.
+    const limitMs = nowMs + MERGE_MS_MAX;
+    while (first.engine.memberCount < nodes && nowMs < limitMs) first.engine.handleTimeout(++nowMs);
+    if (first.engine.memberCount < nodes)
+      throw new Error(`only ${first.engine.memberCount} of ${nodes} members were merged`);
+    while (first.engine.pollEvent()) {
+      // Nobody needs to hear that it knows all others.
+    }
+    acquaintLike(
+      first.kernels,
+      others.map(({ kernels }) => kernels),
+    );
+    this.#time.stop(nowMs);
+    for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.tableWritten(now));
+  }
+
+  /** The clock runs again. Call this on all shards at the same time, or some members seem to be dead. */
+  go(): void {
+    this.#time.go();
+  }
+
+  /** Lets each node join through one of the seeds, `atOnce` at the same time. */
+  join(seeds: readonly number[], atOnce: number): void {
+    this.#pendingJoins = this.#nodes.filter(({ index }) => !seeds.includes(index));
+    const next = (): void => {
+      const node = this.#pendingJoins.shift();
+      if (!node || this.#stopped) return;
+      const seed = seeds[this.#luck.below(seeds.length)] as number;
+      node.driver.turn((now) => {
+        const request = node.engine.join(now, [addressOf(seed, this.#ports)]);
+        this.#joinDone.set(node, { request, next });
+      });
+    };
+    for (let i = 0; i < atOnce; i++) next();
+  }
+
+  readonly #joinDone = new Map<LoadNode, { readonly request: number; readonly next: () => void }>();
+
+  kill(indices: readonly number[], atMs: number): void {
+    for (const index of indices) {
+      this.#tally.killed(index, atMs);
+      const node = this.#byIndex[index];
+      if (!node) continue;
+      this.#scheduler.kill(node);
+      this.#heartbeats.stop(index);
+      node.driver.stop();
+    }
+  }
+
+  restart(indices: readonly number[], seed: number): void {
+    for (const index of indices) {
+      this.#tally.restarted(index);
+      const node = this.#byIndex[index];
+      if (!node) continue;
+      const started = this.#startEngine(index, 1 + seed, node.kernels);
+      node.driver.stop();
+      Object.assign(node, started);
+      const peers = Array.from({ length: 3 }, () => addressOf(this.#luck.below(this.#input.nodes), this.#ports));
+      node.driver.turn((now) => {
+        node.engine.start(now);
+        node.engine.join(now, peers);
+      });
+    }
+  }
+
+  pause(indices: readonly number[], ms: number): void {
+    for (const index of indices) {
+      const node = this.#byIndex[index];
+      if (!node) continue;
+      this.#scheduler.pause(node, this.#now() + ms);
+      this.#heartbeats.pause(index, node.pausedUntilMs);
+    }
+  }
+
+  setFault(fault: Fault | undefined): void {
+    this.#faults.set(fault);
+    this.#tally.faulty = this.#faults.concerned;
+  }
+
+  /** One node sends a message to all. Does nothing when the node belongs to another shard. */
+  broadcast(index: number): void {
+    const node = this.#byIndex[index];
+    node?.driver.turn((now) => {
+      const data = timedMessage(this.#shared(now));
+      const request = node.engine.commandLayer(now, broadcast.name, 'send', { data, wantsReport: true });
+      this.#broadcasts.sent(index, request, this.#shared(now));
+    });
+  }
+
+  /** Starts counting again. */
+  reset(): void {
+    this.#tally.reset();
+    this.#broadcasts.reset();
+    this.#scheduler.lateness.reset();
+    this.#delay.reset();
+    this.#dropsBefore = this.#kernelDrops();
+    this.#sentBefore = this.#packetsSent();
+    for (const node of this.#nodes) {
+      node.packetsBefore = node.engine.stats.packetsSent;
+      node.bytesBefore = node.engine.stats.bytesSent;
+    }
+  }
+
+  sample(isFull: boolean): Sample {
+    const { counts } = this.#tally;
+    const up = this.#nodes.filter(({ isUp }) => isUp);
+    const per = { packets: new Float64Array(isFull ? up.length : 0), bytes: new Float64Array(isFull ? up.length : 0) };
+    for (let i = 0; i < per.packets.length; i++) {
+      const { engine, packetsBefore, bytesBefore } = up[i] as LoadNode;
+      const { packetsSent, bytesSent } = engine.stats;
+      per.packets[i] = packetsSent - packetsBefore;
+      per.bytes[i] = bytesSent - bytesBefore;
+    }
+    const ms = (ns: number): number => (Number.isFinite(ns) ? ns / 1e6 : 0);
+    return {
+      view: viewSizes(up),
+      ...counts,
+      declarations: isFull ? counts.declarations : undefined,
+      // Read from the sockets, because asking thousands of nodes takes long.
+      packetsSent: this.#packetsSent() - this.#sentBefore,
+      kernelDrops: this.#kernelDrops() - this.#dropsBefore,
+      sendDrops: this.#sockets.reduce((sum, { stats }) => sum + stats.packetsDropped, 0),
+      perNode: isFull ? per : undefined,
+      broadcasts: isFull ? this.#broadcasts.counts : undefined,
+      loopDelay: { p50: ms(this.#delay.percentile(50)), p99: ms(this.#delay.percentile(99)), max: ms(this.#delay.max) },
+      lateness: this.#scheduler.lateness.summary,
+    };
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    clearTimeout(this.#timer);
+    clearInterval(this.#rejoiner);
+    for (const { driver } of this.#nodes) driver.stop();
+    await Promise.all([
+      this.#streams.close(),
+      this.#translation?.close(),
+      ...this.#sockets.map((socket) => socket.close()),
+    ]);
+  }
+
+  /** Integer ms since the start of the shard. */
+  #now(): number {
+    return Math.floor(this.#time.nowMs);
+  }
+
+  /** The same on the clock that all threads share. */
+  #shared(nowMs: number): number {
+    return TIME_ORIGIN_MS + this.#time.toClock(nowMs);
+  }
+
+  #packetsSent(): number {
+    return this.#sockets.reduce((sum, { stats }) => sum + stats.packetsSent, 0);
+  }
+
+  #kernelDrops(): number {
+    return this.#sockets.reduce((sum, socket) => sum + socket.kernelDrops(), 0);
+  }
+
+  #handlers(index: number | undefined): PacketHandlers {
+    return {
+      take: (packet) => {
+        const to = indexOfWord(packet.localIp);
+        if (this.#isLost(indexOfWord(packet.fromIp), to)) return true;
+        const isHeartbeat = this.#heartbeats.take(to, this.#arrivalMs(), packet);
+        if (isHeartbeat) this.#received++;
+        return isHeartbeat;
+      },
+      packet: (from, bytes, localIp) => {
+        // Packets of a shared socket have been through take().
+        if (index === undefined) this.#receive(from, bytes, localIp ? indexOf(localIp) : -1);
+        else if (!this.#isLost(indexOf(from.ip), index)) this.#receive(from, bytes, index);
+      },
+      turn: () => this.#turn(),
+      error: () => undefined,
+    };
+  }
+
+  /** The clock is read once for a batch of packets. */
+  #arrivalMs(): number {
+    this.#packetsMs ??= this.#now();
+    return this.#packetsMs;
+  }
+
+  #isLost(from: number, to: number): boolean {
+    return this.#faults.isLost(this.#arrivalMs(), from, to, this.#luck);
+  }
+
+  #onSilence(node: LoadNode, dueMs: number): void {
+    const pauseMs = node.pausedUntilMs - this.#now();
+    if (pauseMs > 0) this.#clock.after(pauseMs, () => this.#onSilence(node, dueMs));
+    else if (node.isUp) {
+      this.#scheduler.deliver(node);
+      node.driver.turn((nowMs) => node.engine.handleSilence(nowMs, dueMs));
+    }
+  }
+
+  #receive(from: Address, bytes: Uint8Array, index: number): void {
+    this.#received++;
+    const node = this.#byIndex[index];
+    if (!node?.isUp) return;
+    this.#broadcasts.countPacket(bytes);
+    this.#scheduler.receive(this.#arrivalMs(), node, from, bytes);
+  }
+
+  #makeWorld({ codec }: EngineKernels): ThreadWorld {
+    const nodeAt = (index: number): LoadNode => this.#byIndex[index] as LoadNode;
+    return {
+      now: this.#clock.now,
+      soon: this.#clock.soon,
+      after: this.#clock.after,
+      jobs: localJobs(this.#clock, codec),
+      send: (index, to, bytes) =>
+        nodeAt(index).socket.send(this.#translation?.translate(to) ?? to, bytes, ipOf(index, SOURCE_IP)),
+      flush: (index) => {
+        if (this.#sockets.length > 1) nodeAt(index).socket.flush();
+      },
+      connect: (index, to, timeoutMs, done) => {
+        // The system of a killed node would refuse connections, but the shard's listener would accept them.
+        // So refuse here, and apply faults here too: a translated stream does not show its sender.
+        const target = indexOf(to.ip);
+        if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
+          setImmediate(done, new Error('connection refused'));
+        else
+          void this.#streams
+            .connect(this.#translation?.translate(to) ?? to, timeoutMs, this.#translation ? undefined : ipOf(index))
+            .catch((error: Error) => error)
+            .then(done);
+      },
+      onEvent: (index, event) => this.#onEvent(nodeAt(index), event),
+      wakeAt: (index, dueMs) => {
+        nodeAt(index).dueMs = dueMs;
+      },
+      onTurnEnd: (index) => {
+        this.#eventsMs = undefined;
+        this.#scheduler.schedule(nodeAt(index));
+        this.#planTurn();
+      },
+    };
+  }
+
+  #accept(connection: StreamConnection, index: number): void {
+    const node = this.#byIndex[index];
+    if (node?.isUp && node.pausedUntilMs <= this.#now()) node.driver.accept(connection);
+    else connection.destroy();
+  }
+
+  /** Packets of many nodes are sent together. */
+  #planTurn(): void {
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    queueMicrotask(() => {
+      if (this.#isTurnPlanned) this.#turn();
+    });
+  }
+
+  #turn(): void {
+    this.#packetsMs = undefined;
+    this.#scheduler.handleCollected();
+    this.#isTurnPlanned = false;
+    if (this.#sockets.length === 1) this.#sockets[0]?.flush();
+  }
+
+  /**
+   * Handles timers that are due, every few ms. Thousands of nodes have dozens of timers in this time. When
+   * there are more, packets that arrive in the meantime are handled in between.
+   */
+  #wake(): void {
+    if (this.#stopped) return;
+    if (this.#fireTimers(this.#now())) setImmediate(() => this.#wake());
+    else this.#timer = setTimeout(() => this.#wake(), STEP_MS);
+    this.#turn();
+  }
+
+  /** Returns true when there are more. */
+  #fireTimers(now: number): boolean {
+    // As in production, handle packets first: an ack in the socket is more important than the timer that
+    // reports its absence.
+    const isBehind = this.#received >= BEHIND_PACKETS;
+    this.#received = 0;
+    if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
+    this.#deferrals = 0;
+    this.#heartbeats.tend(now, this.#heartbeatWork);
+    return this.#scheduler.run(now);
+  }
+
+  /**
+   * Looks for failed members as a Cluster does (src/driver/rejoiner.ts), but without a timer per node. Each
+   * node gets its turn about once per interval.
+   */
+  #rejoin(): void {
+    const now = this.#now();
+    const chance = REJOIN_LOOK_MS / this.#input.rejoinIntervalMs;
+    for (const node of this.#nodes) {
+      if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance || !node.failed.mayHaveSome) continue;
+      const isBack = (name: string): boolean => (node.engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect;
+      for (const { name, address } of node.failed.due(this.#luck, now, node.engine.aliveCount, isBack))
+        node.driver.turn((nowMs) => node.engine.reconnect(nowMs, name, address));
+    }
+  }
+
+  #onEvent(node: LoadNode, event: GossipEvent): void {
+    // All events of a turn are ready at the same time.
+    this.#eventsMs ??= this.#now();
+    const nowMs = this.#eventsMs;
+    node.failed.onEvent(event, nowMs);
+    this.#broadcasts.count(node.index, event, this.#shared(nowMs));
+    if (event.type !== 'done') {
+      this.#tally.count(node.index, event, this.#shared(nowMs));
+      return;
+    }
+    const join = this.#joinDone.get(node);
+    if (join?.request !== event.request) return;
+    this.#joinDone.delete(node);
+    if (!event.ok) this.#pendingJoins.push(node);
+    setImmediate(join.next);
+  }
+}
+
+/** The sender of a packet. The socket copies it. */
+const SOURCE_IP = new Uint8Array(4);
+const TIME_ORIGIN_MS = performance.timeOrigin;
+/** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
+const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;
+/** Most streams that others may have open to the nodes of one shard. */
+const STREAMS_MAX = 4096;
+/**
+ * Buffer size of the socket that serves all nodes of a shard. In production each node has 2 MiB. Without the
+ * necessary privilege the system grants less.
+ */
+const BUFFER_BYTES = 256 * 1024 * 1024;
+/** How often to choose nodes that try failed members again, ms. */
+const REJOIN_LOOK_MS = 500;
+/** Time limit for merging all nodes, ms. */
+const MERGE_MS_MAX = 30_000;
+/**
+ * After this many packets the timers are checked. The socket may contain more packets, but timers wait only a
+ * limited number of times.
+ */
+const BEHIND_PACKETS = 256;
+/**
+ * So many packets are handled before timers, however long it takes. When the system lets other processes run
+ * for some ms in between, a time limit alone would let timers fire while the acks for them wait in the
+ * socket.
+ */
+const PASS_PACKETS = 2 * BEHIND_PACKETS;
+const DEFERRALS_MAX = 12;
+/** How often timers are checked, ms. */
+const STEP_MS = 4;

@@ -1,0 +1,60 @@
+import type { Address } from '../../util/address.ts';
+import type { Clock } from '../../util/clock.ts';
+import type { Flow } from '../time/flow.ts';
+import type { Timeline } from '../time/timeline.ts';
+import type { SimNode } from './sim-node.ts';
+
+/** The simulation from the point of view of a node's program, in one life of the node. */
+export interface NodeEnvironment {
+  readonly clock: Clock;
+  /** Calls the node's engine, then does what it asks for. */
+  turn<T>(step: (nowMs: number) => T): T;
+  /** Addresses by the names of nodes. */
+  addressOf(name: string): Address | undefined;
+  /** The program has received an answer, so its promises may settle now. */
+  onInput(): void;
+  /** Ends the node. */
+  stop(): void;
+}
+
+/** Holds back everything that a node's program would get in the next `ms`. */
+export function blockProgram(node: SimNode, ms: number, timeline: Timeline, flow: Flow): void {
+  const backlog = [...(node.backlog ?? [])];
+  node.backlog = backlog;
+  timeline.at(ms, node, () => {
+    if (node.backlog !== backlog) return;
+    node.backlog = undefined;
+    flow.onInput();
+    for (const run of backlog) run();
+  });
+}
+
+/** The clock for a node's program. After a crash it never calls back. */
+export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
+  const asInput =
+    (run: () => void): (() => void) =>
+    () => {
+      flow.onInput();
+      if (node.backlog) node.backlog.push(run);
+      else run();
+    };
+  return {
+    now: () => node.clockMs(timeline.nowMs),
+    wallMs: () => node.wallMs(timeline.nowMs),
+    soon: (run) => timeline.at(0, node, asInput(run)),
+    after: (ms, run) => {
+      // A timer may be cancelled while it is in the backlog.
+      let isWanted = true;
+      const cancel = timeline.timer(
+        ms,
+        node,
+        asInput(() => isWanted && run()),
+      );
+      return () => {
+        isWanted = false;
+        cancel();
+      };
+    },
+    during: (promise) => flow.during(node, promise),
+  };
+}

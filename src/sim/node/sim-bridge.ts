@@ -1,0 +1,189 @@
+import { ATTACH } from '../../cluster/bridge/attachment.ts';
+import type {
+  Bridge,
+  RuntimeCommandName,
+  RuntimeCommands,
+  RuntimeHello,
+  RuntimeSink,
+} from '../../cluster/bridge/bridge.ts';
+import { type ClusterStats, statsOfEngine } from '../../cluster/bridge/stats.ts';
+import { Cluster } from '../../cluster/cluster.ts';
+import type { SharedTableReader } from '../../cluster/members/shared-table.ts';
+import { CommandRunner } from '../../cluster/runtime/command-runner.ts';
+import type { MapDriver } from '../../driver/map-driver.ts';
+import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
+import type { GossipEngine } from '../../protocol/engine.ts';
+import type { LinkCommand } from '../../util/link-port.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { Keyring } from '../../wire/keyring.ts';
+import type { NodeEnvironment } from './node-environment.ts';
+import type { SimNode } from './sim-node.ts';
+import { resolveSeeds } from './sim-seeds.ts';
+
+/** Duration of a call that does not leave the process, ms. */
+const LOCAL_CALL_MS = 0.1;
+
+/** Creates the Cluster for the present life of a node. */
+export function openCluster(node: SimNode, environment: NodeEnvironment, driveMaps: () => MapDriver): Cluster {
+  const { keyring, label, extensions } = node.engine.config;
+  return Cluster[ATTACH]({
+    settings: { name: node.name, keys: keyring?.keys ?? [], label, tuning: { extensions } },
+    clock: environment.clock,
+    logger: node.logger,
+    openBridge: (sink) => {
+      const bridge = new SimBridge(node, environment, sink);
+      node.link = bridge;
+      return bridge;
+    },
+    driveMaps,
+  });
+}
+
+/**
+ * Connects a Cluster with the engine of a simulated node, as ClusterHost does for a real one. It belongs to
+ * one life of the node. After a crash it reports nothing and answers nothing, because the program is dead
+ * too.
+ */
+export class SimBridge implements Bridge {
+  readonly hello: RuntimeHello;
+  readonly arenas = undefined;
+  readonly #node: SimNode;
+  readonly #engine: GossipEngine;
+  readonly #members: SharedTableReader;
+  readonly #environment: NodeEnvironment;
+  readonly #sink: RuntimeSink;
+  readonly #commands: CommandRunner;
+  #events: GossipEvent[] = [];
+  #isWaking = false;
+  #isOver = false;
+
+  constructor(node: SimNode, environment: NodeEnvironment, sink: RuntimeSink) {
+    this.hello = { name: node.name, backend: node.backend, packets: 'custom', joined: 0 };
+    this.#node = node;
+    this.#engine = node.engine;
+    this.#members = node.table;
+    this.#environment = environment;
+    this.#sink = sink;
+    this.#commands = new CommandRunner({
+      engine: node.engine,
+      keyring: node.engine.config.keyring ?? Keyring.create([], new Uint8Array(0)),
+      clock: environment.clock,
+      turn: (step) => environment.turn(step),
+      resolve: async (seeds) => resolveSeeds(seeds, node.address, environment.addressOf),
+      stats: () => this.#stats(),
+      leaving: () => node.rejoiner.stop(),
+      stop: async () => this.#stop(),
+    });
+    node.driver.linkOwner = {
+      find: (member) => this.#commands.findLinkable(member),
+      deliver: (events) => {
+        if (this.#isOver) return;
+        environment.onInput();
+        if (node.backlog) node.backlog.push(() => sink.peerLinks(events));
+        else sink.peerLinks(events);
+      },
+    };
+    // A program that starts with a Cluster gets a 'join' for everybody who is there already, as after
+    // Cluster.start().
+    for (const member of this.#members.read()) {
+      if (member.status === STATUS.alive || member.status === STATUS.suspect) this.onEvent({ type: 'join', member });
+      if (member.status === STATUS.suspect) this.onEvent({ type: 'suspect', member });
+    }
+  }
+
+  get clock(): NodeEnvironment['clock'] {
+    return this.#environment.clock;
+  }
+
+  call<K extends RuntimeCommandName>(
+    name: K,
+    ...args: RuntimeCommands[K]['args']
+  ): Promise<RuntimeCommands[K]['answer']> {
+    if (!this.#isOver) return this.#environment.clock.during(this.#commands.call(name, ...args));
+    // Calls that a test makes to clean up succeed. All other calls of the dead program never return.
+    return name === 'leave' || name === 'stop'
+      ? Promise.resolve(false as RuntimeCommands[K]['answer'])
+      : new Promise(() => {});
+  }
+
+  drivePeerLinks(commands: readonly LinkCommand[]): void {
+    if (!this.#isOver) this.#node.driver.links?.run(commands);
+  }
+
+  members(): readonly MemberInfo[] {
+    return this.#members.read();
+  }
+
+  member(name: string): MemberInfo | undefined {
+    return this.#members.find(name);
+  }
+
+  /** A call to this member itself takes time too. Otherwise a loop of such calls would stop virtual time. */
+  nextPass(run: () => void): void {
+    this.#environment.clock.after(LOCAL_CALL_MS, run);
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** The engine has reported an event. */
+  onEvent(event: GossipEvent): void {
+    if (event.type === 'done') {
+      this.#commands.onDone(event);
+      this.#environment.onInput();
+      return;
+    }
+    // These events are for the maps, which get them from the node.
+    if (event.type === 'layer' && event.layer === 'maps') return;
+    if (event.type === 'conflict')
+      void this.#commands.isConflictReal(event).then((isReal) => isReal && this.#add(event));
+    else this.#add(event);
+  }
+
+  #add(event: GossipEvent): void {
+    this.#events.push(event);
+    this.#wake();
+  }
+
+  /** This life of the node is over. */
+  end(): void {
+    this.#isOver = true;
+  }
+
+  #wake(): void {
+    if (this.#isWaking) return;
+    this.#isWaking = true;
+    this.#environment.clock.soon(() => this.#deliver());
+  }
+
+  #deliver(): void {
+    this.#isWaking = false;
+    try {
+      for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) {
+        this.#sink.events([event], () => {});
+      }
+    } finally {
+      // Continue even when a listener has thrown, because the others still need their events.
+      if (this.#events.length > 0) this.#wake();
+    }
+  }
+
+  #stop(): void {
+    this.#deliver();
+    this.#commands.close();
+    this.#environment.stop();
+  }
+
+  #stats(): ClusterStats {
+    return {
+      backend: this.hello.backend.name,
+      packets: this.hello.packets,
+      uptimeMs: Math.floor(this.#environment.clock.now()),
+      ...statsOfEngine(this.#engine),
+      transport: { ...this.#node.traffic },
+      // A simulated program takes its events at once.
+      events: { waiting: 0, waitingBytes: 0, messagesDropped: 0, memberEventsMerged: 0 },
+    };
+  }
+}

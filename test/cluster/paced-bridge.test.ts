@@ -1,0 +1,92 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import type { Bridge } from '../../src/cluster/bridge/bridge.ts';
+import { CALL_BYTES, PacedBridge } from '../../src/cluster/bridge/paced-bridge.ts';
+import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
+import { type CommandDriver, CommandRunner } from '../../src/cluster/runtime/command-runner.ts';
+import { HearsayError } from '../../src/util/errors.ts';
+import { startNodes } from '../helpers/clusters.ts';
+
+/** A paced link to an engine that answers only when the test says so. */
+function paced(bytesMax?: number) {
+  const calls: { name: string; args: unknown[]; resolve(value?: unknown): void; reject(error: Error): void }[] = [];
+  const call = (name: string, ...args: unknown[]) =>
+    new Promise((resolve, reject) => calls.push({ name, args, resolve, reject }));
+  const time = { ms: 0 };
+  const link = new PacedBridge({ call } as unknown as Bridge, { ...systemClock(true), now: () => time.ms }, bytesMax);
+  const named = (name: string) => calls.filter((one) => one.name === name);
+  const turn = async (): Promise<void> => {
+    for (const { resolve } of named('barrier')) resolve();
+    await nextTurn();
+    await nextTurn();
+  };
+  return { link, named, turn, time };
+}
+
+const BYTE = Uint8Array.of(1);
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
+
+describe('the messages of a program', () => {
+  it('reach the engine 32 at a time, in order, while other commands pass them', async () => {
+    const { link, named, turn } = paced();
+    for (let i = 0; i < 100; i++) void link.call('send', 'b', Uint8Array.of(i), false);
+    void link.call('ping', 'b');
+    expect([named('send').length, named('ping').length]).toEqual([32, 1]);
+    for (let i = 0; i < 3; i++) await turn();
+    expect(named('send').map(({ args }) => (args[1] as Uint8Array)[0])).toEqual(times(100, (i) => i));
+  });
+
+  it('wait for a pass of the event loop of the engine, whose message port would otherwise never run empty', async () => {
+    const order: string[] = [];
+    const commands = new CommandRunner({ clock: systemClock(true) } as CommandDriver);
+    setImmediate(() => order.push('pass'));
+    await commands.call('barrier');
+    order.push('answer');
+    expect(order).toEqual(['pass', 'answer']);
+  });
+
+  it('open 16 streams to a member, and no member waits for another', async () => {
+    const { link, named, turn } = paced();
+    for (let i = 0; i < 50; i++) void link.call('send', 'slow', BYTE, true);
+    void link.call('send', 'other', BYTE, true);
+    expect(named('send').map(({ args }) => args[0])).toEqual([...times(16, () => 'slow'), 'other']);
+    named('send')[0]?.resolve();
+    await turn();
+    expect(named('send')).toHaveLength(18);
+  });
+
+  it('fail together when their member accepts no stream until the timeout', async () => {
+    const { link, named, time } = paced();
+    const results = Promise.allSettled(times(50, () => link.call('send', 'gone', BYTE, true)));
+    time.ms = 10_000;
+    for (const { reject } of named('send')) reject(new HearsayError('ERR_STREAM_FAILED', 'timed out'));
+    expect((await results).filter(({ status }) => status === 'rejected')).toHaveLength(50);
+    expect(named('send')).toHaveLength(16);
+  });
+
+  it('are refused beyond the limit of memory, until earlier ones have settled', async () => {
+    const { link, named } = paced(2 * (CALL_BYTES + 1));
+    const [first] = times(2, () => link.call('broadcast', BYTE, { wantsReport: true }));
+    await expect(link.call('send', 'b', BYTE, false)).rejects.toMatchObject({ code: 'ERR_SEND_QUEUE_FULL' });
+    named('broadcast')[0]?.resolve();
+    await first;
+    void link.call('send', 'b', BYTE, false);
+    expect(named('send')).toHaveLength(1);
+  });
+
+  it('all go to the engine before it stops', () => {
+    const { link, named } = paced();
+    for (let i = 0; i < 100; i++) void link.call('send', 'b', BYTE, false);
+    void link.call('stop');
+    expect(named('send')).toHaveLength(100);
+  });
+});
+
+describe.each(['worker', 'inline'] as const)('with the engine on the %s thread', (thread) => {
+  it('leave() first sends the broadcasts that wait', async () => {
+    const [a] = await startNodes(['a', 'b'], { thread, profile: 'lan' });
+    const calls = times(300, (i) => a?.broadcast(`${i}`));
+    await a?.leave({ timeoutMs: 60_000 });
+    expect(await Promise.all(calls)).toHaveLength(300);
+  });
+});
