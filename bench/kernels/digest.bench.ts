@@ -4,9 +4,11 @@
  * Goals: the whole table of 10,000 in at most 100 us; values in at most twice the time of reading the same
  * memory, which another case measures.
  */
+
 import type { Backend } from '../../src/kernels/backend.ts';
 import type { Digest, Interner, MemberTable } from '../../src/kernels/contract.ts';
-import { DIGEST, DIGEST_CELL_BYTES } from '../../src/kernels/layout.ts';
+import { DIGEST } from '../../src/kernels/layout.ts';
+import { DIGEST_CELL_BYTES } from '../../src/wire/constants.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 import { filledTable } from './filled-table.ts';
 

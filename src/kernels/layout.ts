@@ -349,8 +349,6 @@ export const DIGEST_ITEM = { state: 0, name: 4, stride: 8 } as const;
  * 256.
  */
 export const DIGEST_CELL = { state: 0, name: 4, check: 8, count: 12, stride: 16 } as const;
-/** Bytes of a cell on the wire, where count has one byte. */
-export const DIGEST_CELL_BYTES = 13;
 
 /** Delta: header 64, sub-header 64, slots, out, columns, dictionary, buckets. */
 export const DELTA = {
@@ -367,8 +365,6 @@ export const DELTA = {
  */
 export const DELTA_ENTRY = { offset: 0, length: 4, stride: 8 } as const;
 export const DELTA_COLUMNS = 5;
-/** The longest valid block. It tells a reader how much room a block can need. */
-export const DELTA_BLOCK_BYTES_MAX = 65536;
 /** The columns of a block. */
 export const DELTA_COLUMN = { flags: 0, names: 1, numbers: 2, addresses: 3, strings: 4 } as const;
 /**

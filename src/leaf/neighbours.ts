@@ -1,6 +1,6 @@
 import type { Address } from '../util/address.ts';
+import type { ByteReader } from '../util/byte-reader.ts';
 import { concatBytes } from '../util/bytes.ts';
-import type { ByteReader } from '../wire/binary.ts';
 import { Budget } from './overlay/budget.ts';
 import { PartialMember } from './overlay/member.ts';
 import { encodePartial, parsePartial } from './overlay/message.ts';
@@ -127,10 +127,10 @@ export class Neighbours {
 /** Addresses of core members: length u8, IP, port u16. */
 export function placesOf(fields: ByteReader): Address[] {
   const places: Address[] = [];
-  while (!fields.isAtEnd) {
+  while (fields.left > 0) {
     const ip = fields.bytes(fields.u8()).slice();
     const port = fields.u16();
-    if (fields.isWhole && (ip.length === 4 || ip.length === 16)) places.push({ ip, port });
+    if (fields.ok && (ip.length === 4 || ip.length === 16)) places.push({ ip, port });
   }
   return places;
 }

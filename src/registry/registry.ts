@@ -1,4 +1,4 @@
-import { HearsayError } from '../util/errors.ts';
+import { HearsayError, invalidArgument } from '../util/errors.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import { CallSignals } from './call-signals.ts';
@@ -131,9 +131,9 @@ export class Registry<S extends ServicesOf<S> = Services> {
     });
     registration.set(status);
     if (this.#own.has(registration.key))
-      throw invalid(`register: this node runs ${registration.key} already; close() that instance first`);
+      throw invalidArgument(`register: this node runs ${registration.key} already; close() that instance first`);
     if (this.#own.size >= INSTANCES_MAX)
-      throw invalid(`register: a member may have ${INSTANCES_MAX} instances; start another member for more`);
+      throw invalidArgument(`register: a member may have ${INSTANCES_MAX} instances; start another member for more`);
     this.#own.set(registration.key, registration);
     try {
       await registration.start();
@@ -174,7 +174,9 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   async explain({ member, id }: Pick<Instance, 'member' | 'id'>): Promise<string> {
     if (typeof member !== 'string' || typeof id !== 'string')
-      throw invalid('instance: expected one that instances() or all() gave, as in explain(registry.all("web")[0])');
+      throw invalidArgument(
+        'instance: expected one that instances() or all() gave, as in explain(registry.all("web")[0])',
+      );
     return this.#host.explain(member, id.slice(member.length + 1));
   }
 
@@ -199,7 +201,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
     const { atLeast = 1, signal, ...filter } = readOptions('ready()', options, forms);
     checkName(name);
     if (!Number.isInteger(atLeast) || atLeast < 1)
-      throw invalid(`atLeast: expected a whole number from 1 up, got ${String(atLeast)}`);
+      throw invalidArgument(`atLeast: expected a whole number from 1 up, got ${String(atLeast)}`);
     for (;;) {
       const found = this.#select(name, filter);
       if (found.length >= atLeast) return found;
@@ -372,8 +374,4 @@ export class Registry<S extends ServicesOf<S> = Services> {
     if (this.#isEnded)
       throw new HearsayError('ERR_CLUSTER_STOPPED', 'the cluster of this registry was stopped; start a new one');
   }
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

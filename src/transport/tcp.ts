@@ -1,7 +1,7 @@
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
 import type { Address } from '../util/address.ts';
 import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts';
-import { HearsayError } from '../util/errors.ts';
+import { HearsayError, messageOf } from '../util/errors.ts';
 import { plainIp } from './address-cache.ts';
 import { bindError } from './packet-socket.ts';
 import { ReadPace } from './read-pace.ts';
@@ -282,7 +282,3 @@ class NetStream implements StreamConnection {
 }
 
 function ignore(): void {}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

@@ -1,8 +1,12 @@
+import { textOf } from './bytes.ts';
+
 const EMPTY = new Uint8Array(0);
+/** Converts floats. A DataView per message would cost more than the message. */
+const scratch = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads with bounds checks. After the first failure every read returns 0 or nothing, and `refused` contains
- * the reason. `Why` are the further reasons of its user.
+ * Reads little-endian fields with bounds checks. The error is sticky: after the first failure every read
+ * returns 0 or nothing, so a parser checks once, after its last field. `Why` adds a parser's own reasons.
  */
 export class ByteReader<Why extends string = never> {
   declare readonly source: Uint8Array;
@@ -11,10 +15,16 @@ export class ByteReader<Why extends string = never> {
 
   constructor(source: Uint8Array, at = 0) {
     this.source = source;
-    this.at = at;
+    this.at = Math.min(at, source.length);
     this.refused = undefined;
   }
 
+  /** No read has failed. */
+  get ok(): boolean {
+    return this.refused === undefined;
+  }
+
+  /** Unread bytes; 0 after a failure. */
   get left(): number {
     return this.refused === undefined ? this.source.length - this.at : 0;
   }
@@ -23,22 +33,37 @@ export class ByteReader<Why extends string = never> {
     this.refused ??= why;
   }
 
-  byte(): number {
+  u8(): number {
     return this.skip(1) ? (this.source[this.at - 1] as number) : 0;
   }
 
-  /** u32, little-endian. */
-  word(): number {
+  u16(): number {
+    const { at, source } = this;
+    return this.skip(2) ? (source[at] as number) | ((source[at + 1] as number) << 8) : 0;
+  }
+
+  u32(): number {
     const { at, source } = this;
     if (!this.skip(4)) return 0;
     const low = (source[at] as number) | ((source[at + 1] as number) << 8) | ((source[at + 2] as number) << 16);
     return (low | ((source[at + 3] as number) << 24)) >>> 0;
   }
 
-  /** An unsigned integer, 7 bits per byte, the lowest first. Refuses values above `max`. */
-  varint(max = Number.MAX_SAFE_INTEGER): number {
-    for (let i = 0, value = 0, scale = 1; i < 8; i++, scale *= 128) {
-      const byte = this.byte();
+  f32(): number {
+    scratch.setUint32(0, this.u32(), true);
+    return scratch.getFloat32(0, true);
+  }
+
+  f64(): number {
+    scratch.setUint32(0, this.u32(), true);
+    scratch.setUint32(4, this.u32(), true);
+    return this.ok ? scratch.getFloat64(0, true) : 0;
+  }
+
+  /** Unsigned LEB128. A value above `max`, or one longer than `bytesMax`, is malformed. */
+  varint(max = Number.MAX_SAFE_INTEGER, bytesMax = 8): number {
+    for (let i = 0, value = 0, scale = 1; i < bytesMax; i++, scale *= 128) {
+      const byte = this.u8();
       value += (byte & 127) * scale;
       if (byte >= 128) continue;
       if (value <= max) return this.refused === undefined ? value : 0;
@@ -48,18 +73,27 @@ export class ByteReader<Why extends string = never> {
     return 0;
   }
 
-  /** A varint whose lowest bit is the sign. */
+  /** A zigzag-encoded varint. */
   signed(): number {
     const value = this.varint();
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
-  /** A view. */
+  /** A view, not a copy. */
   bytes(length: number): Uint8Array {
     return this.skip(length) ? this.source.subarray(this.at - length, this.at) : EMPTY;
   }
 
-  /** Returns false when it has failed. */
+  /** UTF-8 with a u16 length prefix. */
+  text(): string {
+    return textOf(this.bytes(this.u16()));
+  }
+
+  rest(): Uint8Array {
+    return this.bytes(this.left);
+  }
+
+  /** Returns false after a failure. */
   skip(length: number): boolean {
     if (this.refused !== undefined) return false;
     if (length > this.source.length - this.at) {
@@ -71,8 +105,8 @@ export class ByteReader<Why extends string = never> {
   }
 
   /**
-   * A number of things that need at least `bytesEach` bytes each. It is refused when the message is too short
-   * for them, so an unknown sender cannot cause a large allocation.
+   * The count of items that take at least `bytesEach` bytes each. A count that the message is too short for
+   * is refused, so that a sender cannot cause a large allocation.
    */
   count(bytesEach: number): number {
     const count = this.varint();
@@ -81,8 +115,8 @@ export class ByteReader<Why extends string = never> {
     return 0;
   }
 
-  /** True when everything was read without a failure and nothing remains. */
-  isWhole(): boolean {
+  /** True when no read has failed and nothing remains. Trailing bytes make the message malformed. */
+  isComplete(): boolean {
     if (this.at !== this.source.length) this.fail('malformed');
     return this.refused === undefined;
   }

@@ -149,3 +149,8 @@ export const LEAP_MAX = 0x1000000;
  * lie to every member for minutes.
  */
 export const LEAP_PAUSE_MS = 1000;
+
+/** Bytes of a sketch cell on the wire, where its count takes one byte. */
+export const DIGEST_CELL_BYTES = 13;
+/** The longest valid block of rows in a delta push-pull. It bounds what a reader allocates. */
+export const DELTA_BLOCK_BYTES_MAX = 65536;

@@ -1,7 +1,7 @@
-import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES } from '../kernels/layout.ts';
+import { ByteReader } from '../util/byte-reader.ts';
 import { allocUnsafe, COPIED_BYTES_MAX } from '../util/bytes.ts';
 import { atOnce, type SlicedTask } from '../util/sliced-task.ts';
-import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
+import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 
 /**
  * Delta push-pull on a stream (docs/internals/wire.md §9):
@@ -139,66 +139,17 @@ export function* encodeSyncInTurns(message: SyncMessage): SlicedTask<Uint8Array>
   return out.subarray(0, at);
 }
 
-/** Reads from a message and checks its bounds. After the first failure every read returns 0 or nothing. */
-class Cursor {
-  readonly bytes: Uint8Array;
-  at: number;
-  status: number = REJECT.none;
+type Reader = ByteReader<'fieldInvalid' | 'oversized'>;
 
-  constructor(bytes: Uint8Array, at: number) {
-    this.bytes = bytes;
-    this.at = at;
-  }
+/** The varints of these messages are u32. */
+function readVarint(input: Reader): number {
+  return input.varint(0xffffffff, 5);
+}
 
-  fail(code: number): void {
-    if (this.status === REJECT.none) this.status = code;
-  }
-
-  read(length: number): Uint8Array {
-    const at = this.#skip(length);
-    return at < 0 || length === 0 ? NO_BYTES : this.bytes.subarray(at, at + length);
-  }
-
-  byte(): number {
-    const at = this.#skip(1);
-    return at < 0 ? 0 : (this.bytes[at] as number);
-  }
-
-  word(): number {
-    const { bytes } = this;
-    const at = this.#skip(4);
-    if (at < 0) return 0;
-    const high = ((bytes[at + 3] as number) << 24) | ((bytes[at + 2] as number) << 16);
-    return (high | ((bytes[at + 1] as number) << 8) | (bytes[at] as number)) >>> 0;
-  }
-
-  /** Returns the offset of the next `length` bytes, -1 when there are not so many. */
-  #skip(length: number): number {
-    if (this.status !== REJECT.none || length > this.bytes.length - this.at) {
-      this.fail(REJECT.truncated);
-      return -1;
-    }
-    this.at += length;
-    return this.at - length;
-  }
-
-  words(count: number): Uint32Array {
-    const words = new Uint32Array(count);
-    for (let i = 0; i < count; i++) words[i] = this.word();
-    return words;
-  }
-
-  varint(): number {
-    let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
-      const byte = this.byte();
-      if (shift === 28 && byte > 15) break;
-      value |= (byte & 127) << shift;
-      if (byte < 128) return value >>> 0;
-    }
-    this.fail(REJECT.malformed);
-    return 0;
-  }
+function readWords(input: Reader, count: number): Uint32Array {
+  const words = new Uint32Array(count);
+  for (let i = 0; i < count; i++) words[i] = input.u32();
+  return words;
 }
 
 /**
@@ -207,36 +158,35 @@ class Cursor {
  */
 export function decodeSync(message: Uint8Array, rowsMax: number, wantsMax: number): SyncMessage | number {
   if (message[0] !== MESSAGE.sync) return -REJECT.unknownType;
-  const cursor = new Cursor(message, SYNC_HEADER_BYTES);
-  const version = cursor.byte();
-  if (version !== SYNC_VERSION.plain && version !== SYNC_VERSION.withStarts) cursor.fail(REJECT.fieldInvalid);
-  const step = cursor.byte();
-  const parts = cursor.byte();
-  const key = cursor.words(4);
-  const salt = cursor.word();
-  const items = cursor.varint();
-  const sumLow = cursor.word();
-  const sumHigh = cursor.word();
+  const input: Reader = new ByteReader(message, SYNC_HEADER_BYTES);
+  const version = input.u8();
+  if (version !== SYNC_VERSION.plain && version !== SYNC_VERSION.withStarts) input.fail('fieldInvalid');
+  const step = input.u8();
+  const parts = input.u8();
+  const key = readWords(input, 4);
+  const salt = input.u32();
+  const items = readVarint(input);
+  const sumLow = input.u32();
+  const sumHigh = input.u32();
   const has = (part: number): boolean => (parts & part) !== 0;
-  const cells = has(SYNC_PART.sketch) ? cursor.varint() : 0;
-  const sketch = cursor.read(cells * DIGEST_CELL_BYTES);
-  const rangeBits = has(SYNC_PART.ranges) ? cursor.byte() : 0;
-  if (rangeBits > 16) cursor.fail(REJECT.fieldInvalid);
-  const ranges = has(SYNC_PART.ranges) ? cursor.read(1 << Math.min(rangeBits, 16)) : NO_BYTES;
+  const cells = has(SYNC_PART.sketch) ? readVarint(input) : 0;
+  const sketch = input.bytes(cells * DIGEST_CELL_BYTES);
+  const rangeBits = has(SYNC_PART.ranges) ? input.u8() : 0;
+  if (rangeBits > 16) input.fail('fieldInvalid');
+  const ranges = has(SYNC_PART.ranges) ? input.bytes(1 << Math.min(rangeBits, 16)) : NO_BYTES;
   const blocks: Uint8Array[] = [];
-  const blockCount = has(SYNC_PART.rows) ? cursor.varint() : 0;
-  for (let i = 0; i < blockCount && cursor.status === REJECT.none; i++) blocks.push(cursor.read(cursor.varint()));
-  if (blocks.some((block) => block.length > DELTA_BLOCK_BYTES_MAX)) cursor.fail(REJECT.oversized);
+  const blockCount = has(SYNC_PART.rows) ? readVarint(input) : 0;
+  for (let i = 0; i < blockCount && input.ok; i++) blocks.push(input.bytes(readVarint(input)));
+  if (blocks.some((block) => block.length > DELTA_BLOCK_BYTES_MAX)) input.fail('oversized');
   const rows = rowsIn(blocks);
-  if (rows < 0) cursor.fail(-rows);
-  const wantCount = has(SYNC_PART.wants) ? cursor.varint() : 0;
-  if (rows > rowsMax || wantCount > wantsMax) cursor.fail(REJECT.oversized);
-  const wantBytes = new Cursor(cursor.read(4 * wantCount), 0);
-  const userState = has(SYNC_PART.userState) ? cursor.read(cursor.varint()) : NO_BYTES;
-  if (cursor.status === REJECT.none && cursor.at !== message.length) cursor.fail(REJECT.malformed);
-  if (step < 1 || step > 4) cursor.fail(REJECT.fieldInvalid);
-  if (cursor.status !== REJECT.none) return -cursor.status;
-  const wants = wantBytes.words(wantBytes.bytes.length >>> 2);
+  if (rows < 0 && input.ok) return rows;
+  const wantCount = has(SYNC_PART.wants) ? readVarint(input) : 0;
+  if (rows > rowsMax || wantCount > wantsMax) input.fail('oversized');
+  const wantBytes = input.bytes(4 * wantCount);
+  const userState = has(SYNC_PART.userState) ? input.bytes(readVarint(input)) : NO_BYTES;
+  if (input.isComplete() && (step < 1 || step > 4)) input.fail('fieldInvalid');
+  if (input.refused !== undefined) return -REJECT[input.refused];
+  const wants = readWords(new ByteReader(wantBytes), wantCount);
   return {
     version,
     step,
@@ -272,10 +222,10 @@ export function rowsIn(blocks: readonly Uint8Array[]): number {
  * names and addresses. Or -REJECT.
  */
 export function blockNeeds(block: Uint8Array): { readonly rows: number; readonly textBytes: number } | number {
-  const cursor = new Cursor(block, 4);
-  const rows = cursor.varint();
-  const textBytes = cursor.varint();
+  const input: Reader = new ByteReader(block, 4);
+  const rows = readVarint(input);
+  const textBytes = readVarint(input);
   // A row needs at least one byte of the block, and names and addresses have a maximum length.
-  if (rows > block.length || textBytes > rows * (NAME_BYTES_MAX + 16)) cursor.fail(REJECT.malformed);
-  return cursor.status === REJECT.none ? { rows, textBytes } : -cursor.status;
+  if (rows > block.length || textBytes > rows * (NAME_BYTES_MAX + 16)) input.fail('malformed');
+  return input.refused === undefined ? { rows, textBytes } : -REJECT[input.refused];
 }

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { Hash64 } from '../../src/kernels/js/hash64.ts';
-import { DIGEST, DIGEST_CELL_BYTES } from '../../src/kernels/layout.ts';
+import { DIGEST } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { DIGEST_CELL_BYTES } from '../../src/wire/constants.ts';
 import { alive, bring, ENGINES, type RecordSpec } from './member-table.fixtures.ts';
 import { SyncRig, someMember } from './sync.fixtures.ts';
 

@@ -1,5 +1,5 @@
-import { HearsayError } from '../../index.ts';
 import { parseAddressParts } from '../../util/address.ts';
+import { invalidConfig } from '../../util/errors.ts';
 import type { ListenOptions } from '../http/listen.ts';
 import { checkProtection } from '../http/protection.ts';
 import { tokensIn } from '../input/secrets.ts';
@@ -16,7 +16,7 @@ const CONSUL_PORT = 8500;
 export function httpOptions(settings: Settings, warn?: Warn): Omit<ListenOptions, 'routes'> {
   const { httpServer, httpCertificate, httpKey, httpName, behindProxy, allowRemoteWrite } = settings;
   if ((httpCertificate === undefined) !== (httpKey === undefined)) {
-    throw invalid('httpCertificate and httpKey go together: give both, or none');
+    throw invalidConfig('httpCertificate and httpKey go together: give both, or none');
   }
   const certificate = httpCertificate && httpKey ? { certFile: httpCertificate, keyFile: httpKey } : undefined;
   const access = {
@@ -38,7 +38,7 @@ export function readTokens({ httpTokens }: Settings, warn: Warn = () => undefine
   try {
     return tokensIn(readText(httpTokens), warn);
   } catch (error) {
-    throw invalid(`httpTokens: ${(error as Error).message}`);
+    throw invalidConfig(`httpTokens: ${(error as Error).message}`);
   }
 }
 
@@ -56,8 +56,4 @@ export function addressesOf(http: string | undefined): ListenOptions['addresses'
 export function addressOf(text: string, defaultPort: number): { readonly host: string; readonly port: number } {
   const { host = '127.0.0.1', port = defaultPort } = parseAddressParts(text) ?? {};
   return { host: host || '0.0.0.0', port };
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_CONFIG_INVALID', message);
 }

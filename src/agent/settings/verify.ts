@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { resolveOptions } from '../../cluster/input/resolve-options.ts';
 import { INSTANCES_MAX } from '../../registry/record.ts';
-import { HearsayError } from '../../util/errors.ts';
+import { HearsayError, invalidConfig } from '../../util/errors.ts';
 import { readCertificate } from '../http/certificate.ts';
 import { chooseServer } from '../http/listen.ts';
 import type { Warn } from '../input/text.ts';
@@ -52,7 +52,7 @@ function verifyServices({ services = [], checks = [], dataDir }: Settings, warn:
   for (const { id, serviceId } of checks) {
     if (serviceId === '' || ids.has(serviceId)) continue;
     const problem = `checks: ${id}: there is no service ${serviceId} in the settings`;
-    if (dataDir === undefined && !process.env['STATE_DIRECTORY']) throw invalid(problem);
+    if (dataDir === undefined && !process.env['STATE_DIRECTORY']) throw invalidConfig(problem);
     warn(`${problem}; the agent starts only if a program has registered it before`);
   }
 }
@@ -63,7 +63,7 @@ function distinctIds(what: string, all: readonly { readonly id: string }[], max:
     if (ids.has(id)) warn(`${what}: two have the id ${JSON.stringify(id)}, and only the last one counts`);
     ids.add(id);
   }
-  if (ids.size > max) throw invalid(`${what}: an agent may have ${max}, got ${ids.size}`);
+  if (ids.size > max) throw invalidConfig(`${what}: an agent may have ${max}, got ${ids.size}`);
   return ids;
 }
 
@@ -76,10 +76,6 @@ function verifyDataDir({ dataDir }: Settings): void {
     if (!statSync(path).isDirectory()) throw new Error(`${path} is no folder`);
     if (path !== resolve(dataDir)) accessSync(path, constants.W_OK);
   } catch (error) {
-    throw invalid(`dataDir: ${(error as Error).message}`);
+    throw invalidConfig(`dataDir: ${(error as Error).message}`);
   }
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_CONFIG_INVALID', message);
 }

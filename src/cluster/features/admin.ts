@@ -3,7 +3,7 @@ import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts
 import type { AgedUpdate, Agreement, Arrivals } from '../../layers/reports/reports.ts';
 import type { ShardsStatus } from '../../shards/types.ts';
 import type { Clock } from '../../util/clock.ts';
-import { HearsayError } from '../../util/errors.ts';
+import { HearsayError, invalidArgument } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../../util/options.ts';
 import type { Bridge } from '../bridge/bridge.ts';
@@ -155,7 +155,7 @@ export class ClusterAdmin {
    */
   async spread(update: News, options: AskOptions = {}): Promise<Spread> {
     const kind = KINDS_BACK[update?.kind];
-    if (kind === undefined) throw invalid(invalidValue('news', update, 'what news() or rumor() gave'));
+    if (kind === undefined) throw invalidArgument(invalidValue('news', update, 'what news() or rumor() gave'));
     const { about, id, heardAt } = update;
     const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
     const request = { ...askArguments(options, undefined), news: aged };
@@ -200,7 +200,8 @@ export class ClusterAdmin {
   async drain(member: Member | string, options: DrainOptions = {}): Promise<number> {
     const name = targetArgument('member', member);
     const { service, undo } = optionsArgument(options, { service: AS_IS, undo: BOOLEAN });
-    if (service !== undefined && typeof service !== 'string') throw invalid(invalidValue('service', service, 'a name'));
+    if (service !== undefined && typeof service !== 'string')
+      throw invalidArgument(invalidValue('service', service, 'a name'));
     return this.#drain(name, { what: 'drain', service, undo: booleanArgument('undo', undo, false) });
   }
 
@@ -216,7 +217,7 @@ export class ClusterAdmin {
     const answers = await this.#ask([name], request);
     const count = answers.get(name);
     if (typeof count === 'string')
-      throw invalid(`drain: ${describe(name)} is the last host of ${describe(count)}; start another first`);
+      throw invalidArgument(`drain: ${describe(name)} is the last host of ${describe(count)}; start another first`);
     if (isIntegerWithin(count, 0, Number.MAX_SAFE_INTEGER)) return count;
     if (!answers.has(name)) throw new HearsayError('ERR_TIMEOUT', `drain: ${describe(name)} does not answer`);
     throw new HearsayError(
@@ -275,7 +276,8 @@ export class ClusterAdmin {
     const failed = await this.#call('failed', msArgument('olderThanMs', olderThanMs, 0));
     const chosen = wanted === undefined ? failed : failed.filter((name) => wanted.has(name));
     const others = [...(wanted ?? [])].filter((name) => !failed.includes(name));
-    if (others.length > 0) throw invalid(`names: expected members that have failed, got also ${others.join(', ')}`);
+    if (others.length > 0)
+      throw invalidArgument(`names: expected members that have failed, got also ${others.join(', ')}`);
     let pruned = 0;
     for (let done = 0; done < chosen.length && !aborter?.aborted; ) {
       const step = chosen.slice(done, done + PRUNED_PER_STEP);
@@ -306,10 +308,6 @@ function askArguments(
 ): { ask: number | undefined; timeoutMs: number } {
   const { ask = fallback, timeoutMs } = optionsArgument(options, { ask: NUMBER, timeoutMs: MS });
   if (ask !== undefined && !isIntegerWithin(ask, 1, Number.MAX_SAFE_INTEGER))
-    throw invalid(invalidValue('ask', ask, 'a whole number from 1 up'));
+    throw invalidArgument(invalidValue('ask', ask, 'a whole number from 1 up'));
   return { ask, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

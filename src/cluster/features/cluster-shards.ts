@@ -11,7 +11,7 @@ import { TAKEOVER_MS_DEFAULT } from '../../shards/takeover.ts';
 import type { Drained, ShardStats, ShardsStatus } from '../../shards/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
-import { HearsayError, type WarningCode } from '../../util/errors.ts';
+import { HearsayError, invalidArgument, type WarningCode } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
 import { stopped } from '../bridge/abort.ts';
@@ -81,7 +81,7 @@ export class ClusterShards {
   shards(name: string, options: unknown): Shards {
     const { count = SHARD_COUNT_DEFAULT, ...others } = optionsArgument(options, { count: NUMBER, ...SINGLETON_FORMS });
     if (!isIntegerWithin(count, 1, SHARD_COUNT_MAX))
-      throw invalid(invalidValue('count', count, `a whole number from 1 to ${SHARD_COUNT_MAX}`));
+      throw invalidArgument(invalidValue('count', count, `a whole number from 1 to ${SHARD_COUNT_MAX}`));
     return this.#open(name, count, others) as Shards;
   }
 
@@ -152,26 +152,26 @@ export class ClusterShards {
     const takeoverMs = msArgument('takeoverMs', takeover, TAKEOVER_MS_DEFAULT);
     const minUptimeMs = msArgument('minUptimeMs', minUptime, 0);
     if (takeoverMs > TAKEOVER_MS_MAX)
-      throw invalid(invalidValue('takeoverMs', takeoverMs, `at most ${TAKEOVER_MS_MAX} ms`));
+      throw invalidArgument(invalidValue('takeoverMs', takeoverMs, `at most ${TAKEOVER_MS_MAX} ms`));
     if (typeof name !== 'string' || !NAME_PATTERN.test(name))
-      throw invalid(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
+      throw invalidArgument(invalidValue('name', name, '1 to 128 letters, digits or characters of "_.:/-"'));
     if (!isIntegerWithin(quorum, 1, QUORUM_MAX))
-      throw invalid(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
+      throw invalidArgument(invalidValue('quorum', quorum, `a whole number from 1 to ${QUORUM_MAX}`));
     for (const [field, callback] of Object.entries(callbacks)) functionArgument(field, callback);
     const { gain, answer, lose, merge, onLoss } = callbacks;
     if (!lose && (merge || onLoss))
-      throw invalid('lose: expected a function, because `merge` and `onLoss` get what it returns');
+      throw invalidArgument('lose: expected a function, because `merge` and `onLoss` get what it returns');
     if (!gain && (answer || lose))
-      throw invalid('gain: expected a function, because only a host has `answer` or `lose`');
+      throw invalidArgument('gain: expected a function, because only a host has `answer` or `lose`');
     const known = this.#opened.get(name);
     if (known && known instanceof Singleton !== (count === SINGLETON))
-      throw invalid(
+      throw invalidArgument(
         `name: ${JSON.stringify(name)} is open already as ${count === SINGLETON ? 'shards' : 'a singleton'}`,
       );
     if (!known && this.#opened.size >= SHARD_NAMES_MAX)
-      throw invalid(`name: ${SHARD_NAMES_MAX} names are open already`);
+      throw invalidArgument(`name: ${SHARD_NAMES_MAX} names are open already`);
     const group = this.#all().open(name);
-    if (gain && group.host) throw invalid(`gain: this member is a host of ${JSON.stringify(name)} already`);
+    if (gain && group.host) throw invalidArgument(`gain: this member is a host of ${JSON.stringify(name)} already`);
     const isJob = count === SINGLETON && !answer && !lose;
     if (gain)
       group.becomeHost({ count, quorum, takeoverMs, minUptimeMs, callbacks: { ...callbacks, isJob } as Callbacks });
@@ -230,8 +230,4 @@ function hostMapOf(map: ClusterMap): HostMap {
         if (owner !== undefined && value !== undefined) listener(owner, key, value);
       }),
   };
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

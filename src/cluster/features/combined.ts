@@ -2,7 +2,7 @@ import { answersOf, COMBINE, LIMIT_MAX, numberOf, numbersOf } from '../../layers
 import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
 import { ASKED } from '../../layers/broadcast/request.ts';
 import type { Tally } from '../../layers/broadcast/tally.ts';
-import { HearsayError } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
 import { framedArgument, msArgument, optionsArgument } from '../input/arguments.ts';
@@ -65,9 +65,9 @@ export function combineArguments(request: unknown, options: CombineOptions): Tre
   } = optionsArgument(options, { combine: AS_IS, limit: NUMBER, timeoutMs: MS, topic: AS_IS });
   const text = framedArgument('question', request, topic);
   const kind = Object.hasOwn(COMBINE, combine as string) ? COMBINE[combine as Combine] : undefined;
-  if (kind === undefined) throw invalid(invalidValue('combine', combine, Object.keys(COMBINE).join(', ')));
+  if (kind === undefined) throw invalidArgument(invalidValue('combine', combine, Object.keys(COMBINE).join(', ')));
   if (!isIntegerWithin(limit, 1, LIMIT_MAX))
-    throw invalid(invalidValue('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
+    throw invalidArgument(invalidValue('limit', limit, `a whole number from 1 to ${LIMIT_MAX}`));
   return { kind, limit, requestKind: ASKED.program, text, timeoutMs: msArgument('timeoutMs', timeoutMs, TIMEOUT_MS) };
 }
 
@@ -90,8 +90,4 @@ export function combinedAnswer<C extends Combine>(combine: C, tally: Tally): Com
     }),
   };
   return read[combine]();
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

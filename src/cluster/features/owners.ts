@@ -1,4 +1,4 @@
-import { HearsayError } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
 import { chooseByKey } from '../../util/rendezvous.ts';
@@ -28,9 +28,9 @@ interface OwnersCluster {
 /** The members that rendezvous hashing chooses for a key. Throws ERR_ARGUMENT_INVALID. */
 export function chooseOwners(cluster: OwnersCluster, key: string, options: OwnersOptions): readonly Member[] {
   const { tag, service, copies = 1 } = readOptions('owners()', options, { tag: AS_IS, service: AS_IS, copies: NUMBER });
-  if (typeof key !== 'string') throw invalid(`key: expected a text, got ${typeof key}`);
+  if (typeof key !== 'string') throw invalidArgument(`key: expected a text, got ${typeof key}`);
   if (!isIntegerWithin(copies, 1, 1000))
-    throw invalid(`copies: expected a whole number from 1 to 1000, got ${String(copies)}`);
+    throw invalidArgument(`copies: expected a whole number from 1 to 1000, got ${String(copies)}`);
   if (service === undefined) return chooseByKey(key, withTags(cluster.members(), tag), ({ name }) => name, copies);
   const names = new Set(
     cluster
@@ -43,8 +43,4 @@ export function chooseOwners(cluster: OwnersCluster, key: string, options: Owner
     [...names].flatMap((name) => cluster.member(name) ?? []),
     tag,
   ).slice(0, copies);
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

@@ -1,6 +1,6 @@
 import { encodeFrame, TOPIC_BYTES_MAX } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { HearsayError } from '../../util/errors.ts';
+import { HearsayError, invalidArgument } from '../../util/errors.ts';
 import { unknownKeys } from '../../util/misspelling.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, converted, type Forms, NUMBER } from '../../util/options.ts';
@@ -20,14 +20,14 @@ const EVENT_BUFFER_DEFAULT = 1024;
 /** The bytes of a message or of metadata. */
 export function dataArgument(field: string, data: unknown): Uint8Array {
   const problem = dataProblem(field, data);
-  if (problem !== undefined) throw invalid(problem);
+  if (problem !== undefined) throw invalidArgument(problem);
   return typeof data === 'string' ? bytesOf(data) : (data as Uint8Array);
 }
 
 export function topicArgument(topic: unknown): string {
   const isText = typeof topic === 'string' && topic !== '' && textOf(bytesOf(topic)) === topic;
   if (isText && bytesOf(topic).length <= TOPIC_BYTES_MAX) return topic;
-  throw invalid(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
+  throw invalidArgument(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
 }
 
 /** The bytes of a message or question, preceded by its topic if it has one. */
@@ -39,7 +39,7 @@ export function framedArgument(field: string, data: unknown, topic: unknown): Ui
 /** Encodes tags as metadata. Throws ERR_META_TOO_LARGE. */
 export function tagsArgument(tags: unknown): Uint8Array {
   const meta = parseTags(tags);
-  if (typeof meta === 'string') throw invalid(meta);
+  if (typeof meta === 'string') throw invalidArgument(meta);
   if (meta.length <= META_BYTES_MAX) return meta;
   throw new HearsayError(
     'ERR_META_TOO_LARGE',
@@ -51,19 +51,19 @@ export function tagsArgument(tags: unknown): Uint8Array {
 export function targetArgument(field: string, target: unknown): string {
   const name = isRecord(target) ? target['name'] : target;
   if (typeof name !== 'string' || name === '')
-    throw invalid(invalidValue(field, target, 'a member, its name or its "ip:port"'));
+    throw invalidArgument(invalidValue(field, target, 'a member, its name or its "ip:port"'));
   return name;
 }
 
 /** Names of members. */
 export function targetsArgument(field: string, targets: unknown): string[] {
-  if (!Array.isArray(targets)) throw invalid(invalidValue(field, targets, 'an array of members or names'));
+  if (!Array.isArray(targets)) throw invalidArgument(invalidValue(field, targets, 'an array of members or names'));
   return targets.map((target, i) => targetArgument(`${field}[${i}]`, target));
 }
 
 export function functionArgument<T>(field: string, value: T): T {
   if (value === undefined || typeof value === 'function') return value;
-  throw invalid(invalidValue(field, value, 'a function, or undefined'));
+  throw invalidArgument(invalidValue(field, value, 'a function, or undefined'));
 }
 
 /** A list with at least one seed. */
@@ -71,7 +71,7 @@ export function seedsArgument(seeds: unknown): readonly string[] {
   const problems = seedProblems(seeds);
   if (Array.isArray(seeds) && seeds.length === 0)
     problems.push(invalidValue('seeds', seeds, 'at least one "host:port"'));
-  if (problems.length > 0) throw invalid(problems.join('; '));
+  if (problems.length > 0) throw invalidArgument(problems.join('; '));
   return [...(seeds as string[])];
 }
 
@@ -79,17 +79,17 @@ export function seedsArgument(seeds: unknown): readonly string[] {
 export function msArgument(field: string, value: unknown, fallback: number): number {
   if (value === undefined) return fallback;
   if (isIntegerWithin(value, 0, MS_MAX)) return value;
-  throw invalid(invalidValue(field, value, `a whole number of ms from 0 to ${MS_MAX}`));
+  throw invalidArgument(invalidValue(field, value, `a whole number of ms from 0 to ${MS_MAX}`));
 }
 
 export function booleanArgument(field: string, value: unknown, fallback: boolean): boolean {
   if (value === undefined || typeof value === 'boolean') return value ?? fallback;
-  throw invalid(invalidValue(field, value, 'true or false'));
+  throw invalidArgument(invalidValue(field, value, 'true or false'));
 }
 
 export function signalArgument(field: string, signal: unknown): AbortSignal | undefined {
   if (signal === undefined || isAbortSignal(signal)) return signal;
-  throw invalid(invalidValue(field, signal, 'an AbortSignal'));
+  throw invalidArgument(invalidValue(field, signal, 'an AbortSignal'));
 }
 
 /** Options of events(). */
@@ -99,7 +99,7 @@ export function eventsArguments(options: unknown): {
 } {
   const { signal, capacity = EVENT_BUFFER_DEFAULT } = optionsArgument(options, { signal: AS_IS, capacity: NUMBER });
   if (!isIntegerWithin(capacity, 1, Number.MAX_SAFE_INTEGER)) {
-    throw invalid(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
+    throw invalidArgument(`capacity: expected a whole number from 1 up, got ${String(capacity)}`);
   }
   return { signal: signalArgument('signal', signal), capacity };
 }
@@ -110,9 +110,9 @@ export function optionsArgument<K extends string>(
   forms: Forms<Record<K, unknown>>,
 ): Readonly<Partial<Record<K, unknown>>> {
   const known = Object.keys(forms);
-  if (!isRecord(options)) throw invalid(invalidValue('options', options, `an object with ${known.join(', ')}`));
+  if (!isRecord(options)) throw invalidArgument(invalidValue('options', options, `an object with ${known.join(', ')}`));
   const unknown = unknownKeys('', options, known);
-  if (unknown.length > 0) throw invalid(unknown.join('; '));
+  if (unknown.length > 0) throw invalidArgument(unknown.join('; '));
   return converted(options, forms) as Readonly<Partial<Record<K, unknown>>>;
 }
 
@@ -121,8 +121,4 @@ export function keyArgument(key: unknown): Uint8Array {
   const parsed = parseKey(key);
   if (typeof parsed === 'string') throw new HearsayError('ERR_KEY_INVALID', `key: ${parsed}`);
   return parsed;
-}
-
-function invalid(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
 }

@@ -3,10 +3,10 @@ import { FRAME, textField } from '../../layers/leaves/message.ts';
 import type { LeafAnswerer, LeafEngine, LeafEvent, LeafStats } from '../../leaf/engine.ts';
 import { DgramSocket } from '../../transport/udp-dgram.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { textOf } from '../../util/bytes.ts';
 import { ERROR_CODES, HearsayError } from '../../util/errors.ts';
 import { MS } from '../../util/options.ts';
-import { ByteReader } from '../../wire/binary.ts';
 import { systemNonces } from '../../wire/crypto.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { labelBytes } from '../../wire/label.ts';
@@ -186,7 +186,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     const fields = new ByteReader(answer);
     const [delivered, silent, unconfirmed] = [fields.u32(), fields.u32(), fields.u32()];
     const silentNames: string[] = [];
-    while (!fields.isAtEnd) silentNames.push(fields.text());
+    while (fields.left > 0) silentNames.push(fields.text());
     return { delivered, silent, unconfirmed, silentNames };
   }
 
@@ -203,7 +203,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   async find(name: string): Promise<string[]> {
     const fields = new ByteReader(await this.#request(FRAME.find, [textField(targetArgument('name', name))]));
     const cores: string[] = [];
-    while (!fields.isAtEnd) cores.push(fields.text());
+    while (fields.left > 0) cores.push(fields.text());
     return cores;
   }
 

@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapEntries, MapEntry, MapSummary } from '../../agent/view/messages.ts';
+import { messageOf } from '../../util/errors.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
 import { ask } from '../state/agent.ts';
@@ -30,7 +31,7 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
       trouble.value = '';
       maps.again();
     } catch (error) {
-      trouble.value = error instanceof Error ? error.message : String(error);
+      trouble.value = messageOf(error);
     }
   };
   const others = (names.value ?? []).filter((name) => maps.value?.every((map) => map.name !== name));
@@ -166,7 +167,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
       isMore.value = next.isMore;
       trouble.value = '';
     } catch (error) {
-      trouble.value = error instanceof Error ? error.message : String(error);
+      trouble.value = messageOf(error);
     }
   };
   useEffect(() => {

@@ -1,14 +1,6 @@
+import { DELTA_BLOCK_BYTES_MAX } from '../../wire/constants.ts';
 import type { Arena } from '../contract.ts';
-import {
-  align8,
-  DELTA,
-  DELTA_BLOCK_BYTES_MAX,
-  DELTA_COLUMNS,
-  DELTA_ENTRY,
-  DELTA_ROW_BYTES_MAX,
-  HEADER,
-  KERNEL_ID,
-} from '../layout.ts';
+import { align8, DELTA, DELTA_COLUMNS, DELTA_ENTRY, DELTA_ROW_BYTES_MAX, HEADER, KERNEL_ID } from '../layout.ts';
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
 /** Capacities of a delta. */

@@ -1,16 +1,16 @@
-import { MESSAGE, META_BYTES_MAX, NAME_BYTES_MAX, REJECT, START_BYTES, STATUS } from '../../wire/constants.ts';
+import {
+  DELTA_BLOCK_BYTES_MAX,
+  MESSAGE,
+  META_BYTES_MAX,
+  NAME_BYTES_MAX,
+  REJECT,
+  START_BYTES,
+  STATUS,
+} from '../../wire/constants.ts';
 import type { DeltaSections } from '../arenas/delta.ts';
 import { packetCodecSections } from '../arenas/packet-codec.ts';
 import { type PacketCodec, PROFILE } from '../contract.ts';
-import {
-  CODEC,
-  DELTA_COLUMN as COLUMN,
-  DELTA_BLOCK_BYTES_MAX,
-  DELTA_COLUMNS,
-  DELTA_ENTRY,
-  DELTA_FLAG as FLAG,
-  RECORD,
-} from '../layout.ts';
+import { CODEC, DELTA_COLUMN as COLUMN, DELTA_COLUMNS, DELTA_ENTRY, DELTA_FLAG as FLAG, RECORD } from '../layout.ts';
 import type { Hash64 } from './hash64.ts';
 
 const VSN_BYTES = 6;

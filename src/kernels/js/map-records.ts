@@ -33,7 +33,7 @@ class JsMapRecords implements MapRecords {
       sequence += input.signed();
       timeMs += input.signed();
       fields[record + MAP_RECORD.counter] = input.varint(MAP_LIMIT.counter);
-      fields[record + MAP_RECORD.kind] = input.byte();
+      fields[record + MAP_RECORD.kind] = input.u8();
       span(input, MAP_LIMIT.keyBytes, fields, record + MAP_RECORD.keyAt);
       span(input, MAP_LIMIT.valueBytes, fields, record + MAP_RECORD.valueAt);
       const isValid = Number.isSafeInteger(sequence) && sequence >= 1 && timeMs >= 0 && timeMs <= TIME_MAX;

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { allocUnsafe, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { PART_BYTES, type Part, partCount } from './part.ts';
 
@@ -33,7 +34,7 @@ export class Assembly {
   /** By the id of the message. The one that got a part last comes last. */
   readonly #unfinished = new Map<string, Unfinished>();
   /** When messages were finished, the latest last. */
-  readonly #finished = new Map<string, Finished>();
+  readonly #finished = new BoundedMap<string, Finished>(ASSEMBLIES_MAX);
   readonly #onGivenUp: () => void;
   /** Of all unfinished messages. */
   #bytes = 0;
@@ -78,7 +79,6 @@ export class Assembly {
     if (one.missing > 0) return undefined;
     this.#unfinished.delete(first);
     this.#bytes -= one.bytes;
-    if (this.#finished.size >= ASSEMBLIES_MAX) this.#finished.delete(this.#finished.keys().next().value as string);
     this.#finished.set(first, { atMs: nowMs });
     return one.whole;
   }

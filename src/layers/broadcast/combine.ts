@@ -1,5 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /** How the answers of many members become one. */
 export const COMBINE = {
@@ -95,12 +96,12 @@ export function numberOf({ data }: Answer): number {
 export function answersOf(bytes: Uint8Array): Answer[] {
   const input = new ByteReader(bytes);
   const answers: Answer[] = [];
-  while (!input.isAtEnd) {
+  while (input.left > 0) {
     const [members, count] = [input.u32(), input.u8()];
     const data = input.bytes(input.u32());
     const names: string[] = [];
     while (names.length < count && input.left >= 2) names.push(input.text());
-    if (input.isWhole) answers.push({ members, names, data });
+    if (input.ok) answers.push({ members, names, data });
   }
   return answers;
 }

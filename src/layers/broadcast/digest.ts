@@ -1,4 +1,6 @@
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bootIdOf, countOf, idOf } from './id.ts';
 import { PARTS_MAX } from './windows.ts';
 
@@ -61,11 +63,9 @@ const TRANSFER_MS = 2000;
  */
 export class Transfers {
   /** The last message that arrived on a stream, by the life of its sender. The latest comes last. */
-  readonly #last = new Map<number, { readonly count: number; readonly atMs: number }>();
+  readonly #last = new BoundedMap<number, { readonly count: number; readonly atMs: number }>(SENDERS_MAX);
 
   note(nowMs: number, id: string): void {
-    this.#last.delete(bootIdOf(id));
-    if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);
     this.#last.set(bootIdOf(id), { count: countOf(id), atMs: nowMs });
   }
 

@@ -1,5 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
 
@@ -133,7 +134,7 @@ export function parse(body: Uint8Array): TreeMessage | Short | Report | undefine
   const input = new ByteReader(body);
   const [kind, id, both] = [input.u8(), idOf(input.u32(), input.u32()), input.u8()];
   const header = { id, level: both & LEVEL_MASK, attempt: both >>> ATTEMPT_SHIFT };
-  if (!input.isWhole) return undefined;
+  if (!input.ok) return undefined;
   if (kind === KIND.message) return parseMessage(input, header);
   if (kind === KIND.report) return parseReport(input, header);
   return kind === KIND.ack || kind === KIND.request || kind === KIND.want ? { kind, ...header } : undefined;
@@ -155,14 +156,14 @@ function parseMessage(input: ByteReader, header: Header): TreeMessage | undefine
     origin: input.text(),
     data: input.rest(),
   };
-  return input.isWhole ? message : undefined;
+  return input.ok ? message : undefined;
 }
 
 function parseReport(input: ByteReader, header: Header): Report | undefined {
   const [delivered, unconfirmed, silent, count] = [input.u32(), input.u32(), input.u32(), input.u8()];
   if (count > NAMES_MAX) return undefined;
   const names = Array.from({ length: count }, () => input.text());
-  if (!input.isWhole) return undefined;
+  if (!input.ok) return undefined;
   return { kind: KIND.report, ...header, delivered, unconfirmed, silent, names, answer: input.rest().slice() };
 }
 

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { bootIdOf, countOf } from './id.ts';
 import { AGO_MS_MAX, type Place } from './message.ts';
 
@@ -48,7 +49,7 @@ interface Waiting extends Place {
  */
 export class OrderedReceiver {
   /** Count of the last message that was passed on, by the life of its sender. */
-  readonly #last = new Map<number, number>();
+  readonly #last = new BoundedMap<number, number>(SENDERS_MAX);
   /** The oldest first. */
   readonly #waiting = new Set<Waiting>();
   /** Those of them that wait only JOIN_ORDER_MS, the oldest first. */
@@ -152,8 +153,6 @@ export class OrderedReceiver {
     this.#waiting.delete(one);
     this.#impatient.delete(one);
     this.#bytes -= one.bytes;
-    this.#last.delete(one.bootId);
-    if (this.#last.size >= SENDERS_MAX) this.#last.delete(this.#last.keys().next().value as number);
     this.#last.set(one.bootId, one.count);
     one.pass();
   }

@@ -1,7 +1,7 @@
 import type { LayerPort } from '../../protocol/layer.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { textOf } from '../../util/bytes.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
-import { ByteWriter } from '../../wire/binary.ts';
 import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';

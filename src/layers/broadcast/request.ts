@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import type { Combination } from './combine.ts';
 
 /**
@@ -23,5 +24,5 @@ export function encodeRequest({ kind, limit, requestKind, text }: TreeRequest): 
 export function parseRequest(data: Uint8Array): TreeRequest | undefined {
   const input = new ByteReader(data);
   const request = { kind: input.u8(), limit: input.u16(), requestKind: input.u8(), text: input.rest() };
-  return input.isWhole ? request : undefined;
+  return input.ok ? request : undefined;
 }

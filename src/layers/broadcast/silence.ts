@@ -1,4 +1,5 @@
 import type { MemberRef } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { AVOIDED_MAX } from './message.ts';
 
 /** For this time, a member that did not answer is not asked to pass messages on. */
@@ -15,7 +16,7 @@ const GRACE_MS = 1000;
  */
 export class Silence {
   /** Until when each one is avoided. The latest comes last. */
-  readonly #untilMs = new Map<number, number>();
+  readonly #untilMs = new BoundedMap<number, number>(POSITIONS_MAX);
   /** When a member was last reported as silent. */
   readonly #reportedMs = new WeakMap<MemberRef, number>();
 
@@ -24,8 +25,6 @@ export class Silence {
   }
 
   begins(nowMs: number, position: number): void {
-    this.#untilMs.delete(position);
-    if (this.#untilMs.size >= POSITIONS_MAX) this.#untilMs.delete(this.#untilMs.keys().next().value as number);
     this.#untilMs.set(position, nowMs + AVOIDED_MS);
   }
 

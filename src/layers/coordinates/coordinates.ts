@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
 import {
   COORDINATE_BYTES,
   encodeCoordinate,
@@ -61,7 +62,7 @@ class Coordinates implements Layer {
   readonly #port: LayerPort;
   readonly #vivaldi: Vivaldi;
   /** By name. The member that answered last is at the end. */
-  readonly #places = new Map<string, Place>();
+  readonly #places = new BoundedMap<string, Place>(COORDINATES_MAX);
   #trips = 0;
 
   constructor(port: LayerPort) {
@@ -90,9 +91,7 @@ class Coordinates implements Layer {
       return;
     }
     this.#trips++;
-    this.#places.delete(name);
     this.#places.set(name, { coordinate, lately, isSerf: isPlain });
-    if (this.#places.size > COORDINATES_MAX) this.#places.delete(this.#places.keys().next().value as string);
   }
 
   command(_: number, name: string, args: unknown, answer: (value: unknown) => void): void {

@@ -1,7 +1,7 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { formatAddress, sameEndpoint } from '../../util/address.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { textOf } from '../../util/bytes.ts';
-import { ByteReader } from '../../wire/binary.ts';
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { hmac } from '../../wire/crypto.ts';
 import { idOf } from '../broadcast/id.ts';
@@ -158,7 +158,7 @@ export class AttachedLeaves {
 
   /** A leaf lacks these broadcasts. */
   repeat(nowMs: number, leaf: AttachedLeaf, { fields }: Frame): void {
-    while (!fields.isAtEnd && leaf.wanted.length < WANTED_MAX) {
+    while (fields.left > 0 && leaf.wanted.length < WANTED_MAX) {
       const number = this.#log.numberOf(idOf(fields.u32(), fields.u32()));
       if (number !== undefined) leaf.wanted.push(number);
     }

@@ -1,6 +1,7 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { concatBytes } from '../../util/bytes.ts';
-import { ByteReader } from '../../wire/binary.ts';
 import { outcomeOf } from '../messages/answers.ts';
 import { Asker, OUTCOME } from '../messages/requests.ts';
 import { CORE, words } from './message.ts';
@@ -23,7 +24,7 @@ export class Calls {
   readonly #handle: CallHandler;
   readonly #asker: Asker;
   /** The answers to questions of others, the oldest first. undefined: not answered yet. */
-  readonly #handled = new Map<string, Uint8Array | undefined>();
+  readonly #handled = new BoundedMap<string, Uint8Array | undefined>(CALLS_MAX);
   #last: number | undefined;
 
   constructor(port: LayerPort, handle: CallHandler) {
@@ -63,10 +64,6 @@ export class Calls {
       const known = this.#handled.get(key);
       if (known) answer(known);
       return;
-    }
-    for (const oldest of this.#handled.keys()) {
-      if (this.#handled.size < CALLS_MAX) break;
-      this.#handled.delete(oldest);
     }
     this.#handled.set(key, undefined);
     this.#handle(nowMs, fields.u8(), fields, (data) => {

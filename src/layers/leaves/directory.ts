@@ -1,7 +1,7 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { Rendezvous } from '../../util/rendezvous.ts';
-import type { ByteReader } from '../../wire/binary.ts';
 import { CORE, textField } from './message.ts';
 
 /** Leaves that this member knows for others. */
@@ -70,7 +70,7 @@ export class Directory {
   /** Another member says where leaves are. */
   onNotified(nowMs: number, from: MemberRef, fields: ByteReader): void {
     const isHere = fields.u8() === 1;
-    while (!fields.isAtEnd) this.#note(nowMs, fields.text(), from.name, isHere);
+    while (fields.left > 0) this.#note(nowMs, fields.text(), from.name, isHere);
   }
 
   /** The core members of a leaf for which this member was chosen. */

@@ -1,7 +1,9 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { socketHost } from '../../util/address.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
@@ -74,7 +76,9 @@ class Leaves implements Layer {
   readonly #calls: Calls;
   readonly #mail: MailRouter;
   /** The questions that the program has, by their numbers, the oldest first. */
-  readonly #requests = new Map<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>();
+  readonly #requests = new BoundedMap<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>(
+    REQUESTS_MAX,
+  );
   #lastRequestId = 0;
   #nowMs = 0;
 
@@ -181,11 +185,6 @@ class Leaves implements Layer {
 
   /** Passes a question on to the program. */
   #ask(leaf: AttachedLeaf, requestId: number, text: Uint8Array): void {
-    for (const oldest of this.#requests.keys()) {
-      if (this.#requests.size < REQUESTS_MAX) break;
-      this.#requests.delete(oldest);
-      this.#port.refuse();
-    }
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
     const event = new ByteWriter(8 + text.length).f64(number).bytes(text).finish();
@@ -216,7 +215,7 @@ class Leaves implements Layer {
     this.#calls.ask(nowMs, this.#directory.owner(nowMs, name), SUBJECT.find, [textField(name)], (answer) => {
       const fields = new ByteReader(answer ?? new Uint8Array(0));
       const cores: string[] = [];
-      while (!fields.isAtEnd) cores.push(fields.text());
+      while (fields.left > 0) cores.push(fields.text());
       done(answer && cores);
     });
   }

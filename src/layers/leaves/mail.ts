@@ -1,8 +1,8 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import type { Address } from '../../util/address.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
-import type { ByteReader } from '../../wire/binary.ts';
 import type { AttachedLeaves } from './attached-leaves.ts';
 import { DELIVERY, encodeFrame, FRAME, MAIL_IDS_MAX, textField, words } from './message.ts';
 
@@ -64,7 +64,7 @@ export class MailRouter {
   onForwarded(nowMs: number, fields: ByteReader, done: Done): void {
     const [first, from] = [fields.text(), fields.text()];
     const [to, id] = first === '' ? [fields.text(), fields.u32()] : [first, 0];
-    if (fields.isWhole) this.#deliver(nowMs, { to, from, id, data: fields.rest() }, done);
+    if (fields.ok) this.#deliver(nowMs, { to, from, id, data: fields.rest() }, done);
     else this.#port.refuse();
   }
 

@@ -1,6 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { Fifo } from '../../util/fifo.ts';
-import { ByteReader } from '../../wire/binary.ts';
 import type { Envelope } from './envelope.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 

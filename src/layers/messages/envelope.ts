@@ -1,5 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
  * A message between two members in the layer `messages` (docs/internals/wire.md §13). `to` and `from` are
@@ -50,6 +51,6 @@ export function parseEnvelope(bytes: Uint8Array): Envelope | undefined {
   const [kind, id, sentMs, toLength, fromLength] = [input.u8(), input.f64(), input.f64(), input.u16(), input.u16()];
   if (kind > ENVELOPE.topicMessage || !Number.isSafeInteger(id) || !Number.isSafeInteger(sentMs)) return undefined;
   const [to, from] = [input.bytes(toLength), input.bytes(fromLength)];
-  if (!input.isWhole || fromLength === 0) return undefined;
+  if (!input.ok || fromLength === 0) return undefined;
   return { kind, id, sentMs, to: textOf(to), from: textOf(from), data: input.rest() };
 }

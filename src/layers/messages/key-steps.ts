@@ -1,4 +1,5 @@
 import type { MemberChange } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { bytesEqual, bytesOf, concatBytes, fromHex, textOf, toHex } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { FINGERPRINT_BYTES, fingerprintOf, type Keyring } from '../../wire/keyring.ts';
@@ -53,7 +54,7 @@ export class KeySteps {
   #key: Uint8Array | undefined;
   #untilMs = 0;
   /** When members have failed that have neither returned nor been given up. The oldest first. */
-  readonly #failedMs = new Map<string, number>();
+  readonly #failedMs = new BoundedMap<string, number>(FAILED_MAX);
   /** The program saves the keys, so it answers a change when it has done so. */
   isSavedByProgram = false;
 
@@ -65,7 +66,6 @@ export class KeySteps {
   noteMember(nowMs: number, name: string, change: MemberChange): void {
     this.#failedMs.delete(name);
     if (change !== 'dead') return;
-    if (this.#failedMs.size >= FAILED_MAX) this.#failedMs.delete(this.#failedMs.keys().next().value as string);
     this.#failedMs.set(name, nowMs);
   }
 

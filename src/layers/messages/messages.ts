@@ -1,5 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { ByteWriter } from '../../wire/binary.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import type { TopicArrival } from '../topics/index.ts';
 import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';

@@ -1,5 +1,5 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { ByteWriter } from '../../wire/binary.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 
 /**
  * The subject of a question. The engine's thread answers questions about keys, and confirms the notice

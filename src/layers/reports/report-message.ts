@@ -1,5 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
  * What members say in the layer `reports` (docs/internals/wire.md §15), all little-endian:
@@ -78,6 +79,6 @@ export function parseReport(body: Uint8Array): ReportQuery | ReportAnswer | Repo
   if (kind === REPORT.answer && body.length === ANSWER_BYTES)
     return { kind, id, sentMs, values: [input.u32(), input.u32(), input.u32()] };
   const [subject, agoMs] = [input.u8(), input.u32()];
-  if (!input.isWhole || kind !== REPORT.request || subject > REPORT_SUBJECT.rumor) return undefined;
+  if (!input.ok || kind !== REPORT.request || subject > REPORT_SUBJECT.rumor) return undefined;
   return { kind, id, sentMs, subject, agoMs, text: textOf(input.rest()) };
 }

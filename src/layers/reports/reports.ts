@@ -1,6 +1,8 @@
 import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentUpdate } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/requests.ts';
 import {
   encodeReportAnswer,
@@ -90,7 +92,7 @@ class Reports implements Layer {
   readonly #port: LayerPort;
   readonly #asker: Asker;
   /** When each test rumor arrived, by its id, the oldest first. */
-  readonly #rumors = new Map<number, number>();
+  readonly #rumors = new BoundedMap<number, number>(RUMORS_KEPT);
   #nowMs = 0;
 
   constructor(port: LayerPort) {
@@ -258,7 +260,6 @@ class Reports implements Layer {
   /** Passes a test rumor on if it is new. */
   #hear(id: number): void {
     if (this.#rumors.has(id)) return;
-    if (this.#rumors.size >= RUMORS_KEPT) this.#rumors.delete(this.#rumors.keys().next().value as number);
     this.#rumors.set(id, this.#nowMs);
     this.#port.gossip(encodeReportRumor(id));
   }

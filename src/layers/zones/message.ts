@@ -1,5 +1,6 @@
+import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { ByteReader, ByteWriter } from '../../wire/binary.ts';
 
 /**
  * What members say in the layer `zones` (docs/internals/wire.md §17), all little-endian:
@@ -90,7 +91,7 @@ export function encodeLinkReports({ reports }: Omit<LinkReports, 'kind'>): Uint8
 function decodeLinkReports(input: ByteReader): LinkReports {
   const reports = new Map<number, ZoneLinkReport>();
   const sane = (value = input.f32()): number => (Number.isFinite(value) ? Math.max(0, value) : 0);
-  while (!input.isAtEnd) {
+  while (input.left > 0) {
     const [zone, linkEpoch, roundTripMs] = [input.u32(), Math.floor(sane()), input.f32()];
     reports.set(zone, {
       linkEpoch,
@@ -124,7 +125,7 @@ export function parseZoneMessage(
   const kind = body[0];
   if (kind === ZONE_MESSAGE.state && body.length > STATE_BYTES)
     return { kind, linkEpoch: input.u32(), zone: textOf(input.rest()) };
-  if (kind === ZONE_MESSAGE.ask && input.isAtEnd) return { kind };
+  if (kind === ZONE_MESSAGE.ask && input.left === 0) return { kind };
   if (kind === ZONE_MESSAGE.links && input.left % REPORT_BYTES === 0) return decodeLinkReports(input);
   if (kind !== ZONE_MESSAGE.request && kind !== ZONE_MESSAGE.answer) return undefined;
   if (body.length < HEADER_BYTES || input.left % 4 !== 0) return undefined;

@@ -1,7 +1,7 @@
 import { textField } from '../../layers/leaves/message.ts';
 import type { MemberRef } from '../../protocol/layer.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import { concatBytes, latin1 } from '../../util/bytes.ts';
-import { ByteReader } from '../../wire/binary.ts';
 import type { PartialMessage } from './member.ts';
 import type { Observation } from './passive-view.ts';
 import type { Announcement } from './plumtree.ts';
@@ -90,7 +90,7 @@ export function parsePartial(
   const kind = KINDS[fields.u8()];
   const from = { name: fields.text(), address };
   const message = kind && from.name !== '' ? messageOf(kind, fields, from) : undefined;
-  return message && fields.isWhole && fields.isAtEnd ? { from, message } : undefined;
+  return message && fields.isComplete() ? { from, message } : undefined;
 }
 
 function messageOf(kind: PartialMessage['kind'], fields: ByteReader, from: MemberRef): PartialMessage {
@@ -100,7 +100,7 @@ function messageOf(kind: PartialMessage['kind'], fields: ByteReader, from: Membe
     case 'ask':
       return { kind, isUrgent: fields.u8() === 1 };
     case 'answer':
-      return { kind, isAccepted: fields.u8() === 1, replaced: fields.isAtEnd ? undefined : memberOf(fields, from) };
+      return { kind, isAccepted: fields.u8() === 1, replaced: fields.left === 0 ? undefined : memberOf(fields, from) };
     case 'part':
       return { kind, isLeaving: fields.u8() === 1, others: listOf(fields, () => entryOf(fields, from)) };
     case 'shuffle':
@@ -112,7 +112,7 @@ function messageOf(kind: PartialMessage['kind'], fields: ByteReader, from: Membe
     case 'have':
       return { kind, messages: listOf(fields, () => announcementOf(fields)) };
     case 'graft':
-      return { kind, id: latin1(fields.isAtEnd ? fields.rest() : fields.bytes(ID_BYTES)) };
+      return { kind, id: latin1(fields.left === 0 ? fields.rest() : fields.bytes(ID_BYTES)) };
     default:
       return { kind };
   }
@@ -137,7 +137,7 @@ function memberOf(fields: ByteReader, from: MemberRef): MemberRef {
   const length = fields.u8();
   if (length === 0) return from;
   const address = { ip: fields.bytes(length).slice(), port: fields.u16() };
-  if (name === '' || (length !== 4 && length !== 16) || address.port === 0) fields.isWhole = false;
+  if (name === '' || (length !== 4 && length !== 16) || address.port === 0) fields.fail('malformed');
   return { name, address };
 }
 
@@ -169,6 +169,6 @@ function idField(id: string): Uint8Array {
 /** Reads items up to the end. */
 function listOf<Item>(fields: ByteReader, read: () => Item): Item[] {
   const items: Item[] = [];
-  while (!fields.isAtEnd) items.push(read());
+  while (fields.left > 0) items.push(read());
   return items;
 }

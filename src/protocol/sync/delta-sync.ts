@@ -1,9 +1,9 @@
 import { grownDigestArena } from '../../kernels/arenas/digest.ts';
 import type { Digest } from '../../kernels/contract.ts';
-import { DIGEST, DIGEST_CELL_BYTES, HEADER, TABLE } from '../../kernels/layout.ts';
+import { DIGEST, HEADER, TABLE } from '../../kernels/layout.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { atOnce, type SlicedTask } from '../../util/sliced-task.ts';
-import { EXT, START_BIT } from '../../wire/constants.ts';
+import { DIGEST_CELL_BYTES, EXT, START_BIT } from '../../wire/constants.ts';
 import {
   decodeSync,
   encodeSyncInTurns,

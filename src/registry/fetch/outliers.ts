@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import type { Call } from '../upstream.ts';
 
 /** Consecutive timeouts and 5xx responses that eject an instance. Sporadic errors should not. */
@@ -8,7 +9,7 @@ const STREAKS_MAX = 4096;
 /** Outlier detection for instances that accept connections, but time out or answer with 5xx. */
 export class Outliers {
   /** By the id of the instance, the least recent first. */
-  readonly #streaks = new Map<string, number>();
+  readonly #streaks = new BoundedMap<string, number>(STREAKS_MAX);
 
   /** Ends a call that went well. Returns the length of the streak that this has ended. */
   succeeded(call: Call<unknown>): number {
@@ -19,7 +20,6 @@ export class Outliers {
   /** Ends a call that went badly. A streak outlasts an ejection, so one more failure ejects again. */
   failed(call: Call<unknown>, count = 1): void {
     const streak = this.#take(call) + count;
-    if (this.#streaks.size >= STREAKS_MAX) this.#streaks.delete(this.#streaks.keys().next().value as string);
     this.#streaks.set(call.instance.id, streak);
     if (streak >= STREAK_MAX) call.failed();
     else call.ok();

@@ -228,8 +228,8 @@ export class ChecksumFirstConversation implements Conversation {
 
 function decode(id: number, bytes: Uint8Array): Checksums | Refused {
   const { input, flags } = openMessage(id, bytes, FLAGS_ALL);
-  const keyId = input.word();
+  const keyId = input.u32();
   const records = readSum(input);
   const versions = readSum(input);
-  return input.isWhole() ? { flags, keyId, records, versions } : (input.refused as Refused);
+  return input.isComplete() ? { flags, keyId, records, versions } : (input.refused as Refused);
 }

@@ -143,9 +143,9 @@ export function openMessage(
   flagsAll: number,
 ): { readonly input: MessageReader; readonly flags: number } {
   const input = new MessageReader(bytes);
-  if (input.byte() !== strategy) input.fail(REFUSED.unknown);
-  if (input.byte() !== FORMAT_VERSION) input.fail(REFUSED.unknown);
-  const flags = input.byte();
+  if (input.u8() !== strategy) input.fail(REFUSED.unknown);
+  if (input.u8() !== FORMAT_VERSION) input.fail(REFUSED.unknown);
+  const flags = input.u8();
   if ((flags & ~flagsAll) !== 0) input.fail(REFUSED.malformed);
   return { input, flags };
 }
@@ -157,7 +157,7 @@ export function writeSum(out: MessageWriter, { count, low, high }: RangeSum): vo
 }
 
 export function readSum(input: MessageReader): RangeSum {
-  return { count: input.varint(), low: input.word(), high: input.word() };
+  return { count: input.varint(), low: input.u32(), high: input.u32() };
 }
 
 /**

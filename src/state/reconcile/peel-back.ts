@@ -147,8 +147,8 @@ export class PeelBackConversation implements Conversation {
 function decode(id: number, bytes: Uint8Array, { hash }: ReconcileStore): Message | Refused {
   const { input, flags } = openMessage(id, bytes, FLAGS_ALL);
   const step = input.varint();
-  const keyId = input.word();
+  const keyId = input.u32();
   const records = readSum(input);
   const entries = new EntryReader(input).entries(hash);
-  return input.isWhole() ? { flags, step, keyId, records, entries } : (input.refused as Refused);
+  return input.isComplete() ? { flags, step, keyId, records, entries } : (input.refused as Refused);
 }

@@ -219,7 +219,7 @@ export function decodeRange(
 ): RangeMessage | Refused {
   const { input, flags } = openMessage(strategy, bytes, FLAGS_ALL);
   const step = input.varint();
-  const keyId = input.word();
+  const keyId = input.u32();
   const roots = (flags & RANGE_FLAG.root) !== 0 ? { records: readSum(input), versions: readSum(input) } : undefined;
   const reader = new EntryReader(input);
   const entries = reader.entries(hash);
@@ -233,8 +233,8 @@ export function decodeRange(
   }
   const pulls: Range[] = [];
   for (let left = input.count(5); left > 0 && input.refused === undefined; left--) {
-    const depth = input.byte();
-    pulls.push(checked(input, { depth, prefix: input.word() }));
+    const depth = input.u8();
+    pulls.push(checked(input, { depth, prefix: input.u32() }));
   }
   const sums: SumsPart[] = [];
   readGroups(input, true, (range, bits) => {
@@ -250,14 +250,14 @@ export function decodeRange(
       parts.push({ ...range, ids: readWords(input, count) });
     });
   }
-  if (!input.isWhole()) return input.refused as Refused;
+  if (!input.isComplete()) return input.refused as Refused;
   return { flags, step, keyId, roots, entries, versions, obsolete, pulls, sums, lists, wants };
 }
 
 function readGroups(input: MessageReader, hasBits: boolean, read: (range: Range, bits: number) => void): void {
   for (let groups = input.count(3); groups > 0 && input.refused === undefined; groups--) {
-    const depth = input.byte();
-    const bits = hasBits ? input.byte() : 0;
+    const depth = input.u8();
+    const bits = hasBits ? input.u8() : 0;
     let prefix = 0;
     for (let left = input.count(2); left > 0 && input.refused === undefined; left--) {
       prefix = (prefix + input.varint(0xffffffff)) >>> 0;
@@ -272,7 +272,7 @@ function readWords(input: MessageReader, count: number): Uint32Array {
     return new Uint32Array(0);
   }
   const words = new Uint32Array(count);
-  for (let i = 0; i < count; i++) words[i] = input.word();
+  for (let i = 0; i < count; i++) words[i] = input.u32();
   return words;
 }
 

@@ -342,5 +342,5 @@ function decode(id: number, bytes: Uint8Array, { hash }: ReconcileStore): Messag
   const entries = reader.entries(hash);
   const covers = reader.covers();
   const digest = reader.versions();
-  return input.isWhole() ? { flags, step, entries, covers, digest } : (input.refused as Refused);
+  return input.isComplete() ? { flags, step, entries, covers, digest } : (input.refused as Refused);
 }

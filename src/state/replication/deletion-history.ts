@@ -80,15 +80,15 @@ export class DeletionHistory {
     const out = new MessageWriter();
     out.word(index.keyId);
     out.varint(nowMs - this.sinceMs);
-    writePurged(out, new MessageReader(request).word() === purged.checksum ? [] : purged);
+    writePurged(out, new MessageReader(request).u32() === purged.checksum ? [] : purged);
     return out.toBytes();
   }
 
   /** Takes a member's answer. Returns false when it cannot be read. */
   hear(nowMs: number, peer: string, answer: Uint8Array): boolean {
     const input = new MessageReader(answer);
-    const [keyId, ageMs, theirs] = [input.word(), input.varint(), readPurged(input)];
-    if (!input.isWhole()) return false;
+    const [keyId, ageMs, theirs] = [input.u32(), input.varint(), readPurged(input)];
+    if (!input.isComplete()) return false;
     const { purged, index, limitMs } = this.#store;
     // With another secret, the places are those of other keys.
     if (!this.#requests.delete(peer) || keyId !== index.keyId) return true;

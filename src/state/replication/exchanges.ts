@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import {
   type Conversation,
@@ -99,7 +100,7 @@ export class Exchanges {
   readonly #tickets = new Map<number, Exchange>();
   readonly #ready: Exchange[] = [];
   /** The last packet of finished conversations, by their keys. The oldest first. */
-  readonly #lastPackets = new Map<string, Uint8Array>();
+  readonly #lastPackets = new BoundedMap<string, Uint8Array>(FINISHED_MAX);
   #lastTicket = 0;
   #accepted = 0;
 
@@ -144,8 +145,8 @@ export class Exchanges {
   /** Receives a message of a conversation. `isRepeated`: its sender has had no answer to it. */
   receive(nowMs: number, peer: string, body: Uint8Array, isRepeated = false): void {
     const input = new MessageReader(body);
-    const id = input.word();
-    const flags = input.byte();
+    const id = input.u32();
+    const flags = input.u8();
     if (input.refused !== undefined) return;
     const isOpener = (flags & FLAG.fromOpener) === 0;
     const key = keyOf(peer, id, isOpener);

@@ -476,7 +476,7 @@ export class Replica {
   #sendWanted(from: string, body: Uint8Array): void {
     const input = new MessageReader(body);
     const names: RecordName[] = readNames(input);
-    if (!input.isWhole()) {
+    if (!input.isComplete()) {
       this.stats.messagesRefused++;
       return;
     }

@@ -188,7 +188,7 @@ export function readRumors(
     return !isCopy;
   });
   const names = readNames(input);
-  return input.isWhole() ? { entries, copies, names } : (input.refused as Refused);
+  return input.isComplete() ? { entries, copies, names } : (input.refused as Refused);
 }
 
 /** A message with only records, for a member that requested them by name. */

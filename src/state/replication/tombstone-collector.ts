@@ -176,5 +176,5 @@ function decode(payload: Uint8Array): Horizon | undefined {
   const input = new MessageReader(payload);
   const untilMs = input.varint();
   const sum = readSum(input);
-  return input.isWhole() ? { untilMs, sum } : undefined;
+  return input.isComplete() ? { untilMs, sum } : undefined;
 }

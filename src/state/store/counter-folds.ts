@@ -134,7 +134,7 @@ function foldOf({ key, kind, value }: StateEntry, rest: Uint8Array): Fold | unde
   if (!payload) return undefined;
   const input = new MessageReader(payload);
   const [up, down, untilMs, resets] = [input.varint(), input.varint(), input.varint(), input.varint()];
-  return input.isWhole() ? { up, down, untilMs, resets, key: latin1(key) } : undefined;
+  return input.isComplete() ? { up, down, untilMs, resets, key: latin1(key) } : undefined;
 }
 
 function compareFolds(a: Fold, b: Fold): number {

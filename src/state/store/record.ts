@@ -219,7 +219,7 @@ function headNumber(value: Uint8Array, flag: number): number {
 /** The payload is a view. Returns undefined when the value is invalid. */
 export function decodeValue(value: Uint8Array): RecordValue | undefined {
   const input = new MessageReader(value);
-  const flags = input.byte();
+  const flags = input.u8();
   const expiresMs = flags & FLAG.expires ? input.varint() : 0;
   const base = flags & FLAG.base ? { timeMs: input.varint(), counter: input.varint() } : { timeMs: 0, counter: 0 };
   const payload = input.bytes(input.left);

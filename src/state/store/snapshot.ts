@@ -169,7 +169,7 @@ function addPart(contents: Contents, kind: number, body: Uint8Array, at: number)
   else if (kind === FRAME.dormant) contents.dormant.push(...decodeDormant(input));
   else if (kind === FRAME.purged) contents.purged.push(...readPurged(input));
   else if (kind !== FRAME.end) throw invalid(`the frame at byte ${at} is of an unknown kind`);
-  if (!input.isWhole()) throw invalid(`the frame at byte ${at} cannot be read`);
+  if (!input.isComplete()) throw invalid(`the frame at byte ${at} cannot be read`);
 }
 
 function* slotsOf(store: MapStore, keys: readonly Uint8Array[]): IterableIterator<number> {
