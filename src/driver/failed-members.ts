@@ -1,4 +1,5 @@
 import type { GossipEvent, MemberInfo } from '../protocol/base/types.ts';
+import { BoundedMap } from '../util/bounded-map.ts';
 import type { Prng } from '../util/prng.ts';
 import { STATUS } from '../wire/constants.ts';
 
@@ -27,7 +28,7 @@ type Known = Map<string, FailedMember & { readonly atMs: number }>;
  */
 export class FailedMembers {
   /** By name, oldest first. */
-  readonly #known: Known = new Map();
+  readonly #known: Known = new BoundedMap(REMEMBER_COUNT_MAX);
   /**
    * What has happened since somebody last asked: STRIDE values for each event. Many members may fail at once,
    * and few members look for them.
@@ -69,10 +70,8 @@ export class FailedMembers {
     const known = this.#known;
     for (let i = 0; i < this.#heardEnd; i += STRIDE) {
       const [{ name, address, startedMs }, atMs] = this.#heard.slice(i, i + STRIDE) as [FailedMember, number];
-      known.delete(name);
-      if (atMs === NEVER) continue;
-      if (known.size >= REMEMBER_COUNT_MAX) known.delete(known.keys().next().value as string);
-      known.set(name, { name, address, startedMs, atMs });
+      if (atMs === NEVER) known.delete(name);
+      else known.set(name, { name, address, startedMs, atMs });
     }
     this.#heardEnd = 0;
   }

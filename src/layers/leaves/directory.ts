@@ -1,4 +1,5 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { BoundedMap } from '../../util/bounded-map.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { Rendezvous } from '../../util/rendezvous.ts';

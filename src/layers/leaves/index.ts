@@ -185,6 +185,8 @@ class Leaves implements Layer {
 
   /** Passes a question on to the program. */
   #ask(leaf: AttachedLeaf, requestId: number, text: Uint8Array): void {
+    // The oldest request is evicted, and counted.
+    if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
     const event = new ByteWriter(8 + text.length).f64(number).bytes(text).finish();

@@ -359,8 +359,6 @@ export class Exchanges {
 
   /** Sends the last packet of a conversation. The other side asks for it again if it is lost. */
   #endWith(nowMs: number, exchange: Exchange, packet: Uint8Array): void {
-    if (this.#lastPackets.size >= FINISHED_MAX)
-      this.#lastPackets.delete(this.#lastPackets.keys().next().value as string);
     this.#lastPackets.set(keyOf(exchange.peer, exchange.id, exchange.isOpener), packet);
     this.#options.send(exchange.peer, packet, false, 0, false);
     this.#end(nowMs, exchange, undefined);

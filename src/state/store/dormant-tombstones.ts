@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import { latin1 } from '../../util/bytes.ts';
 import type { StateEntry } from '../reconcile/port.ts';
 import { compareStamps } from './clock.ts';
@@ -9,11 +10,10 @@ import type { Dormant } from './store-types.ts';
  */
 export class DormantTombstones {
   /** By key as latin1, oldest first. */
-  readonly #byKey = new Map<string, Dormant>();
-  readonly #max: number;
+  readonly #byKey: BoundedMap<string, Dormant>;
 
   constructor(max: number) {
-    this.#max = max;
+    this.#byKey = new BoundedMap(max);
   }
 
   get size(): number {
@@ -28,11 +28,6 @@ export class DormantTombstones {
   keep(key: string, dormant: Dormant): void {
     this.#byKey.delete(key);
     this.#byKey.set(key, dormant);
-    if (this.#byKey.size <= this.#max) return;
-    for (const oldest of this.#byKey.keys()) {
-      this.#byKey.delete(oldest);
-      break;
-    }
   }
 
   /** Deletes those that were added before this time. */

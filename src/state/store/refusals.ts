@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../util/bounded-map.ts';
 import type { Cover, StateEntry } from '../reconcile/port.ts';
 import type { WriterLog } from '../reconcile/writer-log.ts';
 
@@ -14,17 +15,11 @@ const REFUSAL_MS = 600_000;
  * below it.
  */
 export class Refusals {
-  readonly #bySequence = new Map<string, { readonly sequence: number; readonly atMs: number }>();
+  readonly #bySequence = new BoundedMap<string, { readonly sequence: number; readonly atMs: number }>(REFUSALS_MAX);
 
   refused(nowMs: number, { writer, sequence }: StateEntry): void {
     const known = this.#bySequence.get(writer)?.sequence ?? sequence;
-    this.#bySequence.delete(writer);
     this.#bySequence.set(writer, { sequence: Math.min(known, sequence), atMs: nowMs });
-    if (this.#bySequence.size <= REFUSALS_MAX) return;
-    for (const oldest of this.#bySequence.keys()) {
-      this.#bySequence.delete(oldest);
-      break;
-    }
   }
 
   taken({ writer, sequence }: StateEntry): void {
