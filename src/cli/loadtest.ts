@@ -7,7 +7,7 @@ import { checkMemory, estimateBytes, type Progress, runLoadTest, scenarioOf } fr
 import { killing, SCENARIOS, type Scenario } from '../loadtest/scenarios.ts';
 import { simulateLoadTest } from '../loadtest/simulated.ts';
 import type { ProfileName } from '../protocol/base/config.ts';
-import { HearsayError, messageOf } from '../util/errors.ts';
+import { errorMessage, HearsayError } from '../util/errors.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { pad, padLeft, seconds, Terminal } from './output/terminal.ts';
 
@@ -145,7 +145,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
       terminal.line('  interrupted');
       return EXIT_INTERRUPTED;
     }
-    process.stderr.write(`hearsay: ${messageOf(error)}\n`);
+    process.stderr.write(`hearsay: ${errorMessage(error)}\n`);
     return EXIT_FAILED;
   }
   terminal.clearLive();

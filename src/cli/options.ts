@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Kind } from '../agent/settings/kinds.ts';
-import { messageOf } from '../util/errors.ts';
+import { errorMessage } from '../util/errors.ts';
 import { warn } from './output/output.ts';
 
 /** A parser for commander: an integer from `min` to `max`. */
@@ -39,7 +39,7 @@ export function outputFile(path: string): string {
     if (exists && statSync(path).isDirectory()) throw new Error('it is a directory');
     accessSync(exists ? path : dirname(path), constants.W_OK);
   } catch (error) {
-    const why = messageOf(error);
+    const why = errorMessage(error);
     throw new InvalidArgumentError(`Expected a file that can be written: ${why}.`);
   }
   return path;

@@ -3,7 +3,7 @@ import nodeModule from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { markAsUntransferable } from 'node:worker_threads';
-import { HearsayError, messageOf } from '../util/errors.ts';
+import { errorMessage, HearsayError } from '../util/errors.ts';
 import { type Abi, abiDifferences } from './abi.ts';
 import type { Arena } from './contract.ts';
 
@@ -99,7 +99,7 @@ function tryLoad(path: string): NativeAddon | string {
     addon = nodeModule.createRequire(path)(path) as NativeAddon;
   } catch (error) {
     // Only the first line: Node adds the list of requiring modules.
-    const [reason] = messageOf(error).split('\n', 1);
+    const [reason] = errorMessage(error).split('\n', 1);
     return `${path} is there but does not load: ${reason}`;
   }
   const differences = typeof addon.abi === 'function' ? abiDifferences(addon.abi()) : ['it has no abi()'];

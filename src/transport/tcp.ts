@@ -1,7 +1,7 @@
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
 import type { Address } from '../util/address.ts';
 import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts';
-import { HearsayError, messageOf } from '../util/errors.ts';
+import { errorMessage, HearsayError } from '../util/errors.ts';
 import { plainIp } from './address-cache.ts';
 import { bindError } from './packet-socket.ts';
 import { ReadPace } from './read-pace.ts';
@@ -93,7 +93,7 @@ export class TcpEndpoint {
         return;
       }
       const failed = (cause: unknown): HearsayError =>
-        new HearsayError('ERR_STREAM_FAILED', `cannot open a stream to ${formatAddress(to)}: ${messageOf(cause)}`, {
+        new HearsayError('ERR_STREAM_FAILED', `cannot open a stream to ${formatAddress(to)}: ${errorMessage(cause)}`, {
           cause,
         });
       let socket: Socket;

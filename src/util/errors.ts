@@ -102,6 +102,6 @@ export function invalidConfig(message: string): HearsayError {
 }
 
 /** The message of whatever was thrown. */
-export function messageOf(error: unknown): string {
+export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -5,7 +5,7 @@ import type { ClusterMap } from '../../cluster/features/map.ts';
 import type { StrategyName } from '../../state/map-options.ts';
 import { partition } from '../../transport/faulty.ts';
 import { formatAddress } from '../../util/address.ts';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from '../options.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
@@ -85,7 +85,7 @@ export async function runAntiEntropy(options: AntiEntropyOptions): Promise<numbe
     await show.run();
   } catch (error) {
     if (error instanceof Interrupted) interrupted = true;
-    else problem = messageOf(error);
+    else problem = errorMessage(error);
   }
   await show.stop();
   if (interrupted) {

@@ -5,7 +5,7 @@ import type { ProfileName } from '../../cluster/options.ts';
 import { PROFILES } from '../../protocol/base/config.ts';
 import { DEFAULT_PROFILE } from '../../protocol/base/tuning.ts';
 import { loss } from '../../transport/faulty.ts';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from '../options.ts';
 import { Terminal } from '../output/terminal.ts';
@@ -152,7 +152,7 @@ function roundMs(_key: string, value: unknown): unknown {
 
 function explain(error: unknown): string {
   if (error instanceof DidNotHappen) return error.message;
-  const message = messageOf(error);
+  const message = errorMessage(error);
   if (/EMFILE|ENFILE/.test(message)) {
     return `${message}: too many open files; each node needs 2 sockets, raise the limit (ulimit -n) or use fewer --nodes`;
   }

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from '../options.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';
 import { Fleet } from './fleet.ts';
@@ -74,7 +74,7 @@ export async function runMembership(options: MembershipOptions): Promise<number>
     }
   } catch (error) {
     if (error instanceof Interrupted) interrupted = true;
-    else problem = messageOf(error);
+    else problem = errorMessage(error);
   }
   if (interrupted) terminal.line('\n  interrupted');
   else {

@@ -15,7 +15,7 @@ import {
 import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
-import { HearsayError, messageOf } from '../../util/errors.ts';
+import { errorMessage, HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
 import {
   dataArgument,
@@ -204,7 +204,7 @@ export class Requests {
       await this.keySaver?.();
       return { outcome: OUTCOME.answer, data: new Uint8Array(0) };
     } catch (error) {
-      return failed(`cannot save its keys: ${messageOf(error)}`);
+      return failed(`cannot save its keys: ${errorMessage(error)}`);
     }
   }
 
@@ -239,7 +239,7 @@ export class Requests {
       if (data.length <= REQUEST_BYTES_MAX) return { outcome: OUTCOME.answer, data };
       return failed(`answer: expected at most ${REQUEST_BYTES_MAX} bytes, got ${data.length}`);
     } catch (error) {
-      return failed(messageOf(error));
+      return failed(errorMessage(error));
     } finally {
       this.#open--;
     }

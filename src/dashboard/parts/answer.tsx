@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { ask } from '../state/agent.ts';
 
 const RETRY_MS = 5000;
@@ -37,7 +37,7 @@ export function useAnswer<T>(path: string, everyMs: (value: T) => number, cause?
       } catch (error) {
         if (isOver) return;
         const old = state.value.path === path ? state.value : {};
-        state.value = { ...old, path, trouble: messageOf(error) };
+        state.value = { ...old, path, trouble: errorMessage(error) };
       }
       if (!isOver && waitMs > 0) timer = setTimeout(next, waitMs);
     };

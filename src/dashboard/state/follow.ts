@@ -1,5 +1,5 @@
 import type { Change, Snapshot } from '../../agent/view/messages.ts';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 
 /** Longer silence means that the connection is dead, whatever the browser thinks of it. */
 export const SILENCE_MS = 5000;
@@ -78,7 +78,7 @@ export class Follower {
     try {
       snapshot = await this.#source.snapshot();
     } catch (error) {
-      if (this.#close === connection) this.#again(messageOf(error));
+      if (this.#close === connection) this.#again(errorMessage(error));
       return;
     }
     if (this.#close !== connection) return;

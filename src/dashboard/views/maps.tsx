@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapEntries, MapEntry, MapSummary } from '../../agent/view/messages.ts';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
 import { ask } from '../state/agent.ts';
@@ -31,7 +31,7 @@ export function MapsView({ picture }: { readonly picture: Picture }) {
       trouble.value = '';
       maps.again();
     } catch (error) {
-      trouble.value = messageOf(error);
+      trouble.value = errorMessage(error);
     }
   };
   const others = (names.value ?? []).filter((name) => maps.value?.every((map) => map.name !== name));
@@ -167,7 +167,7 @@ function Entries({ map }: { readonly map: MapSummary }) {
       isMore.value = next.isMore;
       trouble.value = '';
     } catch (error) {
-      trouble.value = messageOf(error);
+      trouble.value = errorMessage(error);
     }
   };
   useEffect(() => {

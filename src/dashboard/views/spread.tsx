@@ -1,7 +1,7 @@
 import { signal, useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { Spread } from '../../agent/view/messages.ts';
-import { messageOf } from '../../util/errors.ts';
+import { errorMessage } from '../../util/errors.ts';
 import { Field } from '../field/field.tsx';
 import type { Block } from '../field/layout.ts';
 import { useAnswer } from '../parts/answer.tsx';
@@ -63,7 +63,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
       answer.again();
     } catch (error) {
       before.value = -1;
-      refusal.value = messageOf(error);
+      refusal.value = errorMessage(error);
     }
   };
   const isWaiting = before.value >= 0 || spread?.isComplete === false;

@@ -137,11 +137,9 @@ export class Directory {
       return;
     }
     if (cores) {
-      // The oldest goes first.
-      cores.delete(core);
-      if (cores.size >= CORES_MAX) cores.delete(cores.keys().next().value as string);
       cores.set(core, nowMs + RECORD_MS);
-    } else if (this.#records.size < RECORDS_MAX) this.#records.set(name, new Map([[core, nowMs + RECORD_MS]]));
+    } else if (this.#records.size < RECORDS_MAX)
+      this.#records.set(name, new BoundedMap<string, number>(CORES_MAX).set(core, nowMs + RECORD_MS));
     else this.#port.refuse();
   }
 

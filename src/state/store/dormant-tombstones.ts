@@ -26,7 +26,6 @@ export class DormantTombstones {
 
   /** Adds a tombstone. When there are too many, the oldest one is deleted. */
   keep(key: string, dormant: Dormant): void {
-    this.#byKey.delete(key);
     this.#byKey.set(key, dormant);
   }
 
