@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events';
 import { type InspectOptions, inspect } from 'node:util';
 import { SERVICE } from '../calls/request.ts';
 import type { MapDriver } from '../driver/map-driver.ts';
+import { callLayer } from '../layers/call.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
@@ -13,7 +14,14 @@ import { AS_IS, BOOLEAN, NUMBER, readOptions } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import { aborted, calledFromHere, type LeaveOptions, stopped, whenAborted } from './bridge/abort.ts';
 import { ATTACH, type Attachment, type ClusterSettings } from './bridge/attachment.ts';
-import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from './bridge/bridge.ts';
+import {
+  type Bridge,
+  layerCallerOf,
+  type RuntimeCommandName,
+  type RuntimeCommands,
+  type RuntimeHello,
+  type RuntimeSink,
+} from './bridge/bridge.ts';
 import { type BroadcastOptions, broadcastArguments, type Delivery } from './bridge/delivery.ts';
 import type { ClusterStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
@@ -98,6 +106,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   #registry: Registry | undefined;
   readonly #calls: MemberCalls;
   readonly #requests: Requests;
+  readonly #layers = layerCallerOf((name, ...args) => this.#call(name, ...args));
   readonly #shards: ClusterShards;
   /** Holds events back until start() has returned, so that listeners get those of the first join. */
   readonly #slices: EventBatcher<GossipEvent>;
@@ -117,7 +126,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
       warn: (fields, message) => this.#warn('HEARSAY_LINK_FAULT', fields, message),
     });
     this.#shards = new ClusterShards(this, this.#calls, clock, this.#warn);
-    this.#requests = new Requests((...command) => this.#call('layer', ...command), this.#calls, clock);
+    this.#requests = new Requests(this.#layers, this.#calls, clock);
     const call: Bridge['call'] = (name, ...args) => this.#call(name, ...args);
     const operator = { mapNames: () => this.mapNames(), instances: () => this.#registry?.own ?? [] };
     this.admin = new ClusterAdmin(call, () => clock, this.#requests, operator, this.#shards);
@@ -135,7 +144,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
         this.#registry?.onZoneChange(zone, isLost);
       },
       maps: (from, data) => this.#maps?.receive(from, data),
-      leaves: (data) => void this.#leafRequests.answer(data),
+      leaves: (request) => void this.#leafRequests.answer(request),
       request: (...request) => void this.#requests.receive(...request),
     });
     this.#slices = new EventBatcher(
@@ -366,7 +375,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async estimate(options: { readonly cycles?: number } = {}): Promise<number> {
     const { cycles } = readOptions('estimate()', options, { cycles: NUMBER });
-    return (await this.#call('layer', 'averaging', 'estimate', { cycles })) as number;
+    return await callLayer(this.#layers, 'averaging', 'estimate', { cycles });
   }
 
   /**
@@ -443,7 +452,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   /** The zones of the cluster: their members, and whether they can be reached (docs/datacenters.md). */
   zones(): Promise<ZoneInfo[]> {
-    return zonesOf(this.members({ all: true }), () => this.#call('layer', 'zones', 'lines'));
+    return zonesOf(this.members({ all: true }), () => callLayer(this.#layers, 'zones', 'lines'));
   }
 
   /** Names of the replicated maps that are open on this node. */

@@ -1,4 +1,10 @@
 import type { LayerKind } from '../protocol/layer.ts';
+import type { Address } from '../util/address.ts';
+import { type AnyCommand, type Command, refuseCommand } from './command.ts';
+
+export interface LinksCommands {
+  find: { args: string; answer: Address | undefined };
+}
 
 /**
  * Announces that a member accepts links (src/driver/links). It has no messages. Its command `find` answers
@@ -9,10 +15,11 @@ export const links: LayerKind<undefined> = {
   name: 'links',
   limits: { bodyBytes: 0, perSecond: 1, answers: 0 },
   create: (port) => ({
-    command(_, command, name, answer): void {
-      const member = typeof name === 'string' ? port.find(name) : undefined;
-      if (command !== 'find') answer(new Error(`there is no command ${command}`));
-      else answer(member && port.has(member) ? member.address : undefined);
+    command(_: number, ...call: AnyCommand): void {
+      const [name, args, answer] = call as Command<LinksCommands>;
+      const member = typeof args === 'string' ? port.find(args) : undefined;
+      if (name === 'find') answer(member && port.has(member) ? member.address : undefined);
+      else refuseCommand(name, answer);
     },
   }),
 };

@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
+import type { AnyCommand, Command } from './command.ts';
 
 /** Tells our maps that a member announces maps in the form of the first version, without this layer. */
 const NO_LAYER = Uint8Array.of(0, 0);
@@ -10,6 +11,11 @@ export interface MapMail {
   readonly isReliable: boolean;
   /** True when compressing it again would only take time. */
   readonly isDense: boolean;
+}
+
+export interface MapsCommands {
+  open: { args: undefined; answer: undefined };
+  send: { args: MapMail; answer: undefined };
 }
 
 /**
@@ -37,13 +43,14 @@ class Maps implements Layer {
     if (this.#isOpen) this.#port.emit(body, from);
   }
 
-  command(_: number, name: string, args: unknown, answer: (result: unknown) => void): void {
+  command(_: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<MapsCommands>;
     if (name === 'open') {
       this.#isOpen = true;
       answer(undefined);
       return;
     }
-    const { to, data, isReliable, isDense } = args as MapMail;
+    const { to, data, isReliable, isDense } = args;
     const member = this.#port.find(to);
     // It is no error when the member has left in the meantime: the next exchange uses another member.
     if (member === undefined) answer(new Error('not a member'));

@@ -1,4 +1,3 @@
-import { TABLE } from '../kernels/layout.ts';
 import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
@@ -15,6 +14,7 @@ import type { Pings } from './probe/pings.ts';
 import type { Prober } from './probe/prober.ts';
 import type { PushPull } from './sync/push-pull.ts';
 import type { Context } from './table/context.ts';
+import { markLeaving } from './table/table-fields.ts';
 
 export interface CommandParts {
   readonly context: Context;
@@ -78,7 +78,7 @@ export class Commands {
       return request;
     }
     this.#hasLeft = true;
-    kernels.table.u32[TABLE.leaving >>> 2] = 1;
+    markLeaving(kernels.table);
     if (!this.#parts.nameClaim.isOurs) {
       // The others know another process under our name. A leave message would remove that process.
       this.#done(request, true, 'the others do not know this node');

@@ -1,5 +1,4 @@
 import type { EngineKernels } from '../kernels/contract.ts';
-import { QUEUE } from '../kernels/layout.ts';
 import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
@@ -24,6 +23,7 @@ import { fireTimer } from './fire-timer.ts';
 import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
 import type { StateDraft } from './sync/state-draft.ts';
+import { queueCounter } from './table/queue-fields.ts';
 import type { Suspicion } from './table/suspicion.ts';
 import type { SuspicionRecord } from './table/suspicion-log.ts';
 
@@ -434,8 +434,8 @@ export class GossipEngine {
    * programs.
    */
   get queued(): { news: number; broadcasts: number } {
-    const { u32 } = this.#parts.kernels.queue;
-    return { news: u32[QUEUE.laneCount0 >>> 2] as number, broadcasts: u32[QUEUE.laneCount1 >>> 2] as number };
+    const { queue } = this.#parts.kernels;
+    return { news: queueCounter(queue, 'updates'), broadcasts: queueCounter(queue, 'broadcasts') };
   }
 
   /** The running suspicion of a member: its confirmations and its end. */
@@ -451,11 +451,11 @@ export class GossipEngine {
   /** Counters since the start. The object changes all the time: copy it to keep the present values. */
   get stats(): EngineStats {
     this.#parts.ring.countHeartbeats();
-    const { u32 } = this.#parts.kernels.queue;
-    this.#parts.stats.broadcastsQueued = u32[QUEUE.queuedCount >>> 2] as number;
-    this.#parts.stats.broadcastsEvicted = u32[QUEUE.evictedCount >>> 2] as number;
-    this.#parts.stats.broadcastsInvalidated = u32[QUEUE.invalidatedCount >>> 2] as number;
-    this.#parts.stats.broadcastsTransmitted = u32[QUEUE.transmittedCount >>> 2] as number;
+    const { queue } = this.#parts.kernels;
+    this.#parts.stats.broadcastsQueued = queueCounter(queue, 'totalQueued');
+    this.#parts.stats.broadcastsEvicted = queueCounter(queue, 'totalEvicted');
+    this.#parts.stats.broadcastsInvalidated = queueCounter(queue, 'totalInvalidated');
+    this.#parts.stats.broadcastsTransmitted = queueCounter(queue, 'totalTransmitted');
     return this.#parts.stats;
   }
 

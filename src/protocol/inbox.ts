@@ -1,5 +1,4 @@
 import type { PacketCodec } from '../kernels/contract.ts';
-import { CODEC, PACKET } from '../kernels/layout.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
 import type { PacketSeal } from '../wire/packet.ts';
@@ -14,6 +13,16 @@ import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
 import type { AddressValidation } from './probe/address-validation.ts';
 import type { Responder } from './probe/responder.ts';
+import {
+  addPacket,
+  firstRecordOf,
+  packetBytes,
+  packetLength,
+  packetResult,
+  packetsRead,
+  recordCountOf,
+  skippedParts,
+} from './table/codec-fields.ts';
 import type { Context } from './table/context.ts';
 import { RecordView } from './table/record-view.ts';
 import { SenderTags } from './table/sender-tags.ts';
@@ -92,13 +101,9 @@ export class Inbox {
     }
     this.#context.zoneTraffic?.count(from, 0, bytes.length);
     const index = this.#count++;
-    const offset = codec.inboxOffset + this.#top;
-    codec.u8.set(plain, offset);
-    const at = (codec.packetsOffset + index * PACKET.stride) >>> 2;
-    codec.u32[at + (PACKET.offset >>> 2)] = offset;
-    codec.u32[at + (PACKET.length >>> 2)] = plain.length;
+    codec.u8.set(plain, codec.inboxOffset + this.#top);
+    addPacket(codec, index, this.#top, plain.length);
     this.#top += plain.length;
-    codec.u32[CODEC.inboxTop >>> 2] = this.#top;
     this.#froms[index] = from;
   }
 
@@ -115,8 +120,7 @@ export class Inbox {
     this.#wasFull = false;
     const { codec } = this.#context.kernels;
     // The codec stops when it is full. This can happen with honest updates when many datagrams come at once.
-    for (let first = 0; first < count; first = codec.u32[CODEC.packetsRead >>> 2] as number)
-      this.#apply(nowMs, first, codec.index(count, first));
+    for (let first = 0; first < count; first = packetsRead(codec)) this.#apply(nowMs, first, codec.index(count, first));
     this.#count = 0;
     this.#top = 0;
     return isFollowed;
@@ -126,23 +130,20 @@ export class Inbox {
   #apply(nowMs: number, start: number, records: number): void {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
-    const end = codec.u32[CODEC.packetsRead >>> 2] as number;
-    stats.skippedParts += codec.u32[CODEC.skippedParts >>> 2] as number;
+    const end = packetsRead(codec);
+    stats.skippedParts += skippedParts(codec);
     let hasUpdates = false;
     let hasOthers = false;
     this.#parts.direct.allowWarnings();
     for (let packet = start; packet < end; packet++) {
-      const at = (codec.packetsOffset + packet * PACKET.stride) >>> 2;
-      const result = (codec.u32[at + (PACKET.result >>> 2)] as number) | 0;
+      const result = packetResult(codec, packet);
       if (result < 0) {
-        const offset = codec.u32[at + (PACKET.offset >>> 2)] as number;
-        const length = codec.u32[at + (PACKET.length >>> 2)] as number;
-        const isEncrypted = this.#parts.seal.mayBeEncrypted(codec.u8.subarray(offset, offset + length));
+        const isEncrypted = this.#parts.seal.mayBeEncrypted(packetBytes(codec, packet));
         this.#reject(isEncrypted ? REJECT.decryptFailed : result, this.#froms[packet] as Address);
         continue;
       }
-      const first = codec.u32[at + (PACKET.firstRecord >>> 2)] as number;
-      const own = codec.u32[at + (PACKET.recordCount >>> 2)] as number;
+      const first = firstRecordOf(codec, packet);
+      const own = recordCountOf(codec, packet);
       let hasAliveMessage = false;
       let accuses = false;
       for (let i = first; i < first + own; i++) {
@@ -171,9 +172,7 @@ export class Inbox {
       const record = this.#record.of(codec, i);
       if (record.packet !== packet) {
         ({ packet } = record);
-        this.#parts.gate.begin(
-          codec.u32[(codec.packetsOffset + packet * PACKET.stride + PACKET.length) >>> 2] as number,
-        );
+        this.#parts.gate.begin(packetLength(codec, packet));
       }
       if (record.kind === MESSAGE.suspect || record.kind === MESSAGE.dead) this.#remind(record, packet, incarnation);
       else this.#dispatch(nowMs, record, packet);
@@ -203,11 +202,8 @@ export class Inbox {
 
   #rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: number): void {
     const { codec } = this.#context.kernels;
-    const at = (codec.packetsOffset + packet * PACKET.stride) >>> 2;
-    if (codec.u32[at + (PACKET.recordCount >>> 2)] !== 1 || codec.u32[CODEC.skippedParts >>> 2] !== 0) return;
-    const offset = codec.u32[at + (PACKET.offset >>> 2)] as number;
-    const length = codec.u32[at + (PACKET.length >>> 2)] as number;
-    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, codec.u8.subarray(offset, offset + length));
+    if (recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
+    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, packetBytes(codec, packet));
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {

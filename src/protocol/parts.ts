@@ -1,8 +1,7 @@
 import type { EngineKernels } from '../kernels/contract.ts';
-import { HEADER, TABLE } from '../kernels/layout.ts';
 import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
-import { Prng, sfc32Seed } from '../util/prng.ts';
+import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import { PacketSeal } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
@@ -58,6 +57,7 @@ import { JoinBurst } from './table/join-burst.ts';
 import { RunningDigest } from './table/member-digest.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
+import { configureTable } from './table/table-fields.ts';
 import { TableView } from './table/table-view.ts';
 import { UnverifiedMembers } from './table/unverified-members.ts';
 import { UpdateMemory } from './table/update-memory.ts';
@@ -78,9 +78,7 @@ export type EngineParts = ReturnType<typeof makeParts>;
 export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (event: GossipEvent) => void) {
   const seed = mixedSeed(config.rngSeed, config.name);
   const { table } = kernels;
-  sfc32Seed(table.u32, HEADER.prng >>> 2, seed);
-  table.u32[TABLE.defaultPort >>> 2] = config.address.port;
-  new Float64Array(table.arena, TABLE.deadReclaimMs, 1)[0] = config.deadNodeReclaimMs;
+  configureTable(table, seed, config.address.port, config.deadNodeReclaimMs);
 
   const timers = new Timers();
   const stats = createStats();

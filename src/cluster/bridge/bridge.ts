@@ -1,3 +1,4 @@
+import type { LayerCaller } from '../../layers/call.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
@@ -139,3 +140,8 @@ export type FromWorker =
       readonly code: WarningCode | undefined;
     }
   | { readonly kind: 'arenas'; readonly arenas: SharedArenas };
+
+/** The layers behind a bridge's call(). */
+export function layerCallerOf(call: Bridge['call']): LayerCaller {
+  return { callLayer: (layer, command, args) => call('layer', layer, command, args) };
+}

@@ -1,12 +1,13 @@
 import type { EventEmitter } from 'node:events';
+import { decodeProgressEvent, decodeRequestEvent, decodeZoneEvent, type RequestEvent } from '../../layers/events.ts';
+import { decodeTopicEvent } from '../../layers/topics/frame.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
 import { isDeathNotice, type RequestLayer } from '../features/requests.ts';
-import { Subscriptions, treeEventOf } from '../features/topics.ts';
-import { zoneEventOf } from '../features/zones.ts';
+import { Subscriptions } from '../features/topics.ts';
 import { toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
-import { type ClusterEventMap, type LayerEvent, messageOf, progressOf, publishProbe } from './events.ts';
+import { type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 
@@ -19,8 +20,8 @@ export interface Receivers {
   revised(member: MemberInfo): void;
   zone(zone: string, isLost: boolean): void;
   maps(from: string, data: Uint8Array): void;
-  leaves(data: Uint8Array): void;
-  request(layer: RequestLayer, from: string, data: Uint8Array): void;
+  leaves(request: RequestEvent): void;
+  request(layer: RequestLayer, from: string, request: RequestEvent): void;
 }
 
 type Emitter = EventEmitter<ClusterEventMap> & { readonly name: string };
@@ -96,20 +97,22 @@ export class Dispatch {
     const cluster = this.#cluster;
     if (layer === 'broadcast') this.#deliverOfTree(layer, from, data);
     else if (layer === 'topics') {
-      const ofTree = treeEventOf(data);
-      if (ofTree) this.#deliverOfTree(layer, from, ofTree);
-      else this.subscriptions.deliver(from, data);
+      const { kind, body } = decodeTopicEvent(data);
+      if (kind === 'tree') this.#deliverOfTree(layer, from, body);
+      else this.subscriptions.deliver(from, kind, body);
     } else if (layer === 'maps') this.#receivers.maps(from, data);
-    else if (layer === 'leaves') this.#receivers.leaves(data);
+    else if (layer === 'leaves') this.#receivers.leaves(decodeRequestEvent(data));
     else if (layer === 'zones') {
-      const event = zoneEventOf(data);
+      const event = decodeZoneEvent(data);
       this.#receivers.zone(event.zone, event.type === 'zoneUnreachable');
       logZone(this.#logger, cluster.name, event);
       this.streams.publish(cluster.name, event);
       cluster.emit(event.type, event.zone);
-    } else if (layer === 'messages' && isDeathNotice(data)) this.#rejoined();
-    else if (layer === 'messages') this.#receivers.request(layer, from, data);
-    else {
+    } else if (layer === 'messages') {
+      const request = decodeRequestEvent(data);
+      if (isDeathNotice(request)) this.#rejoined();
+      else this.#receivers.request(layer, from, request);
+    } else {
       const message = { layer, from, data };
       this.streams.publish(cluster.name, { type: 'layer', message });
       cluster.emit('layer', message);
@@ -117,9 +120,9 @@ export class Dispatch {
   }
 
   #deliverOfTree(layer: 'broadcast' | 'topics', from: string, data: Uint8Array): void {
-    const progress = progressOf(from, data);
-    if (!progress) this.#receivers.request(layer, from, data);
-    else if (layer === 'broadcast') this.#cluster.emit('progress', progress);
+    const progress = decodeProgressEvent(data);
+    if (!progress) this.#receivers.request(layer, from, decodeRequestEvent(data));
+    else if (layer === 'broadcast') this.#cluster.emit('progress', { from, ...progress });
   }
 
   #rejoined(): void {

@@ -1,5 +1,4 @@
 import { channel } from 'node:diagnostics_channel';
-import { PROGRESS_EVENT } from '../../layers/broadcast/receiver.ts';
 import type { GossipEvent, MemberEventName } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
 import type { Member } from '../members/member.ts';
@@ -49,13 +48,6 @@ export type LayerEvent = Extract<GossipEvent, { readonly type: 'layer' }>;
 export function messageOf(event: Extract<GossipEvent, { readonly type: 'message' }>): Message {
   const { from, address, payload: data, via } = event;
   return { from, address: formatAddress(address), data, via };
-}
-
-/** undefined when an event of the layer `broadcast` is a question. */
-export function progressOf(from: string, payload: Uint8Array): BroadcastProgress | undefined {
-  const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
-  if (payload.length < 24 || view.getFloat64(0, true) !== PROGRESS_EVENT) return undefined;
-  return { from, done: view.getFloat64(8, true), size: view.getFloat64(16, true) };
 }
 
 /** Everything a cluster reports, by event name. */

@@ -1,6 +1,6 @@
+import type { ZoneEvent } from '../../layers/events.ts';
 import type { ClusterSettings } from '../bridge/attachment.ts';
 import type { RuntimeHello } from '../bridge/bridge.ts';
-import type { zoneEventOf } from '../features/zones.ts';
 import type { Member } from '../members/member.ts';
 import type { ClusterEvent, Conflict } from './events.ts';
 import type { Logger, LogLevel } from './logger.ts';
@@ -31,7 +31,7 @@ export function logConflict(logger: Logger, cluster: string, { member, other }: 
 }
 
 /** A zone can no longer be reached, or can be reached again. */
-export function logZone(logger: Logger, cluster: string, { type, zone }: ReturnType<typeof zoneEventOf>): void {
+export function logZone(logger: Logger, cluster: string, { type, zone }: ZoneEvent): void {
   if (type === 'zoneReachable') logger.info({ cluster, zone }, 'zone can be reached again');
   else logger.warn({ cluster, zone }, 'zone cannot be reached; its members keep their last status');
 }

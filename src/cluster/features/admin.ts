@@ -1,12 +1,13 @@
-import { type Distances, PLACE_NUMBERS, type Places } from '../../layers/coordinates/coordinates.ts';
+import { callLayer, type LayerCaller } from '../../layers/call.ts';
+import { PLACE_NUMBERS } from '../../layers/coordinates/coordinates.ts';
 import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts';
-import type { AgedUpdate, Agreement, Arrivals } from '../../layers/reports/reports.ts';
+import type { AgedUpdate, Agreement } from '../../layers/reports/reports.ts';
 import type { ShardsStatus } from '../../shards/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError, invalidArgument } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../../util/options.ts';
-import type { Bridge } from '../bridge/bridge.ts';
+import { type Bridge, layerCallerOf } from '../bridge/bridge.ts';
 import type { SuspicionReport } from '../bridge/suspicion-report.ts';
 import {
   booleanArgument,
@@ -102,7 +103,7 @@ const KINDS = {
   broadcast: 'broadcast',
   rumor: 'rumor',
 } as const;
-const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind]));
+const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) => [name, kind as AgedUpdate['kind']]));
 
 type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
@@ -112,6 +113,7 @@ type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
  */
 export class ClusterAdmin {
   readonly #call: Bridge['call'];
+  readonly #layers: LayerCaller;
   readonly #clock: () => Clock;
   readonly #requests: Requests;
   readonly #shards: Overview;
@@ -119,6 +121,7 @@ export class ClusterAdmin {
   constructor(call: Bridge['call'], clock: () => Clock, requests: Requests, port: OperatorPort, shards: Overview) {
     this.#shards = shards;
     this.#call = call;
+    this.#layers = layerCallerOf(call);
     this.#clock = clock;
     this.#requests = requests;
     requests.operator = (request) => answerOperator(port, shards, () => this.suspicions(), request);
@@ -132,21 +135,21 @@ export class ClusterAdmin {
     const { ask, ...others } = options;
     const isForAll = ask === 'all';
     const request = askArguments(isForAll ? others : (options as AskOptions), ASK_DEFAULT);
-    return (await this.#call('layer', isForAll ? 'broadcast' : 'reports', 'agreement', request)) as Agreement;
+    return await callLayer(this.#layers, isForAll ? 'broadcast' : 'reports', 'agreement', request);
   }
 
   /**
    * The last 64 changes of members and the last 64 broadcasts that this node has received, the latest first.
    */
   async news(): Promise<News[]> {
-    return ((await this.#call('layer', 'reports', 'news')) as AgedUpdate[]).map((update) => this.#dated(update));
+    return (await callLayer(this.#layers, 'reports', 'news')).map((update) => this.#dated(update));
   }
 
   /**
    * Sends a test rumor through the cluster. Programs do not receive it. spread() tells which members have it.
    */
   async rumor(): Promise<News> {
-    return this.#dated((await this.#call('layer', 'reports', 'rumor')) as AgedUpdate);
+    return this.#dated(await callLayer(this.#layers, 'reports', 'rumor'));
   }
 
   /**
@@ -159,7 +162,7 @@ export class ClusterAdmin {
     const { about, id, heardAt } = update;
     const aged = { kind, about, id, agoMs: Math.max(0, this.#clock().wallMs() - heardAt) };
     const request = { ...askArguments(options, undefined), news: aged };
-    const { names, afterMs, unaware, silent } = (await this.#call('layer', 'reports', 'spread', request)) as Arrivals;
+    const { names, afterMs, unaware, silent } = await callLayer(this.#layers, 'reports', 'spread', request);
     return { arrivals: new Map(pairsOf({ names, rttMs: afterMs })), unaware, silent };
   }
 
@@ -241,7 +244,7 @@ export class ClusterAdmin {
    * answered reachability(). Sends nothing.
    */
   async roundTrips(): Promise<ReadonlyMap<string, number>> {
-    return new Map(pairsOf((await this.#call('layer', 'coordinates', 'distances')) as Distances));
+    return new Map(pairsOf(await callLayer(this.#layers, 'coordinates', 'distances')));
   }
 
   /**
@@ -249,7 +252,7 @@ export class ClusterAdmin {
    * between two coordinates is the round trip between these members, also when this node is neither of them.
    */
   async coordinates(): Promise<ReadonlyMap<string, Coordinate>> {
-    const { names, numbers } = (await this.#call('layer', 'coordinates', 'places')) as Places;
+    const { names, numbers } = await callLayer(this.#layers, 'coordinates', 'places');
     const at = (i: number): Coordinate => {
       const own = numbers.subarray(i * PLACE_NUMBERS, (i + 1) * PLACE_NUMBERS);
       const [error = 0, height = 0, adjustment = 0] = own.subarray(DIMENSIONS);

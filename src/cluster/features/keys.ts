@@ -1,5 +1,6 @@
+import { callLayer, type LayerCaller } from '../../layers/call.ts';
 import { BOOLEAN } from '../../util/options.ts';
-import type { Bridge } from '../bridge/bridge.ts';
+import { type Bridge, layerCallerOf } from '../bridge/bridge.ts';
 import type { KeyChangeOptions, KeyRotation, KeySurvey } from '../bridge/key-rotation.ts';
 import { booleanArgument, functionArgument, keyArgument, optionsArgument } from '../input/arguments.ts';
 import type { Requests } from './requests.ts';
@@ -10,10 +11,12 @@ import type { Requests } from './requests.ts';
  */
 export class ClusterKeys {
   readonly #call: Bridge['call'];
+  readonly #layers: LayerCaller;
   readonly #requests: Pick<Requests, 'keySaver'>;
 
   constructor(call: Bridge['call'], requests: Pick<Requests, 'keySaver'>) {
     this.#call = call;
+    this.#layers = layerCallerOf(call);
     this.#requests = requests;
     // Programs may take these off the object.
     for (const name of ['rotate', 'change', 'survey', 'add', 'use', 'remove', 'list', 'onChange'] as const)
@@ -87,7 +90,7 @@ export class ClusterKeys {
   async onChange(save: ((keys: readonly Uint8Array[]) => void | Promise<void>) | undefined): Promise<void> {
     const handler = functionArgument('save', save);
     this.#requests.keySaver = handler && (async () => handler(await this.list()));
-    await this.#call('layer', 'messages', 'savesKeys', handler !== undefined);
+    await callLayer(this.#layers, 'messages', 'savesKeys', handler !== undefined);
   }
 }
 

@@ -1,4 +1,6 @@
-import type { Asker, LeafAnswer } from '../../layers/leaves/index.ts';
+import { callLayer } from '../../layers/call.ts';
+import type { RequestEvent } from '../../layers/events.ts';
+import type { LeafAnswer } from '../../layers/leaves/index.ts';
 import { OUTCOME } from '../../layers/leaves/message.ts';
 import type { Registry } from '../../registry/registry.ts';
 import { bytesOf } from '../../util/bytes.ts';
@@ -32,13 +34,12 @@ export class LeafRequestHandler {
   constructor(cluster: RequestTarget, lend: Lend) {
     this.#cluster = cluster;
     this.#lend = lend;
-    this.#services = new LeafServices((session) => cluster.callLayer('leaves', 'gone', session));
+    this.#services = new LeafServices((session) => callLayer(cluster, 'leaves', 'gone', session));
   }
 
   /** Answers a question, which comes as an event of the layer `leaves`. */
-  async answer(event: Uint8Array): Promise<void> {
-    const requestId = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
-    const answer: LeafAnswer = await this.#answerTo(requestId, event.subarray(8)).then(
+  async answer({ id: requestId, body }: RequestEvent): Promise<void> {
+    const answer: LeafAnswer = await this.#answerTo(requestId, body).then(
       (data) => ({ requestId, outcome: OUTCOME.done, data }),
       (error: unknown) => {
         const code = error instanceof HearsayError ? error.code : 'ERR_ARGUMENT_INVALID';
@@ -46,7 +47,7 @@ export class LeafRequestHandler {
       },
     );
     // When the node stops, nobody waits for the answer.
-    await this.#cluster.callLayer('leaves', 'answer', answer).catch(() => undefined);
+    await callLayer(this.#cluster, 'leaves', 'answer', answer).catch(() => undefined);
   }
 
   async #answerTo(number: number, data: Uint8Array): Promise<Uint8Array> {
@@ -74,7 +75,7 @@ export class LeafRequestHandler {
       }
       case 'offer':
       case 'withdraw': {
-        const asker = (await this.#cluster.callLayer('leaves', 'asker', number)) as Asker | undefined;
+        const asker = await callLayer(this.#cluster, 'leaves', 'asker', number);
         if (asker === undefined) return encodeMixed(false);
         if (request.do === 'offer') await this.#services.offer(asker, request, await this.#registry());
         else await this.#services.withdraw(asker, request.service);

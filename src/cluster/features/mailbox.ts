@@ -1,13 +1,11 @@
-import { TOPIC_EVENT } from '../../layers/topics/frame.ts';
+import { encodeTopicEvent } from '../../layers/topics/frame.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
-import { concatBytes } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { Fifo } from '../../util/fifo.ts';
 
 /** Most messages that join the other events of a Cluster at a time. */
 const BATCH_MESSAGES = 128;
-const TOPIC_HEAD = Uint8Array.of(0, TOPIC_EVENT.stream);
 
 interface Mail {
   readonly from: string;
@@ -57,6 +55,6 @@ export class Mailbox {
 
 function eventOf({ from, address, body }: Mail): GossipEvent {
   if (body[0] === 1)
-    return { type: 'layer', layer: 'topics', from, payload: concatBytes([TOPIC_HEAD, body.subarray(1)]) };
+    return { type: 'layer', layer: 'topics', from, payload: encodeTopicEvent('stream', body.subarray(1)) };
   return { type: 'message', from, address, payload: body.slice(1), via: 'stream' };
 }

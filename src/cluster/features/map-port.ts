@@ -1,9 +1,9 @@
 import { MapDriver } from '../../driver/map-driver.ts';
 import { chooseBackend } from '../../kernels/backend.ts';
-import type { MapMail } from '../../layers/maps.ts';
+import { callLayer } from '../../layers/call.ts';
 import type { Clock } from '../../util/clock.ts';
 import type { WarningCode } from '../../util/errors.ts';
-import type { Bridge } from '../bridge/bridge.ts';
+import { type Bridge, layerCallerOf } from '../bridge/bridge.ts';
 
 /** Pause between two warnings with the same code, ms. */
 const WARNING_MS = 60_000;
@@ -13,6 +13,7 @@ export type MapWarning = (code: WarningCode, fields: object, message: string) =>
 
 /** Drives the maps of a Cluster on the application's thread. The cluster is their network. */
 export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn: MapWarning): MapDriver {
+  const layers = layerCallerOf((name, ...args) => bridge().call(name, ...args));
   const warnedMs = new Map<WarningCode, number>();
   const warnAtTimes: MapWarning = (code, fields, message) => {
     if (clock.now() - (warnedMs.get(code) ?? Number.NEGATIVE_INFINITY) < WARNING_MS) return;
@@ -29,12 +30,10 @@ export function driveMaps(node: string, clock: Clock, bridge: () => Bridge, warn
     member: (name) => bridge().member(name),
     announce: (done) => void bridge().call('replicate').then(done, ignore),
     send: ({ to, bytes: data, isReliable, isDense }, sent = ignore) => {
-      bridge()
-        .call('layer', 'maps', 'send', { to, data, isReliable, isDense } satisfies MapMail)
-        .then(
-          () => sent(true),
-          () => sent(false),
-        );
+      callLayer(layers, 'maps', 'send', { to, data, isReliable, isDense }).then(
+        () => sent(true),
+        () => sent(false),
+      );
     },
     clockRefused: (map, writer, aheadMs) =>
       warnAtTimes(

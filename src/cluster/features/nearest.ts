@@ -1,5 +1,5 @@
+import { callLayer } from '../../layers/call.ts';
 import type { Distances } from '../../layers/coordinates/coordinates.ts';
-import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
@@ -46,7 +46,7 @@ export function nearestArguments(count: number, options: NearestOptions): Choose
 /** Round trips to the other zones, ms, by name. Empty for a member without a zone. */
 async function tripsToZones(cluster: ClusterNode): Promise<Map<string, number>> {
   if (zoneOf(cluster.self.meta) === undefined) return new Map();
-  const lines = (await cluster.callLayer('zones', 'lines')) as readonly ZoneLinkStatus[];
+  const lines = await callLayer(cluster, 'zones', 'lines');
   return new Map(
     lines.flatMap(({ zone, report }) => (report?.roundTripMs === undefined ? [] : [[zone, report.roundTripMs]])),
   );
@@ -60,7 +60,7 @@ export async function distancesTo(
   members: readonly Pick<MemberInfo, 'name' | 'meta'>[],
   cluster: ClusterNode,
 ): Promise<Distances> {
-  const near = (await cluster.callLayer('coordinates', 'distances')) as Distances;
+  const near = await callLayer(cluster, 'coordinates', 'distances');
   const trips = await tripsToZones(cluster);
   if (trips.size === 0) return near;
   const known = new Set(near.names);
@@ -76,7 +76,7 @@ export async function distancesTo(
 
 /** Estimated round trip between two members, ms. One in our zone is as far from another zone as we are. */
 export async function roundTripOf(cluster: ClusterNode, a: string, b: string): Promise<number | undefined> {
-  const near = (await cluster.callLayer('coordinates', 'rtt', { a, b })) as number | undefined;
+  const near = await callLayer(cluster, 'coordinates', 'rtt', { a, b });
   const [own, first, second] = [cluster.self.name, a, b].map((name) => {
     const member = cluster.member(name);
     return member && zoneNameOf(member);

@@ -1,4 +1,4 @@
-import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
+import { callLayer } from '../../layers/call.ts';
 import type { RegistryPort } from '../../registry/port.ts';
 import { INSTANCES_MAX, KEY_BYTES_MAX, RECORD_BYTES_MAX } from '../../registry/record.ts';
 import { Registry, type RegistryOptions } from '../../registry/registry.ts';
@@ -77,6 +77,6 @@ export function openRegistry(
 /** Tells a new registry of the zones that are lost already. */
 async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
   // A cluster that has stopped meanwhile does not answer.
-  const lines = (await cluster.callLayer('zones', 'lines').catch(() => [])) as readonly ZoneLinkStatus[];
+  const lines = await callLayer(cluster, 'zones', 'lines').catch(() => []);
   for (const { zone, isReachable } of lines) if (!isReachable) registry.onZoneChange(zone, true);
 }

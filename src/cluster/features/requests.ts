@@ -1,17 +1,9 @@
 import { isUint8Array } from 'node:util/types';
 import type { Handler } from '../../calls/request.ts';
-import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
-import type { TreeAnswerRequest } from '../../layers/broadcast/receiver.ts';
-import type { Tally } from '../../layers/broadcast/tally.ts';
+import { callLayer, type LayerCaller } from '../../layers/call.ts';
+import type { RequestEvent } from '../../layers/events.ts';
 import { REQUESTS_OPEN_MAX } from '../../layers/messages/answers.ts';
-import type { AnswerRequest } from '../../layers/messages/messages.ts';
-import {
-  type AskRequest,
-  type AskResult,
-  OUTCOME,
-  REQUEST_BYTES_MAX,
-  REQUEST_KIND,
-} from '../../layers/messages/requests.ts';
+import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../layers/messages/requests.ts';
 import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
@@ -72,16 +64,9 @@ export interface Answers {
 /** The layers that carry questions. `topics` carries those to all members that have a topic. */
 export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 
-/** Sends a command to a layer that carries questions. */
-type CallLayer = (
-  layer: RequestLayer,
-  command: 'ask' | 'answer',
-  args: AskRequest | AnswerRequest | TreeAskRequest | TreeAnswerRequest,
-) => Promise<unknown>;
-
 /** Questions and answers between programs, on the application's thread. */
 export class Requests {
-  readonly #call: CallLayer;
+  readonly #layers: LayerCaller;
   readonly #router: AskRouter;
   /** By topic. Questions without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
@@ -94,9 +79,9 @@ export class Requests {
   /** Number of questions that the handler has not answered yet. */
   #open = 0;
 
-  constructor(call: CallLayer, links: MemberCalls, clock: Clock) {
-    this.#call = call;
-    this.#router = new AskRouter(links, clock, (request) => call('messages', 'ask', request) as Promise<AskResult>);
+  constructor(layers: LayerCaller, links: MemberCalls, clock: Clock) {
+    this.#layers = layers;
+    this.#router = new AskRouter(links, clock, (request) => callLayer(layers, 'messages', 'ask', request));
   }
 
   /** Answers a question that has come on a link. */
@@ -157,7 +142,7 @@ export class Requests {
     }
     const { combine, topic } = options;
     const layer = topic === undefined ? 'broadcast' : 'topics';
-    return combinedAnswer(combine, (await this.#call(layer, 'ask', request)) as Tally);
+    return combinedAnswer(combine, await callLayer(this.#layers, layer, 'ask', request));
   }
 
   /** Asks a member for the problem of one of its instances. Rejects with ERR_TIMEOUT. */
@@ -168,7 +153,7 @@ export class Requests {
       data: bytesOf(instance),
       timeoutMs: EXPLAIN_TIMEOUT_MS,
     };
-    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    const { answers } = await callLayer(this.#layers, 'messages', 'ask', request);
     if (answers[0]) return textOf(answers[0].data);
     throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
   }
@@ -176,20 +161,18 @@ export class Requests {
   /** Asks members a question of ClusterAdmin. undefined is the answer of a member that does not know it. */
   async askOperator(to: readonly string[], body: object, timeoutMs: number): Promise<Map<string, unknown>> {
     const request = { to, requestKind: REQUEST_KIND.operator, data: bytesOf(JSON.stringify(body)), timeoutMs };
-    const { answers } = (await this.#call('messages', 'ask', request)) as AskResult;
+    const { answers } = await callLayer(this.#layers, 'messages', 'ask', request);
     return new Map(
       answers.map(({ name, outcome, data }) => [name, outcome === OUTCOME.answer ? jsonOf(data) : undefined]),
     );
   }
 
-  /** Receives a question for this thread: its id (f64), its subject (u8) and the data. */
-  async receive(layer: RequestLayer, from: string, event: Uint8Array): Promise<void> {
-    const id = new DataView(event.buffer, event.byteOffset).getFloat64(0, true);
+  async receive(layer: RequestLayer, from: string, { id, body }: RequestEvent): Promise<void> {
     const { outcome, data } = await (layer === 'messages'
-      ? this.#reply(from, event[8], event.subarray(9))
-      : this.#answer(from, event.subarray(8), layer === 'topics'));
+      ? this.#reply(from, body[0], body.subarray(1))
+      : this.#answer(from, body, layer === 'topics'));
     // When the node stops, nobody waits for the answer.
-    await this.#call(layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
+    await callLayer(this.#layers, layer, 'answer', { to: from, id, outcome, data }).catch(() => undefined);
   }
 
   #reply(from: string, requestKind: number | undefined, asked: Uint8Array): Reply | Promise<Reply> {
@@ -247,8 +230,8 @@ export class Requests {
 }
 
 /** True for the notice of another member that it had declared this one dead. The engine has answered it. */
-export function isDeathNotice(event: Uint8Array): boolean {
-  return event[8] === REQUEST_KIND.declaredDead;
+export function isDeathNotice({ body }: RequestEvent): boolean {
+  return body[0] === REQUEST_KIND.declaredDead;
 }
 
 function jsonOf(data: Uint8Array): unknown {

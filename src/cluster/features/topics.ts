@@ -1,4 +1,4 @@
-import { parseFrame, TOPIC_EVENT } from '../../layers/topics/frame.ts';
+import { parseFrame } from '../../layers/topics/frame.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
@@ -39,17 +39,10 @@ export class Subscriptions {
     };
   }
 
-  /** Takes an event of the layer `topics` that carries a message. */
-  deliver(from: string, event: Uint8Array): void {
-    const via = event[0] !== 0 ? 'broadcast' : event[1] === TOPIC_EVENT.stream ? 'stream' : 'packet';
-    const frame = parseFrame(via === 'broadcast' ? event : event.subarray(2));
+  deliver(from: string, via: TopicMessage['via'], body: Uint8Array): void {
+    const frame = parseFrame(body);
     if (frame === undefined) return;
     const message: TopicMessage = { topic: frame.topic, from, data: frame.data, via };
     for (const { listener } of this.#byTopic.get(frame.topic) ?? []) listener(message);
   }
-}
-
-/** The question or progress in an event of the layer `topics`; undefined when it carries a message. */
-export function treeEventOf(event: Uint8Array): Uint8Array | undefined {
-  return event[0] === 0 && event[1] === TOPIC_EVENT.tree ? event.subarray(2) : undefined;
 }

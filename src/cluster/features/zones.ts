@@ -1,5 +1,4 @@
 import type { ZoneLinkStatus } from '../../layers/zones/index.ts';
-import { textOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS } from '../../util/options.ts';
 import type { Tags } from '../../wire/tags.ts';
@@ -137,11 +136,14 @@ export function keepZone(tags: Tags, self: Member): Tags {
 /**
  * Combines the list of members with what the layer `zones` answers. Members without a zone do not have it.
  */
-export async function zonesOf(all: readonly Member[], askLayer: () => Promise<unknown>): Promise<ZoneInfo[]> {
+export async function zonesOf(
+  all: readonly Member[],
+  askLayer: () => Promise<readonly ZoneLinkStatus[]>,
+): Promise<ZoneInfo[]> {
   const census = censusOf(all);
   census.zones ??= countZones(census.living);
   const { own, counts } = census.zones;
-  const links = own === undefined ? [] : ((await askLayer()) as readonly ZoneLinkStatus[]);
+  const links = own === undefined ? [] : await askLayer();
   return counts.map(([name, count]) => {
     const link = links.find(({ zone }) => zone === name);
     const { roundTripMs, lagMs, sent = 0, received = 0, sentPerSecond = 0, receivedPerSecond = 0 } = link?.report ?? {};
@@ -165,12 +167,4 @@ function countZones(members: readonly Member[]): NonNullable<Census['zones']> {
   }
   const self = members.find(({ isSelf }) => isSelf);
   return { own: self && placeOf(self)?.name, counts: [...counts].sort() };
-}
-
-/** Reads an event of the layer `zones`. */
-export function zoneEventOf(data: Uint8Array): {
-  readonly type: 'zoneUnreachable' | 'zoneReachable';
-  readonly zone: string;
-} {
-  return { type: data[0] === 0 ? 'zoneUnreachable' : 'zoneReachable', zone: textOf(data.subarray(1)) };
 }

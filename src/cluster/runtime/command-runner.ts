@@ -1,11 +1,10 @@
 import { JOINS_AT_A_TIME, type JoinOutcome, type ResolvedSeeds } from '../../driver/seed-watch.ts';
-import type { BroadcastResult } from '../../layers/broadcast/index.ts';
+import { callLayer } from '../../layers/call.ts';
 import type { LeafMail } from '../../layers/leaves/index.ts';
 import { deliveryError } from '../../layers/leaves/mail.ts';
 import { DELIVERY } from '../../layers/leaves/message.ts';
 import { isSealed } from '../../layers/messages/key-steps.ts';
 import type { TopicMail } from '../../layers/messages/messages.ts';
-import type { AskResult } from '../../layers/messages/requests.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
@@ -14,7 +13,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { fingerprintOf, type Keyring } from '../../wire/keyring.ts';
 import { stopped } from '../bridge/abort.ts';
-import type { RuntimeCommandName, RuntimeCommands } from '../bridge/bridge.ts';
+import { layerCallerOf, type RuntimeCommandName, type RuntimeCommands } from '../bridge/bridge.ts';
 import { checkBroadcast, checkLeafMessage, checkTopicMessage, deliveryOf } from '../bridge/delivery.ts';
 import { type KeyPort, removeFromAll, rotateKeys, stepOnAll, surveyKeys } from '../bridge/key-rotation.ts';
 import { callRoll } from '../bridge/roll-call.ts';
@@ -55,6 +54,7 @@ type Outcome = Pick<DoneEvent, 'ok' | 'detail' | 'value'>;
 
 /** Runs the commands of a Cluster on its engine. */
 export class CommandRunner {
+  readonly #layers = layerCallerOf((name, ...args) => this.call(name, ...args));
   readonly #driver: CommandDriver;
   /** Callbacks for 'done' events, by the engine's request id. */
   readonly #waiters = new Map<number, (outcome: Outcome) => void>();
@@ -136,7 +136,7 @@ export class CommandRunner {
 
   /** The address of a living member that accepts links. A node without the layer finds none. */
   findLinkable(member: string): Promise<Address | undefined> {
-    return this.call('layer', 'links', 'find', member).catch(() => undefined) as Promise<Address | undefined>;
+    return callLayer(this.#layers, 'links', 'find', member).catch(() => undefined);
   }
 
   /** Joins through each address, a few at a time. Each answers with everything that it knows. */
@@ -184,8 +184,8 @@ export class CommandRunner {
       const unconfirmed = { delivered: 0, silent: 0, unconfirmed: engine.aliveCount - 1, silentNames: [] };
       if (engine.config.extensions) {
         checkBroadcast(data);
-        const result = await this.call('layer', hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
-        return deliveryOf(result as BroadcastResult | undefined) ?? unconfirmed;
+        const result = await callLayer(this.#layers, hasTopic ? 'topics' : 'broadcast', 'send', { data, ...options });
+        return deliveryOf(result) ?? unconfirmed;
       }
       if (hasTopic) throw noTopics('this node has `extensions` off');
       this.#driver.turn((now) => engine.broadcast(now, data));
@@ -207,7 +207,7 @@ export class CommandRunner {
     },
     replicate: async () => {
       this.#driver.turn((now) => this.#driver.engine.setReplicates(now, true));
-      await this.call('layer', 'maps', 'open');
+      await callLayer(this.#layers, 'maps', 'open');
       return undefined;
     },
     ping: async (name) => {
@@ -280,10 +280,10 @@ export class CommandRunner {
     if ((engine.member(to)?.status ?? STATUS.dead) > STATUS.suspect)
       throw new HearsayError('ERR_MEMBER_UNKNOWN', `send: no living member is named ${JSON.stringify(to)}`);
     checkTopicMessage(frame, isReliable);
-    if (to !== engine.self.name && !(await this.call('layer', 'topics', 'has', to)))
+    if (to !== engine.self.name && !(await callLayer(this.#layers, 'topics', 'has', to)))
       throw noTopics(`${JSON.stringify(to)} runs memberlist, Serf or a version of hearsay without topics`);
     const mail: TopicMail = { to, frame, isReliable };
-    const problem = await this.call('layer', 'messages', 'sendTopic', mail);
+    const problem = await callLayer(this.#layers, 'messages', 'sendTopic', mail);
     if (problem !== undefined) throw new HearsayError('ERR_STREAM_FAILED', `send to ${to}: ${problem}`);
   }
 
@@ -291,7 +291,7 @@ export class CommandRunner {
     if (!this.#driver.engine.config.extensions) throw unknownTarget(to);
     checkLeafMessage('send', data);
     const mail: LeafMail = { to, data };
-    const delivery = (await this.call('layer', 'leaves', 'send', mail)) as number;
+    const delivery = await callLayer(this.#layers, 'leaves', 'send', mail);
     const error = delivery === DELIVERY.absent ? unknownTarget(to) : deliveryError(to, delivery);
     if (error) throw error;
   }
@@ -309,7 +309,7 @@ export class CommandRunner {
     return {
       members: () => named((status) => status <= STATUS.suspect),
       failed: () => named((status) => status === STATUS.dead),
-      ask: async (request) => (await this.call('layer', 'messages', 'ask', request)) as AskResult,
+      ask: async (request) => await callLayer(this.#layers, 'messages', 'ask', request),
     };
   }
 

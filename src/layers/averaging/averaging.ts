@@ -1,4 +1,5 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import type { AnyCommand, Command } from '../command.ts';
 import {
   AVERAGE_BYTES,
   AVERAGE_ID_BYTES,
@@ -25,7 +26,11 @@ interface Averaging {
   value: number;
   cycles: number;
   /** Gets the result when this node has started the averaging; undefined when another member has. */
-  readonly answer: ((result: unknown) => void) | undefined;
+  readonly answer: ((result: number | Error) => void) | undefined;
+}
+
+export interface AveragingCommands {
+  estimate: { args: { readonly cycles?: number | undefined } | undefined; answer: number };
 }
 
 /** Counts the members that have this layer: `estimate` with `{ cycles }` returns their number. */
@@ -59,8 +64,9 @@ class Averagings implements Layer {
     this.#port = port;
   }
 
-  command(nowMs: number, _: string, args: unknown, answer: (result: unknown) => void): void {
-    const { cycles = CYCLES } = (args ?? {}) as { readonly cycles?: number };
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [, args, answer] = call as Command<AveragingCommands>;
+    const { cycles = CYCLES } = args ?? {};
     if (!Number.isInteger(cycles) || cycles < 1 || cycles > CYCLES_ASKED_MAX) {
       answer(new Error(`cycles: expected a whole number from 1 to ${CYCLES_ASKED_MAX}, got ${String(cycles)}`));
       return;

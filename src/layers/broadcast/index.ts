@@ -1,4 +1,6 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
+import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
+import type { Agreement } from '../reports/reports.ts';
 import { agreementOf } from './agreement.ts';
 import { Backlog } from './backlog.ts';
 import { COMBINE } from './combine.ts';
@@ -51,6 +53,13 @@ export interface BroadcastResult extends Tally {
 /** Arguments of the command `ask`. */
 export interface TreeAskRequest extends TreeRequest {
   readonly timeoutMs: number;
+}
+
+export interface BroadcastCommands {
+  send: { args: BroadcastRequest; answer: BroadcastResult | undefined };
+  ask: { args: TreeAskRequest; answer: Tally };
+  agreement: { args: { readonly timeoutMs: number }; answer: Agreement };
+  answer: { args: TreeAnswerRequest; answer: undefined };
 }
 
 /**
@@ -115,32 +124,39 @@ export class Broadcast implements Layer {
     };
   }
 
-  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<BroadcastCommands>;
     this.#nowMs = nowMs;
-    if (name === 'send') this.#send(args as BroadcastRequest, answer);
+    if (name === 'send') this.#send(args, answer);
     else if (name === 'ask') {
-      const { timeoutMs, ...request } = args as TreeAskRequest;
+      const { timeoutMs, ...request } = args;
       this.#ask(request, timeoutMs, answer);
     } else if (name === 'agreement') {
-      const { timeoutMs } = args as { readonly timeoutMs: number };
+      const { timeoutMs } = args;
       const request = { kind: COMBINE.count, limit: 0, requestKind: ASKED.members, text: new Uint8Array(0) };
       this.#ask(request, timeoutMs, (result) =>
         answer(result instanceof Error ? result : agreementOf(this.#nowMs, this.#port.view, result)),
       );
     } else if (name === 'answer') {
-      const relay = this.#receiver.answered(args as TreeAnswerRequest);
+      const relay = this.#receiver.answered(args);
       if (relay) this.#plan(relay);
       answer(undefined);
-    } else answer(new Error(`there is no command ${name}`));
+    } else refuseCommand(name, answer);
     this.#endTurn();
   }
 
-  #send({ data, wantsReport, isOrdered = false, leaf }: BroadcastRequest, answer: (value: unknown) => void): void {
+  #send(
+    { data, wantsReport, isOrdered = false, leaf }: BroadcastRequest,
+    answer: (result: BroadcastResult | Error | undefined) => void,
+  ): void {
     if (leaf) {
       // A leaf that lost its core member repeats the message through another one. It keeps its id, so each
       // member gets it once. It is network input, so it is refused rather than queued.
       if (!this.#relays.has(leaf.id) && !this.#ensureCapacity(data.length)) answer(new Error(FULL));
-      else this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, answer);
+      else
+        this.#begin({ id: leaf.id, origin: leaf.name, data, wantsReport: true }).ask(0, (tally) =>
+          answer({ ...tally, lostZones: [] }),
+        );
       return;
     }
     const { zones } = this.#port;

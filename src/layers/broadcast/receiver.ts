@@ -1,7 +1,7 @@
 import type { LayerPort } from '../../protocol/layer.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { textOf } from '../../util/bytes.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
+import { encodeProgressEvent, encodeRequestEvent, PROGRESS_ID } from '../events.ts';
 import { OUTCOME } from '../messages/requests.ts';
 import { ownList } from './agreement.ts';
 import { Assembly } from './assembly.ts';
@@ -32,14 +32,8 @@ export interface ProgramQueue {
 const PROGRESS_MS = 100;
 /** Ids of requests to all that are remembered, in case the tree has forgotten one that is repeated. */
 export const REQUEST_IDS_MAX = 65_536;
-/** Instead of the number of a question: the event tells of progress. */
-export const PROGRESS_EVENT = 0;
 
-/**
- * Passes messages and questions to the program, and answers the questions that the engine can answer. An
- * event begins with the number of a question (f64), then its text; or with PROGRESS_EVENT, then how many
- * bytes have come, and how many there are (f64 each).
- */
+/** Passes messages and requests to the program, and answers the requests that the engine can answer. */
 export class Receiver {
   readonly #port: LayerPort;
   readonly #queue: ProgramQueue | undefined;
@@ -50,7 +44,7 @@ export class Receiver {
   /** Who wants to know when a message is whole, by its id. */
   readonly #awaited = new Map<string, Relay>();
   #asked: RecentIds | undefined;
-  #requestCount = PROGRESS_EVENT;
+  #requestCount = PROGRESS_ID;
   #progressMs = 0;
 
   /** Without `queue` the program takes each event at once. */
@@ -98,8 +92,7 @@ export class Receiver {
   reportProgress(nowMs: number, origin: string, done: number, size: number): void {
     if (done < size && nowMs - this.#progressMs < PROGRESS_MS) return;
     this.#progressMs = nowMs;
-    const event = new Uint8Array(Float64Array.of(PROGRESS_EVENT, done, size).buffer);
-    this.#port.emit(event, this.#port.find(origin));
+    this.#port.emit(encodeProgressEvent(done, size), this.#port.find(origin));
   }
 
   #addPart(nowMs: number, message: TreeMessage): void {
@@ -165,9 +158,8 @@ export class Receiver {
         return;
       }
       relay.number = ++this.#requestCount;
-      const event = new ByteWriter(8 + request.text.length).f64(relay.number).bytes(request.text).finish();
       this.#requests.set(relay.number, relay);
-      this.#port.emit(event, this.#port.find(origin));
+      this.#port.emit(encodeRequestEvent(relay.number, request.text), this.#port.find(origin));
     }
   }
 

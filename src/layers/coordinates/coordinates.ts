@@ -1,5 +1,6 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
+import type { AnyCommand, Command } from '../command.ts';
 import {
   COORDINATE_BYTES,
   encodeCoordinate,
@@ -44,6 +45,12 @@ export interface Places {
   readonly names: readonly string[];
   /** PLACE_NUMBERS numbers for each name. */
   readonly numbers: Float64Array;
+}
+
+export interface CoordinatesCommands {
+  rtt: { args: { readonly a: string; readonly b: string }; answer: number | undefined };
+  places: { args: undefined; answer: Places };
+  distances: { args: undefined; answer: Distances };
 }
 
 /**
@@ -94,11 +101,11 @@ class Coordinates implements Layer {
     this.#places.set(name, { coordinate, lately, isSerf: isPlain });
   }
 
-  command(_: number, name: string, args: unknown, answer: (value: unknown) => void): void {
-    if (name === 'rtt') {
-      const { a, b } = args as { readonly a: string; readonly b: string };
-      answer(this.#rttMs(a, b));
-    } else answer(name === 'places' ? this.#allPlaces() : this.#distances());
+  command(_: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<CoordinatesCommands>;
+    if (name === 'rtt') answer(this.#rttMs(args.a, args.b));
+    else if (name === 'places') answer(this.#allPlaces());
+    else answer(this.#distances());
   }
 
   #allPlaces(): Places {

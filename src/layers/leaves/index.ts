@@ -2,10 +2,11 @@ import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/laye
 import { socketHost } from '../../util/address.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
 import { bootIdOf, countOf, idOf } from '../broadcast/id.ts';
 import type { Tally } from '../broadcast/tally.ts';
+import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
+import { encodeRequestEvent } from '../events.ts';
 import { type AttachedLeaf, AttachedLeaves } from './attached-leaves.ts';
 import { Calls } from './calls.ts';
 import { Directory } from './directory.ts';
@@ -53,6 +54,15 @@ export interface Asker {
   readonly name: string;
   /** The IP address from which it speaks. */
   readonly host: string;
+}
+
+export interface LeavesCommands {
+  count: { args: undefined; answer: number };
+  find: { args: string; answer: readonly string[] };
+  send: { args: LeafMail; answer: number };
+  answer: { args: LeafAnswer; answer: undefined };
+  asker: { args: number; answer: Asker | undefined };
+  gone: { args: number; answer: undefined };
 }
 
 /**
@@ -130,20 +140,21 @@ class Leaves implements Layer {
     this.#leaves.addUpdate(nowMs, bootIdOf(id), countOf(id), origin, data);
   }
 
-  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<LeavesCommands>;
     this.#nowMs = nowMs;
     if (name === 'count') answer(this.#leaves.size);
-    else if (name === 'find') this.#find(nowMs, args as string, (cores = []) => answer(cores));
+    else if (name === 'find') this.#find(nowMs, args, (cores = []) => answer(cores));
     else if (name === 'send') {
-      const { to, data } = args as LeafMail;
+      const { to, data } = args;
       const mail = { to, from: this.#port.self.name, id: this.#mail.nextId(), data };
       this.#mail.send(nowMs, mail, answer);
     } else if (name === 'answer') {
-      this.#onAnswer(nowMs, args as LeafAnswer);
+      this.#onAnswer(nowMs, args);
       answer(undefined);
-    } else if (name === 'asker') answer(this.#askerOf(args as number));
-    else if (name === 'gone') this.#leaves.whenGone(args as number, () => answer(undefined));
-    else answer(new Error(`there is no command ${name}`));
+    } else if (name === 'asker') answer(this.#askerOf(args));
+    else if (name === 'gone') this.#leaves.whenGone(args, () => answer(undefined));
+    else refuseCommand(name, answer);
   }
 
   tick(nowMs: number): void {
@@ -189,8 +200,7 @@ class Leaves implements Layer {
     if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();
     const number = ++this.#lastRequestId;
     this.#requests.set(number, { leaf, requestId });
-    const event = new ByteWriter(8 + text.length).f64(number).bytes(text).finish();
-    this.#port.emit(event, { name: leaf.name, address: leaf.address.address });
+    this.#port.emit(encodeRequestEvent(number, text), { name: leaf.name, address: leaf.address.address });
   }
 
   /** undefined: it has gone. */

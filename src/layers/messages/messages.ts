@@ -1,11 +1,12 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
+import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
+import { encodeRequestEvent } from '../events.ts';
 import type { TopicArrival } from '../topics/index.ts';
 import { Answerer, REQUESTS_RESERVED } from './answers.ts';
 import { ENVELOPE, type Envelope, encodeEnvelope, parseEnvelope } from './envelope.ts';
 import { FirstContacts } from './first-contacts.ts';
 import { isSealed, type KeyAccess, KeySteps } from './key-steps.ts';
-import { ASKS_MAX, Asker, type AskRequest, PACKET_DATA_MAX, REQUEST_KIND } from './requests.ts';
+import { ASKS_MAX, Asker, type AskRequest, type AskResult, PACKET_DATA_MAX, REQUEST_KIND } from './requests.ts';
 import { type Arrival, Senders } from './senders.ts';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
@@ -32,6 +33,15 @@ export interface AnswerRequest {
   readonly id: number;
   readonly outcome: number;
   readonly data: Uint8Array;
+}
+
+export interface MessagesCommands {
+  ask: { args: AskRequest; answer: AskResult };
+  sendTopic: { args: TopicMail; answer: string | undefined };
+  declaredDead: { args: readonly string[]; answer: AskResult };
+  written: { args: MemberRef; answer: undefined };
+  savesKeys: { args: boolean; answer: undefined };
+  answer: { args: AnswerRequest; answer: undefined };
 }
 
 /**
@@ -118,26 +128,27 @@ class Messages implements Layer {
     else this.#senders.receive(nowMs, { envelope, by, isReliable });
   }
 
-  command(nowMs: number, name: string, args: unknown, answer: (result: unknown) => void): void {
-    if (name === 'ask') this.#asker.ask(nowMs, args as AskRequest, answer);
-    else if (name === 'sendTopic') this.#sendTopic(nowMs, args as TopicMail, answer);
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<MessagesCommands>;
+    if (name === 'ask') this.#asker.ask(nowMs, args, answer);
+    else if (name === 'sendTopic') this.#sendTopic(nowMs, args, answer);
     else if (name === 'declaredDead') {
       const notice = {
-        to: args as string[],
+        to: args,
         requestKind: REQUEST_KIND.declaredDead,
         data: NO_DATA,
         timeoutMs: NOTICE_MS,
       };
       this.#asker.ask(nowMs, notice, answer);
-    } else if (name === 'written') this.written(nowMs, args as MemberRef, () => answer(undefined));
+    } else if (name === 'written') this.written(nowMs, args, () => answer(undefined));
     else if (name === 'savesKeys') {
       this.#keys.isSavedByProgram = args === true;
       answer(undefined);
     } else if (name === 'answer') {
-      const { to, id, outcome, data } = args as AnswerRequest;
+      const { to, id, outcome, data } = args;
       this.#answerer.answer(nowMs, to, id, outcome, data);
       answer(undefined);
-    } else answer(new Error(`there is no command ${name}`));
+    } else refuseCommand(name, answer);
   }
 
   membersChanged(nowMs: number): void {
@@ -209,9 +220,8 @@ class Messages implements Layer {
   }
 
   #emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean {
-    const event = new ByteWriter(9 + data.length).f64(id).u8(requestKind).bytes(data).finish();
     const member = from === this.#port.self.name ? this.#port.self : this.#port.find(from);
-    if (member) this.#port.emit(event, member);
+    if (member) this.#port.emit(encodeRequestEvent(id, data, requestKind), member);
     return member !== undefined;
   }
 

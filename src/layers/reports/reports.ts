@@ -3,6 +3,7 @@ import { BoundedMap } from '../../util/bounded-map.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/requests.ts';
 import {
   encodeReportAnswer,
@@ -61,7 +62,7 @@ export interface AgedUpdate {
   readonly agoMs: number;
 }
 
-type SpreadRequest = ReportRequest & { readonly update: AgedUpdate };
+type SpreadRequest = ReportRequest & { readonly news: AgedUpdate };
 
 /**
  * The answer of the command `spread`. It has two lists, because they are sent to another thread, and pairs
@@ -75,6 +76,13 @@ export interface Arrivals {
   /** Members that have not received it. */
   readonly unaware: readonly string[];
   readonly silent: readonly string[];
+}
+
+export interface ReportsCommands {
+  agreement: { args: ReportRequest; answer: Agreement };
+  news: { args: undefined; answer: readonly AgedUpdate[] };
+  rumor: { args: undefined; answer: AgedUpdate };
+  spread: { args: SpreadRequest; answer: Arrivals };
 }
 
 /**
@@ -126,14 +134,15 @@ class Reports implements Layer {
     else this.#asker.onAnswer(message.id, from.name, packed(nowMs, message));
   }
 
-  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<ReportsCommands>;
     this.#nowMs = nowMs;
-    if (name === 'agreement') this.#agreement(args as ReportRequest, answer);
+    if (name === 'agreement') this.#agreement(args, answer);
     else if (name === 'news')
       answer(this.#port.view.news().map(({ heardMs, ...one }) => ({ ...one, agoMs: nowMs - heardMs })));
     else if (name === 'rumor') answer(this.#startRumor());
-    else if (name === 'spread') this.#spread(args as SpreadRequest, answer);
-    else answer(new Error(`there is no command ${name}`));
+    else if (name === 'spread') this.#spread(args, answer);
+    else refuseCommand(name, answer);
   }
 
   // Our questions to others
@@ -164,8 +173,8 @@ class Reports implements Layer {
     };
   }
 
-  #spread({ ask, timeoutMs, update }: SpreadRequest, answer: (value: Arrivals | Error) => void): void {
-    const { kind, about, id, agoMs } = update;
+  #spread({ ask, timeoutMs, news }: SpreadRequest, answer: (value: Arrivals | Error) => void): void {
+    const { kind, about, id, agoMs } = news;
     const heardMs = this.#nowMs - agoMs;
     const finish = ({ answers, silent }: AskResult): void => {
       const heard: { name: string; atMs: number }[] = [{ name: this.#port.self.name, atMs: heardMs }];

@@ -3,12 +3,6 @@ import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
 /** Longest topic, in bytes of UTF-8. Its length has to fit into one byte. */
 export const TOPIC_BYTES_MAX = 255;
 
-/**
- * An event of the layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
- * of `tree` is a question or a progress event, as in the layer `broadcast`. The other two carry a frame.
- */
-export const TOPIC_EVENT = { tree: 0, packet: 1, stream: 2 } as const;
-
 /** Data with its topic: length of the topic u8, never 0 | topic | data */
 export interface TopicFrame {
   readonly topic: string;
@@ -30,4 +24,25 @@ export function parseFrame(bytes: Uint8Array): TopicFrame | undefined {
   if (!isFrame(bytes)) return undefined;
   const end = 1 + (bytes[0] as number);
   return { topic: textOf(bytes.subarray(1, end)), data: bytes.subarray(end) };
+}
+
+/**
+ * An event of the layer is the frame of a broadcast, which is not copied, or `0 | kind u8 | body`. The body
+ * of `tree` is a request or progress event, as in the layer `broadcast`. The other two carry a frame.
+ */
+const EVENT_KINDS = ['tree', 'packet', 'stream'] as const;
+type EventKind = (typeof EVENT_KINDS)[number];
+
+export interface TopicEvent {
+  readonly kind: EventKind | 'broadcast';
+  readonly body: Uint8Array;
+}
+
+export function encodeTopicEvent(kind: EventKind, body: Uint8Array): Uint8Array {
+  return concatBytes([Uint8Array.of(0, EVENT_KINDS.indexOf(kind)), body]);
+}
+
+export function decodeTopicEvent(event: Uint8Array): TopicEvent {
+  if (event[0] !== 0) return { kind: 'broadcast', body: event };
+  return { kind: EVENT_KINDS[event[1] as number] as EventKind, body: event.subarray(2) };
 }

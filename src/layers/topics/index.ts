@@ -1,10 +1,10 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { concatBytes } from '../../util/bytes.ts';
 import { RecentIds } from '../../util/recent-ids.ts';
-import { Broadcast, broadcast } from '../broadcast/index.ts';
+import { Broadcast, type BroadcastCommands, broadcast } from '../broadcast/index.ts';
 import { OrderedReceiver } from '../broadcast/order.ts';
 import type { ProgramQueue } from '../broadcast/receiver.ts';
-import { isFrame, TOPIC_EVENT } from './frame.ts';
+import type { AnyCommand, Command } from '../command.ts';
+import { encodeTopicEvent, isFrame } from './frame.ts';
 
 /** Ids of delivered broadcasts that are remembered, in case the tree has forgotten one that is repeated. */
 export const TOPIC_IDS_MAX = 16_384;
@@ -16,6 +16,11 @@ export interface TopicArrival {
   readonly from: MemberRef;
   readonly frame: Uint8Array;
   readonly isReliable: boolean;
+}
+
+export interface TopicsCommands extends BroadcastCommands {
+  has: { args: string; answer: boolean };
+  deliver: { args: TopicArrival; answer: undefined };
 }
 
 /**
@@ -61,16 +66,17 @@ class Topics implements Layer {
     this.#tree?.tick?.(nowMs);
   }
 
-  command(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, args, answer] = call as Command<TopicsCommands>;
     if (name === 'has') {
-      const member = this.#port.find(args as string);
+      const member = this.#port.find(args);
       answer(member !== undefined && this.#port.has(member));
     } else if (name === 'deliver') {
-      const { from, frame, isReliable } = args as TopicArrival;
-      if (isFrame(frame)) this.#port.emit(eventOf(isReliable ? TOPIC_EVENT.stream : TOPIC_EVENT.packet, frame), from);
+      const { from, frame, isReliable } = args;
+      if (isFrame(frame)) this.#port.emit(encodeTopicEvent(isReliable ? 'stream' : 'packet', frame), from);
       else this.#port.refuse();
       answer(undefined);
-    } else this.#open().command?.(nowMs, name, args, answer);
+    } else this.#open().command?.(nowMs, ...call);
   }
 
   #open(): Layer {
@@ -91,7 +97,7 @@ function treePortOf(port: LayerPort): LayerPort {
     get self(): MemberRef {
       return port.self;
     },
-    emit: (body, from) => port.emit(eventOf(TOPIC_EVENT.tree, body), from),
+    emit: (body, from) => port.emit(encodeTopicEvent('tree', body), from),
     sendPlainBroadcast: () => {},
     deliverBroadcast: (id, origin, frame) => {
       if (origin === port.self.name) return false;
@@ -105,8 +111,4 @@ function treePortOf(port: LayerPort): LayerPort {
       return true;
     },
   };
-}
-
-function eventOf(kind: number, body: Uint8Array): Uint8Array {
-  return concatBytes([Uint8Array.of(0, kind), body]);
 }

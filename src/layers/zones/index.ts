@@ -1,6 +1,7 @@
 import type { Layer, LayerKind, LayerPort, MemberRef, ZoneView } from '../../protocol/layer.ts';
-import { bytesOf } from '../../util/bytes.ts';
 import { HASH_START, hash32 } from '../../util/hash.ts';
+import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
+import { encodeZoneEvent } from '../events.ts';
 import { LinkInquiry } from './inquiry.ts';
 import {
   encodeHeartbeat,
@@ -36,6 +37,10 @@ export interface ZoneLinkStatus {
   readonly isReachable: boolean;
   /** What the relays of our zone say about it; undefined when none has answered yet. */
   readonly report: ZoneLinkReport | undefined;
+}
+
+export interface ZonesCommands {
+  lines: { args: undefined; answer: readonly ZoneLinkStatus[] };
 }
 
 /**
@@ -127,9 +132,10 @@ class ZoneWatch implements Layer {
     else this.#receiveHeartbeat(nowMs, from, zone, message);
   }
 
-  command(nowMs: number, name: string, _: unknown, answer: (value: unknown) => void): void {
+  command(nowMs: number, ...call: AnyCommand): void {
+    const [name, , answer] = call as Command<ZonesCommands>;
     if (name !== 'lines') {
-      answer(new Error(`there is no command ${name}`));
+      refuseCommand(name, answer);
       return;
     }
     this.#inquire(nowMs, (reports) =>
@@ -219,7 +225,7 @@ class ZoneWatch implements Layer {
     this.#port.gossip(encodeZoneState({ linkEpoch, zone }));
     if (isLost) this.#zones.lost.add(zone);
     else this.#zones.lost.delete(zone);
-    if (isLost !== wasLost) this.#port.emit(Uint8Array.of(isLost ? 0 : 1, ...bytesOf(zone)));
+    if (isLost !== wasLost) this.#port.emit(encodeZoneEvent(zone, isLost));
   }
 
   #exchangeIfDue(nowMs: number, zone: string, rank: number): void {

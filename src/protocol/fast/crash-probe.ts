@@ -5,6 +5,7 @@ import { OWN, WITNESSED } from '../membership/cause.ts';
 import type { MajorityPoll } from '../membership/majority-poll.ts';
 import { askToPing } from '../packets/indirect-ping.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
+import { pickedSlots } from '../table/table-fields.ts';
 import { WITNESSES } from './ring-probe.ts';
 
 /** Pings to the member, within half of `ringTimeoutMs`. */
@@ -59,7 +60,7 @@ export class CrashProbe {
     this.#probe = probe;
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, slot);
-    for (const witness of table.u32.subarray(table.picksOffset >>> 2, (table.picksOffset >>> 2) + picked))
+    for (const witness of pickedSlots(table, picked))
       if (members.canWatch(witness)) askToPing(context, outbox, witness, probe, true, EVIDENCE.crashed);
     this.step(nowMs, 0);
   }

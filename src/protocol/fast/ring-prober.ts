@@ -16,6 +16,7 @@ import type { ProbeParts } from '../probe/probe-parts.ts';
 import { noteRoundTrip, PING_BYTES_MAX, type StreamPing } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
+import { pickedSlot } from '../table/table-fields.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { RingNeighbour } from './ring-neighbour.ts';
 import { RingProbe, WITNESSES } from './ring-probe.ts';
@@ -338,7 +339,7 @@ export class RingProber {
     const relays = probe.relaysAsked > 0 || probe.isSkipped ? 2 * config.indirectChecks : config.indirectChecks;
     const picked = scope.sample(nowMs, relays, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
-      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      const slot = pickedSlot(table, i);
       if (!members.hasAddress(slot)) continue;
       // Only members of the fast profile send their nacks in time.
       const isFast = (members.ext(slot) & EXT.fast) !== 0;

@@ -4,6 +4,7 @@ import type { Outbox } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
+import { pickedSlot } from '../table/table-fields.ts';
 
 /** Updates older than this many gossip ticks no longer depend on gossip. */
 const UNSENT_TICKS = 16;
@@ -57,7 +58,7 @@ export class GossipTicks {
     const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
     const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
     for (let i = 0; i < picked; i++) {
-      const slot = kernels.table.u32[(kernels.table.picksOffset >>> 2) + i] as number;
+      const slot = pickedSlot(kernels.table, i);
       if (members.hasAddress(slot)) this.#outbox.gossip(slot);
     }
   }

@@ -1,5 +1,4 @@
 import { LANE } from '../../kernels/contract.ts';
-import { BLOCK_BYTES_MAX } from '../../kernels/layout.ts';
 import { bytesOf, latin1, textOf, toHex } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
@@ -8,6 +7,7 @@ import { countReject } from '../base/stats.ts';
 import { largestUpdate } from '../packets/outbox.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
+import { BLOCK_BYTES_MAX } from '../table/queue-fields.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { SeenSet } from './seen-set.ts';

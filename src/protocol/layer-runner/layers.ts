@@ -7,6 +7,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Layer, LayerKind, LayerPort, MemberChange, MemberRef, SendOptions, ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import type { ZoneScope } from '../table/scope.ts';
+import { pickedSlots } from '../table/table-fields.ts';
 import { LayerGossip } from './layer-gossip.ts';
 import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
@@ -422,7 +423,7 @@ export class Layers {
     const { table } = kernels;
     const from = running.kind.keepsToZone ? scope : table;
     const drawn = from.sample(timers.nowMs, DRAWS * count, PICK.alive, 0, -1);
-    const picks = table.u32.subarray(table.picksOffset >>> 2, (table.picksOffset >>> 2) + drawn);
+    const picks = pickedSlots(table, drawn);
     const found: number[] = [];
     for (const slot of picks) if (found.length < count && this.#has(running, slot)) found.push(slot);
     return found;

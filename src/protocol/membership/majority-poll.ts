@@ -4,6 +4,7 @@ import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { askToPing } from '../packets/indirect-ping.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
+import { pickedSlots } from '../table/table-fields.ts';
 
 /**
  * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this
@@ -65,7 +66,7 @@ export class MajorityPolls {
     const half = this.#size >> 1;
     const picked = table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
     if (members.livingCount - 2 < half) return undefined;
-    const sample = table.u32.slice(table.picksOffset >>> 2, (table.picksOffset >>> 2) + picked);
+    const sample = pickedSlots(table, picked).slice();
     // Failed members have their share of the sample, as members that do not answer.
     const weight = Math.max(1, this.#size / members.livingCount);
     const silent = new Map<number, number>();

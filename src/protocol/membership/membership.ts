@@ -1,5 +1,4 @@
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../../kernels/contract.ts';
-import { CODEC, PACKET, TABLE } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
 import { EVIDENCE, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
@@ -10,16 +9,18 @@ import type { Dissemination } from '../gossip/dissemination.ts';
 import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
+import { JOINS, slotsOfRun, UPDATES } from '../table/change-runs.ts';
 import { ChangeView } from '../table/change-view.ts';
+import { addPacket } from '../table/codec-fields.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
+import { listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
 import type { AccusationChecks } from './accusation-checks.ts';
 import { Accusations } from './accusations.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
-import { JOINS, slotsOfRun, UPDATES } from './change-runs.ts';
 import { isGone, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
@@ -145,10 +146,10 @@ export class Membership {
     while (at < end) {
       const used = table.merge(nowMs, codec, at, end - at, flags);
       at += used;
-      const density = used === 0 ? 0 : (table.u32[TABLE.outCount >>> 2] as number) / used;
+      const density = used === 0 ? 0 : listedChanges(table) / used;
       changes += this.#applyChanges(nowMs, cause, codec, density * (end - at + following));
       if (at === end) break;
-      const need = table.u32[TABLE.need >>> 2] as number;
+      const need = neededSpace(table);
       // When only the list of changes was full, it is empty again by now. Everything else must grow first.
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
@@ -169,7 +170,7 @@ export class Membership {
   announce(nowMs: number, cause = OWN): void {
     const { kernels, members, self } = this.#context;
     const { codec, table } = kernels;
-    const incarnation = Math.min((table.u32[TABLE.incarnation >>> 2] as number) + 1, INCARNATION_MAX);
+    const incarnation = Math.min(ownIncarnation(table) + 1, INCARNATION_MAX);
     this.#mergeOne(nowMs, self.encodeAlive(codec.u8, codec.inboxOffset, incarnation), MERGE_FLAG.bootstrap, cause);
     assert(members.selfSlot >= 0, 'our own alive message made us a member');
   }
@@ -215,10 +216,7 @@ export class Membership {
   /** Applies the message that is in the codec's inbox and ends at `end`. */
   #mergeOne(nowMs: number, end: number, flags: number, cause = OWN): void {
     const { codec } = this.#context.kernels;
-    const at = codec.packetsOffset >>> 2;
-    codec.u32[at + (PACKET.offset >>> 2)] = codec.inboxOffset;
-    codec.u32[at + (PACKET.length >>> 2)] = end - codec.inboxOffset;
-    codec.u32[CODEC.inboxTop >>> 2] = end - codec.inboxOffset;
+    addPacket(codec, 0, 0, end - codec.inboxOffset);
     const records = codec.index(1);
     assert(records === 1, 'the message is valid');
     this.#merge(nowMs, codec, 0, records, flags, cause, 0);
@@ -302,7 +300,7 @@ export class Membership {
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
       left -= unverified.skipLikelyFakes();
       const slot = this.#walk(nowMs);
-      if (kernels.table.u32[TABLE.outCount >>> 2] !== 0) this.#applyChanges(nowMs, OWN);
+      if (listedChanges(kernels.table) !== 0) this.#applyChanges(nowMs, OWN);
       if (slot >= 0 && !unverified.isLikelyFake(slot) && scope.has(slot) && !isProbed(slot)) return slot;
     }
     return -1;
@@ -330,7 +328,7 @@ export class Membership {
   #applyChanges(nowMs: number, cause: Cause, codec?: PacketCodec, following = 0): number {
     const { kernels, scope } = this.#context;
     const { table } = kernels;
-    const count = table.u32[TABLE.outCount >>> 2] as number;
+    const count = listedChanges(table);
     this.#queue.beginChanges(codec);
     const isBulk = following >= UPDATES_KEPT;
     const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - UPDATES_KEPT;

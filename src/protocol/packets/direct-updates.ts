@@ -2,6 +2,7 @@ import { PICK } from '../../kernels/contract.ts';
 import { encodeCompound } from '../../wire/compound.ts';
 import { encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import type { Context } from '../table/context.ts';
+import { pickedSlot } from '../table/table-fields.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
 /** Most bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
@@ -90,7 +91,7 @@ export class DirectUpdates {
     const { table } = kernels;
     const count = scope.sample(nowMs, GOODBYES, PICK.alive | PICK.suspect, 0, -1);
     for (let i = 0; i < count; i++) {
-      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      const slot = pickedSlot(table, i);
       if (!members.hasAddress(slot)) continue;
       this.#notify(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
     }

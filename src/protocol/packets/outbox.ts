@@ -1,11 +1,11 @@
 import { grownBroadcastQueueArena } from '../../kernels/arenas/broadcast-queue.ts';
-import { QUEUE_PACKET, QUEUE_REQUEST, REQUEST_FLAG } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { EXT } from '../../wire/constants.ts';
 import type { PacketSeal } from '../../wire/packet.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { Transmit } from '../base/types.ts';
 import type { Context } from '../table/context.ts';
+import { filledPacket, requestPacket } from '../table/queue-fields.ts';
 import { type OutboxBuffer, returnBuffer, takeBuffer } from './outbox-buffers.ts';
 import type { UpdateQueue } from './update-queue.ts';
 
@@ -190,7 +190,7 @@ export class Outbox {
   #fillBatch(buffer: OutboxBuffer): void {
     const { config, kernels, scope } = this.#context;
     const { queue } = kernels;
-    const { u8, u32 } = queue;
+    const { u8 } = queue;
     const capacity = config.udpBufferBytes - COMPOUND_HEADER_BYTES;
     const leadCapacity = capacity - this.#seal.overheadBytes;
     const gossipCapacity = this.updateCapacity;
@@ -202,11 +202,8 @@ export class Outbox {
       if ((flags & SEND.piggyback) === 0) break;
       const length = buffer.lengths[this.#next] as number;
       if (length > 0) u8.set(messageOn(buffer, this.#next), queue.inOffset + inTop);
-      const request = (queue.requestsOffset + count * QUEUE_REQUEST.stride) >>> 2;
-      u32[request + (QUEUE_REQUEST.leadOffset >>> 2)] = inTop;
-      u32[request + (QUEUE_REQUEST.leadLength >>> 2)] = length;
-      u32[request + (QUEUE_REQUEST.limit >>> 2)] = length > 0 ? Math.max(0, leadCapacity - length) : gossipCapacity;
-      u32[request + (QUEUE_REQUEST.flags >>> 2)] = (flags & SEND.extended) !== 0 ? REQUEST_FLAG.extended : 0;
+      const limit = length > 0 ? Math.max(0, leadCapacity - length) : gossipCapacity;
+      requestPacket(queue, count, inTop, length, limit, (flags & SEND.extended) !== 0);
       inTop += length;
       count++;
       this.#next++;
@@ -221,14 +218,12 @@ export class Outbox {
     while (this.#batchNext < this.#batchCount) {
       const { queue } = this.#context.kernels;
       const index = this.#batchNext++;
-      const packet = (queue.packetsOffset + index * QUEUE_PACKET.stride) >>> 2;
-      const length = queue.u32[packet + (QUEUE_PACKET.length >>> 2)] as number;
-      if (length === 0) continue;
-      const offset = queue.u32[packet + (QUEUE_PACKET.offset >>> 2)] as number;
+      const packet = filledPacket(queue, index);
+      if (packet === undefined) continue;
       const message = this.#batchFirst + index;
       if (buffer.lengths[message] === 0) this.#context.stats.gossipPackets++;
       const hasCrc = ((buffer.flags[message] as number) & SEND.crc) !== 0;
-      const bytes = this.#seal.seal(queue.u8.subarray(offset, offset + length), hasCrc);
+      const bytes = this.#seal.seal(packet, hasCrc);
       return { to: buffer.addresses[message] as Address, bytes };
     }
     this.#batchCount = 0;

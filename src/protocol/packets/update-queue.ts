@@ -1,8 +1,8 @@
 import { grownBroadcastQueueArena } from '../../kernels/arenas/broadcast-queue.ts';
 import type { PacketCodec } from '../../kernels/contract.ts';
-import { BLOCK_BYTES_MAX, HEADER, QUEUE, QUEUE_ITEM } from '../../kernels/layout.ts';
 import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
+import { BLOCK_BYTES_MAX, finishedToken, queueCounter, setItem } from '../table/queue-fields.ts';
 
 /** Most broadcasts that can wait, and the average room for each. */
 export const ENTRIES_MAX = 8192;
@@ -44,7 +44,7 @@ export class UpdateQueue {
 
   /** Number of entries, without the updates of the present turn. */
   get size(): number {
-    return this.#context.kernels.queue.u32[HEADER.live >>> 2] as number;
+    return queueCounter(this.#context.kernels.queue, 'entries');
   }
 
   /**
@@ -54,7 +54,7 @@ export class UpdateQueue {
   open(): number {
     this.relay();
     const { queue } = this.#context.kernels;
-    const itemCapacity = queue.u32[QUEUE.inItemCapacity >>> 2] as number;
+    const itemCapacity = queueCounter(queue, 'stagingCapacity');
     if (this.#staged >= itemCapacity || this.#inTop + BLOCK_BYTES_MAX > queue.inBytes) this.flush();
     return queue.inOffset + this.#inTop;
   }
@@ -67,13 +67,7 @@ export class UpdateQueue {
   stage(end: number, key: number, lane: number, token: number, prefix: number, transmits: number): void {
     const { queue } = this.#context.kernels;
     const length = end - queue.inOffset - this.#inTop;
-    const item = (queue.itemsOffset + this.#staged * QUEUE_ITEM.stride) >>> 2;
-    queue.u32[item + (QUEUE_ITEM.key >>> 2)] = key;
-    queue.u32[item + (QUEUE_ITEM.offset >>> 2)] = this.#inTop;
-    queue.u32[item + (QUEUE_ITEM.length >>> 2)] = length;
-    queue.u32[item + (QUEUE_ITEM.token >>> 2)] = token;
-    queue.u32[item + (QUEUE_ITEM.prefix >>> 2)] = prefix;
-    queue.u32[item + (QUEUE_ITEM.lane >>> 2)] = lane | (transmits << 16);
+    setItem(queue, this.#staged, key, this.#inTop, length, token, prefix, lane, transmits);
     this.#inTop += length;
     this.#staged++;
   }
@@ -144,8 +138,8 @@ export class UpdateQueue {
   /** Reports the tokens that the last call of the queue has finished. */
   collectFinished(): void {
     const { queue } = this.#context.kernels;
-    const count = queue.u32[QUEUE.finishedCount >>> 2] as number;
-    for (let i = 0; i < count; i++) this.#onFinished(queue.u32[(queue.finishedOffset >>> 2) + i] as number);
+    const count = queueCounter(queue, 'finished');
+    for (let i = 0; i < count; i++) this.#onFinished(finishedToken(queue, i));
   }
 
   /**
@@ -154,14 +148,13 @@ export class UpdateQueue {
    */
   #ensureCapacity(newEntries: number, newBytes: number, members = this.#context.members.count): boolean {
     const { queue } = this.#context.kernels;
-    const word = (offset: number): number => queue.u32[offset >>> 2] as number;
-    const entries = word(HEADER.live) + newEntries;
-    const bytes = word(QUEUE.laneBytes0) + word(QUEUE.laneBytes1) + newBytes;
-    const heapBytes = word(QUEUE.heapBytes);
+    const entries = queueCounter(queue, 'entries') + newEntries;
+    const bytes = queueCounter(queue, 'updateBytes') + queueCounter(queue, 'broadcastBytes') + newBytes;
+    const heapBytes = queueCounter(queue, 'heapBytes');
     const capacityMax = Math.min(ENTRIES_MAX, Math.max(queue.capacity, 2 * members));
     const heapMax = Math.max(heapBytes, capacityMax * ENTRY_BYTES);
     // The queue uses only three quarters of its heap (see its layout).
-    const isHeapFull = bytes > heapBytes - (heapBytes >>> 2);
+    const isHeapFull = bytes > heapBytes - Math.floor(heapBytes / 4);
     const mayGrow = (entries > queue.capacity && queue.capacity < capacityMax) || (isHeapFull && heapBytes < heapMax);
     if (!mayGrow) return false;
     // Both grow together, because each step copies the whole queue.

@@ -8,6 +8,7 @@ import { TIMER } from '../base/timers.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { areBothFast, type Context } from '../table/context.ts';
+import { pickedSlot } from '../table/table-fields.ts';
 import type { ProbeParts } from './probe-parts.ts';
 import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 
@@ -183,7 +184,7 @@ export class NameClaim implements Waiting {
     const { table } = kernels;
     const picked = table.sample(nowMs, config.indirectChecks, PICK.alive, 0, -1);
     for (let i = 0; i < picked; i++) {
-      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      const slot = pickedSlot(table, i);
       this.#outbox.reserve(PING_BYTES_MAX);
       const end = encodeIndirectPing(this.#outbox.bytes, this.#outbox.top, {
         seqNo: this.#seqNo,

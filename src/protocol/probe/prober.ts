@@ -14,6 +14,7 @@ import { askToPing } from '../packets/indirect-ping.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
 import { areBothFast, type Context } from '../table/context.ts';
+import { pickedSlot, pickedSlots } from '../table/table-fields.ts';
 import { UNVERIFIED_PER_PERIOD } from '../table/unverified-members.ts';
 import { type ProbePace, REST_PERIODS } from './probe-pace.ts';
 import type { ProbeParts } from './probe-parts.ts';
@@ -238,7 +239,7 @@ export class Prober {
     const { kernels, scope, unverified } = this.#context;
     const { table } = kernels;
     const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);
-    const slots = table.u32.slice(table.picksOffset >>> 2, (table.picksOffset >>> 2) + picked);
+    const slots = pickedSlots(table, picked).slice();
     const found = slots.filter((slot) => unverified.isUnverified(slot));
     if (found.length === 0) unverified.onNoneFound();
     for (const slot of found) if (!this.#isProbed(slot)) this.probe(nowMs, slot, 0);
@@ -463,7 +464,7 @@ export class Prober {
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, probe.slot);
     for (let i = 0; i < picked; i++) {
-      const slot = table.u32[(table.picksOffset >>> 2) + i] as number;
+      const slot = pickedSlot(table, i);
       const nack = members.protocolMax(slot) >= NACK_VERSION;
       if (nack) probe.nacksExpected++;
       askToPing(this.#context, this.#outbox, slot, probe, nack);

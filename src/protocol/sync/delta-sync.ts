@@ -1,6 +1,5 @@
 import { grownDigestArena } from '../../kernels/arenas/digest.ts';
 import type { Digest } from '../../kernels/contract.ts';
-import { DIGEST, HEADER, TABLE } from '../../kernels/layout.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { atOnce, type SlicedTask } from '../../util/sliced-task.ts';
 import { DIGEST_CELL_BYTES, EXT, START_BIT } from '../../wire/constants.ts';
@@ -17,6 +16,8 @@ import type { Membership } from '../membership/membership.ts';
 import type { Gate } from '../packets/gate.ts';
 import type { ReplyStep, Streams } from '../packets/streams.ts';
 import type { Context } from '../table/context.ts';
+import { digestSummary, keyDigest, matchedSlots, setNames, unmatchedNames } from '../table/sync-fields.ts';
+import { slotEnd } from '../table/table-fields.ts';
 import { type MergedRows, SyncRows } from './sync-rows.ts';
 
 /** With fewer members it is cheaper to send everything than to find the differences. */
@@ -294,10 +295,9 @@ export class DeltaSync {
   *#differing(message: Draft, found: number, wants: Uint32Array, { better }: MergedRows): SlicedTask<SyncMessage> {
     const { digest } = this.#context.kernels.sync;
     const slots = this.#rows.union(better, this.#matching(found, wants));
-    const left = digest.u32[DIGEST.unmatched >>> 2] as number;
-    const lacking = digest.u32.slice(digest.namesOffset >>> 2, (digest.namesOffset >>> 2) + left);
+    const lacking = unmatchedNames(digest);
     this.#updateEstimate(found);
-    message.parts |= (slots.length > 0 ? SYNC_PART.rows : 0) | (left > 0 ? SYNC_PART.wants : 0);
+    message.parts |= (slots.length > 0 ? SYNC_PART.rows : 0) | (lacking.length > 0 ? SYNC_PART.wants : 0);
     message.blocks = yield* this.#rows.encode(slots, message.version);
     message.wants = lacking;
     return message;
@@ -307,9 +307,8 @@ export class DeltaSync {
   #matching(found: number, wants: Uint32Array): Uint32Array {
     const { digest } = this.#context.kernels.sync;
     const names = Math.min(found + wants.length, digest.nameCapacity);
-    digest.u32.set(wants.subarray(0, names - found), (digest.namesOffset >>> 2) + found);
-    const matched = digest.match(names);
-    return digest.u32.slice(digest.slotsOffset >>> 2, (digest.slotsOffset >>> 2) + matched);
+    setNames(digest, wants.subarray(0, names - found), found);
+    return matchedSlots(digest, digest.match(names));
   }
 
   /** A message with all our rows. They answer with the rows that are missing in it. */
@@ -341,7 +340,7 @@ export class DeltaSync {
   #estimateOf(theirs: SyncMessage): number {
     const { digest } = this.#context.kernels.sync;
     const { rangeBits, ranges } = theirs;
-    const fewest = Math.abs(theirs.items - (digest.u32[HEADER.live >>> 2] as number));
+    const fewest = Math.abs(theirs.items - digestSummary(digest).items);
     if (ranges.length === 0 || 1 << rangeBits > digest.rangeCapacity) return fewest;
     const count = digest.rangeSums(rangeBits);
     let different = 0;
@@ -370,17 +369,13 @@ export class DeltaSync {
   }
 
   #message(step: number, { version, key, salt }: Conversation): Draft {
-    const { u32 } = this.#context.kernels.sync.digest;
-    const sum = DIGEST.sum >>> 2;
     return {
       version,
       step,
       parts: 0,
       key,
       salt,
-      items: u32[HEADER.live >>> 2] as number,
-      sumLow: u32[sum] as number,
-      sumHigh: u32[sum + 1] as number,
+      ...digestSummary(this.#context.kernels.sync.digest),
       cells: 0,
       sketch: NO_BYTES,
       rangeBits: 0,
@@ -404,7 +399,7 @@ export class DeltaSync {
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;
-    const rowTop = table.u32[TABLE.rowTop >>> 2] as number;
+    const rowTop = slotEnd(table);
     const { hasLongRows } = this.#context.members;
     if (rowTop <= (hasLongRows ? LONG_STEP_ROWS : HASHED_ROWS)) {
       this.#hash(conversation);
@@ -425,11 +420,10 @@ export class DeltaSync {
   #hash({ key, salt }: Conversation, rowsMax?: number): void {
     const { sync, table } = this.#context.kernels;
     const { digest } = sync;
-    const rows = table.u32[TABLE.rowTop >>> 2] as number;
+    const rows = slotEnd(table);
     if (rows > digest.capacity)
       digest.rehome(grownDigestArena(digest.arena, { capacity: Math.max(rows, 2 * digest.capacity) }));
-    digest.u32.set(key, DIGEST.key >>> 2);
-    digest.u32[DIGEST.salt >>> 2] = salt;
+    keyDigest(digest, key, salt);
     digest.hashTable(table, rowsMax);
     uses.delete(digest);
   }

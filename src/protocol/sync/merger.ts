@@ -1,6 +1,5 @@
 import { grownPacketCodecArena } from '../../kernels/arenas/packet-codec.ts';
 import { STATUS_UNKNOWN } from '../../kernels/contract.ts';
-import { CODEC } from '../../kernels/layout.ts';
 import { sameEndpoint } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
 import { STATUS } from '../../wire/constants.ts';
@@ -10,6 +9,7 @@ import { TIMER } from '../base/timers.ts';
 import type { MergeFilter } from '../base/types.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Gate } from '../packets/gate.ts';
+import { setInboxLength, skippedParts } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
 import { nextNamed, RecordView } from '../table/record-view.ts';
 import { VersionCheck } from './versions.ts';
@@ -281,10 +281,10 @@ export class Merger {
         );
       }
       codec.u8.set(job.states.subarray(job.at, job.at + taken), codec.inboxOffset);
-      codec.u32[CODEC.inboxTop >>> 2] = taken;
+      setInboxLength(codec, taken);
       const end = codec.indexState(0, nodes);
       if (end >= 0) {
-        this.#context.stats.skippedParts += codec.u32[CODEC.skippedParts >>> 2] as number;
+        this.#context.stats.skippedParts += skippedParts(codec);
         job.at += end;
         job.left -= nodes;
         return nodes;

@@ -15,6 +15,7 @@ import { Shedding } from '../packets/shedding.ts';
 import type { Streams } from '../packets/streams.ts';
 import type { Context } from '../table/context.ts';
 import { BURST, EXPECTED_MS } from '../table/join-burst.ts';
+import { pickedSlot } from '../table/table-fields.ts';
 import type { Announcement, DeltaSync } from './delta-sync.ts';
 import { type MergeReport, Merger } from './merger.ts';
 import { StateDraft } from './state-draft.ts';
@@ -221,7 +222,7 @@ export class PushPull {
     const isRemote = scope.isPart && prng.unit() * scope.memberCount < 1;
     const from = isRemote ? table : scope;
     if (!members.hasCompany || from.sample(nowMs, 1, PICK.alive | unverified.pick, 0, -1) === 0) return;
-    const slot = table.u32[table.picksOffset >>> 2] as number;
+    const slot = pickedSlot(table, 0);
     if (!joinBurst.isUnannounced || joinBurst.phase(nowMs) === BURST.listAwaited) {
       this.exchangeWith(nowMs, slot, report);
       return;

@@ -1,8 +1,9 @@
 import { grownDeltaArena } from '../../kernels/arenas/delta.ts';
 import { grownPacketCodecArena } from '../../kernels/arenas/packet-codec.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
-import { CODEC, DELTA } from '../../kernels/layout.ts';
 import { blockNeeds } from '../../wire/sync-message.ts';
+import { scratchBytes, setInboxLength } from '../table/codec-fields.ts';
+import { encodedBlock, selectRows } from '../table/sync-fields.ts';
 
 /** Most rows of one block. */
 export const BLOCK_ROWS = 8192;
@@ -25,19 +26,16 @@ export function encodeBlock(
 ): RowBlock {
   const count = Math.min(BLOCK_ROWS, slots.length - first);
   if (count > delta.capacity) delta.rehome(grownDeltaArena(delta.arena, { capacity: BLOCK_ROWS }));
-  delta.u32.set(slots.subarray(first, first + count), delta.slotsOffset >>> 2);
-  delta.u32[DELTA.writesStarts >>> 2] = withStarts ? 1 : 0;
+  selectRows(delta, slots.subarray(first, first + count), withStarts);
   const used = delta.encode(table, 0, count, delta.blockBytes);
-  const length = delta.u32[DELTA.outLength >>> 2] as number;
-  return { used, bytes: delta.u8.slice(delta.outOffset, delta.outOffset + length) };
+  return { used, bytes: encodedBlock(delta) };
 }
 
 /** Reads a block into the state codec. Returns the number of records, or -REJECT. */
 export function readBlock({ stateCodec: codec, sync }: EngineKernels, block: Uint8Array): number {
   const needs = blockNeeds(block);
   if (typeof needs === 'number') return needs;
-  const scratchBytes = codec.u32[CODEC.scratchBytes >>> 2] as number;
-  if (codec.inboxBytes < block.length || codec.recordCapacity < needs.rows || scratchBytes < needs.textBytes) {
+  if (codec.inboxBytes < block.length || codec.recordCapacity < needs.rows || scratchBytes(codec) < needs.textBytes) {
     codec.rehome(
       grownPacketCodecArena(codec.arena, {
         inboxBytes: block.length,
@@ -47,6 +45,6 @@ export function readBlock({ stateCodec: codec, sync }: EngineKernels, block: Uin
     );
   }
   codec.u8.set(block, codec.inboxOffset);
-  codec.u32[CODEC.inboxTop >>> 2] = block.length;
+  setInboxLength(codec, block.length);
   return sync.delta.decode(codec, 0, block.length);
 }

@@ -1,8 +1,8 @@
 import type { MemberTable } from '../../kernels/contract.ts';
-import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
 import { allocUnsafe, bytesEqual, COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import { encodePushPullHeader } from '../../wire/messages.ts';
 import type { JoinBatch } from '../table/join-burst.ts';
+import { isSlotUsed, slotEnd, tableVersion } from '../table/table-fields.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
 
 /** Members per turn: 1 to 4 ms of work. */
@@ -71,7 +71,7 @@ export class StateDraft {
   /** Writes the next members. Returns false when none are left. */
   advance(): boolean {
     const table = this.#table;
-    const top = this.#batch?.slotsBefore ?? (table.u32[TABLE.rowTop >>> 2] as number);
+    const top = this.#batch?.slotsBefore ?? slotEnd(table);
     const last = Math.min(top, this.#slot + SLOTS_PER_TURN);
     while (this.#slot < last) {
       if (this.#isFlooded && this.#unverified.isUnverified(this.#slot)) {
@@ -86,7 +86,7 @@ export class StateDraft {
         return false;
       }
       for (; this.#slot < next; this.#slot++) {
-        if (table.u32[(table.rowsOffset + this.#slot * ROW.stride + ROW.nameId) >>> 2] !== 0) this.#nodes++;
+        if (isSlotUsed(table, this.#slot)) this.#nodes++;
       }
       this.#at = end;
     }
@@ -110,7 +110,7 @@ export class StateDraft {
   }
 
   #changes(): number {
-    return this.#table.u32[HEADER.changeCount >>> 2] as number;
+    return tableVersion(this.#table);
   }
 
   /**

@@ -3,6 +3,7 @@ import type { Prng } from '../../util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { zoneOf } from '../../wire/zone.ts';
 import { ZONES_MAX, type ZoneScope } from '../table/scope.ts';
+import { setPickedSlot } from '../table/table-fields.ts';
 import type { TableView } from '../table/table-view.ts';
 import type { UnverifiedMembers } from '../table/unverified-members.ts';
 
@@ -85,7 +86,6 @@ export class Zones implements ZoneScope {
 
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number {
     const { table } = this.#kernels;
-    const picks = table.picksOffset >>> 2;
     const near = this.#near;
     const others: number[] = [];
     let found = 0;
@@ -95,9 +95,9 @@ export class Zones implements ZoneScope {
       const slot = near[i] as number;
       if (slot === exceptSlot || !this.#qualifies(nowMs, slot, mask, deadForMs)) continue;
       if ((mask & PICK.heardFirst) !== 0 && this.#unverified.isUnverified(slot)) others.push(slot);
-      else table.u32[picks + found++] = slot;
+      else setPickedSlot(table, found++, slot);
     }
-    for (const slot of others) if (found < count) table.u32[picks + found++] = slot;
+    for (const slot of others) if (found < count) setPickedSlot(table, found++, slot);
     return found;
   }
 

@@ -1,7 +1,7 @@
 import { CHANGE_FLAG, CHANGE_KIND } from '../../kernels/contract.ts';
 import { CHANGE } from '../../kernels/layout.ts';
 import { STATUS } from '../../wire/constants.ts';
-import type { Context } from '../table/context.ts';
+import type { Context } from './context.ts';
 
 /** Selects changes by their first word, which holds kind, previous status and flags. */
 export interface RunKind {

@@ -1,0 +1,56 @@
+// Named access to the packet codec's arena. RecordView reads its records.
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { CODEC, PACKET } from '../../kernels/layout.ts';
+
+/** The datagram after the last one that index() has read. */
+export function packetsRead(codec: PacketCodec): number {
+  return codec.u32[CODEC.packetsRead >>> 2] as number;
+}
+
+/** Parts of an unknown type that the last call has skipped. */
+export function skippedParts(codec: PacketCodec): number {
+  return codec.u32[CODEC.skippedParts >>> 2] as number;
+}
+
+export function scratchBytes(codec: PacketCodec): number {
+  return codec.u32[CODEC.scratchBytes >>> 2] as number;
+}
+
+/** Declares how many bytes of the inbox are filled. */
+export function setInboxLength(codec: PacketCodec, length: number): void {
+  codec.u32[CODEC.inboxTop >>> 2] = length;
+}
+
+/** Describes the datagram that was last appended to the inbox, `top` bytes from its start. */
+export function addPacket(codec: PacketCodec, packet: number, top: number, length: number): void {
+  codec.u32[wordOf(codec, packet, PACKET.offset)] = codec.inboxOffset + top;
+  codec.u32[wordOf(codec, packet, PACKET.length)] = length;
+  setInboxLength(codec, top + length);
+}
+
+/** Negative for a rejected datagram: -REJECT. */
+export function packetResult(codec: PacketCodec, packet: number): number {
+  return (codec.u32[wordOf(codec, packet, PACKET.result)] as number) | 0;
+}
+
+export function packetLength(codec: PacketCodec, packet: number): number {
+  return codec.u32[wordOf(codec, packet, PACKET.length)] as number;
+}
+
+/** A view, valid until the inbox is filled again. */
+export function packetBytes(codec: PacketCodec, packet: number): Uint8Array {
+  const offset = codec.u32[wordOf(codec, packet, PACKET.offset)] as number;
+  return codec.u8.subarray(offset, offset + packetLength(codec, packet));
+}
+
+export function firstRecordOf(codec: PacketCodec, packet: number): number {
+  return codec.u32[wordOf(codec, packet, PACKET.firstRecord)] as number;
+}
+
+export function recordCountOf(codec: PacketCodec, packet: number): number {
+  return codec.u32[wordOf(codec, packet, PACKET.recordCount)] as number;
+}
+
+function wordOf(codec: PacketCodec, packet: number, field: number): number {
+  return (codec.packetsOffset + packet * PACKET.stride + field) >>> 2;
+}

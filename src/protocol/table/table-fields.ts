@@ -1,0 +1,57 @@
+// Named access to the member table's arena, so that the protocol needs no offsets.
+import type { MemberTable } from '../../kernels/contract.ts';
+import { HEADER, ROW, TABLE } from '../../kernels/layout.ts';
+import { sfc32Seed } from '../../util/prng.ts';
+
+export function configureTable(table: MemberTable, seed: number, defaultPort: number, deadReclaimMs: number): void {
+  sfc32Seed(table.u32, HEADER.prng >>> 2, seed);
+  table.u32[TABLE.defaultPort >>> 2] = defaultPort;
+  new Float64Array(table.arena, TABLE.deadReclaimMs, 1)[0] = deadReclaimMs;
+}
+
+/** From now on the table accepts the death of this member instead of refuting it. */
+export function markLeaving(table: MemberTable): void {
+  table.u32[TABLE.leaving >>> 2] = 1;
+}
+
+/** The number of changes that the last call has listed. */
+export function listedChanges(table: MemberTable): number {
+  return table.u32[TABLE.outCount >>> 2] as number;
+}
+
+/** What the last merge lacked to go on: a NEED. */
+export function neededSpace(table: MemberTable): number {
+  return table.u32[TABLE.need >>> 2] as number;
+}
+
+export function ownIncarnation(table: MemberTable): number {
+  return table.u32[TABLE.incarnation >>> 2] as number;
+}
+
+/** Rises with every change of the table. */
+export function tableVersion(table: MemberTable): number {
+  return table.u32[HEADER.changeCount >>> 2] as number;
+}
+
+/** One above the highest slot that was ever used. */
+export function slotEnd(table: MemberTable): number {
+  return table.u32[TABLE.rowTop >>> 2] as number;
+}
+
+export function isSlotUsed(table: MemberTable, slot: number): boolean {
+  return table.u32[(table.rowsOffset + slot * ROW.stride + ROW.nameId) >>> 2] !== 0;
+}
+
+/** A slot of the last sample. */
+export function pickedSlot(table: MemberTable, index: number): number {
+  return table.u32[(table.picksOffset >>> 2) + index] as number;
+}
+
+/** The first `count` slots of the last sample, as a view that the next sample overwrites. */
+export function pickedSlots(table: MemberTable, count: number): Uint32Array {
+  return table.u32.subarray(table.picksOffset >>> 2, (table.picksOffset >>> 2) + count);
+}
+
+export function setPickedSlot(table: MemberTable, index: number, slot: number): void {
+  table.u32[(table.picksOffset >>> 2) + index] = slot;
+}
