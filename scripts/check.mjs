@@ -63,7 +63,6 @@ const jobs = fix
       types('types of src', '.'),
       types('types of bench, examples and scripts', 'tsconfig.tools.json'),
       types('types of the dashboard', 'src/dashboard'),
-      types('types of its benchmark', 'bench/dashboard'),
       () => run('biome', process.execPath, [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
       clangFormat,
     ];

@@ -14,7 +14,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
-import { endAll, startProcess } from '../bench/process.mjs';
+import { endAll, startProcess } from './process.mjs';
 
 const { values } = parseArgs({ options: { members: { type: 'string', default: '60' } } });
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -60,7 +60,7 @@ function membersOf(count) {
 const agent = await startAgent();
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' });
 try {
-  const url = new URL('../bench/dashboard/member.mjs', import.meta.url);
+  const url = new URL('pictures/member.mjs', import.meta.url);
   const members = membersOf(Number(values.members) - RACK - 1);
   const rack = Array.from({ length: RACK }, (_, i) => {
     return { name: `db-${i + 1001}.eu-north`, zone: 'eu-north', service: 'db' };

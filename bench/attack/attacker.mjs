@@ -6,7 +6,7 @@ import { Keyring } from '../../modules/wire/keyring.js';
 import { PacketSeal } from '../../modules/wire/packet.js';
 import { StreamSeal } from '../../modules/wire/stream.js';
 import { systemNonces } from '../../modules/wire/crypto.js';
-import { options, serve } from '../process.mjs';
+import { options, serve } from '../../scripts/process.mjs';
 
 class Attacker {
   spent = { packets: 0, bytes: 0, connections: 0, packetsHeard: 0, bytesHeard: 0 };

@@ -4,7 +4,7 @@ import { setPriority } from 'node:os';
 import { parseArgs } from 'node:util';
 import { methodLine } from '../../scripts/markers.mjs';
 import { missed, table } from './judge.mjs';
-import { endAll, startProcess } from '../process.mjs';
+import { endAll, startProcess } from '../../scripts/process.mjs';
 import { WorkingCluster } from './work.mjs';
 
 /**
