@@ -1,7 +1,7 @@
 // Measures one cluster size with one seed, in a thread of its own: see main.mjs.
 import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { Prng } from '../../modules/util/prng.js';
-import { LightCluster } from './light.mjs';
+import { LightCluster } from '../../scripts/overlay/light.mjs';
 import { RealCluster } from './real.mjs';
 
 const LAN = (chance) => 0.2 + 0.8 * chance;

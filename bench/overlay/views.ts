@@ -1,5 +1,10 @@
+import {
+  linksOf,
+  PartialCluster,
+  type PartialNode,
+  type PartialOptions,
+} from '../../scripts/overlay/partial-cluster.ts';
 import { mean } from '../papers/experiment.ts';
-import { linksOf, PartialCluster, type PartialNode, type PartialOptions } from './partial-cluster.ts';
 
 /** What a message costs. */
 export interface Cost {

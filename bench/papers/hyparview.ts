@@ -1,4 +1,4 @@
-import { groupsOf, linksOf, type PartialCluster, type PartialNode } from '../overlay/partial-cluster.ts';
+import { groupsOf, linksOf, type PartialCluster, type PartialNode } from '../../scripts/overlay/partial-cluster.ts';
 import { graphOf, stabilized } from '../overlay/views.ts';
 import { around, atMost, type Experiment, mean, near, type Row, show } from './experiment.ts';
 import { predicted } from './survival.ts';

@@ -1,4 +1,4 @@
-import type { PartialNode } from '../overlay/partial-cluster.ts';
+import type { PartialNode } from '../../scripts/overlay/partial-cluster.ts';
 import { anyOf, type Cost, CYCLE_MS, costOf, stabilized } from '../overlay/views.ts';
 import { around, atMost, type Experiment, mean, type Row, show } from './experiment.ts';
 

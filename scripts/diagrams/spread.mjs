@@ -1,7 +1,8 @@
 // Sends one message among the same number of members in three ways, in virtual time, and notes who sent it to
 // whom. Needs `make build`.
-import { bundle } from '../../bench/bundle.mjs';
+import { fileURLToPath } from 'node:url';
 import { Simulation } from '../../modules/sim/index.js';
+import { exportsOf } from '../constants.mjs';
 
 const MEMBERS = 50;
 const SEED = 4;
@@ -39,7 +40,7 @@ function byEngines(send) {
 }
 
 async function byPlumtree() {
-  const { PartialCluster } = await import(await bundle('overlay/partial-cluster.ts', 'partial-cluster'));
+  const { PartialCluster } = await exportsOf(fileURLToPath(new URL('../overlay/partial-cluster.ts', import.meta.url)));
   const cluster = new PartialCluster({ seed: SEED });
   for (let i = 0; i < MEMBERS; i++) {
     cluster.add(...cluster.nodes.slice(0, 1));

@@ -1,12 +1,13 @@
 // Fuzzes the layer that carries broadcasts: some members in virtual time get damaged messages of one another,
 // and answer them.
-import { LightCluster } from '../../bench/overlay/light.mjs';
+
 import { COMBINE, combinedOf } from '../../modules/layers/broadcast/combine.js';
 import { idOf } from '../../modules/layers/broadcast/id.js';
 import { encodeMessage, encodeReport, encodeShort, KIND } from '../../modules/layers/broadcast/message.js';
 import { encodePart } from '../../modules/layers/broadcast/part.js';
 import { ASKED, encodeQuestion } from '../../modules/layers/broadcast/question.js';
 import { bytesOf } from '../../modules/util/bytes.js';
+import { LightCluster } from '../overlay/light.mjs';
 import { Counts, REASONS } from './targets.mjs';
 
 const MEMBERS = 12;

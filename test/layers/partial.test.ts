@@ -6,7 +6,7 @@ import {
   PartialCluster,
   type PartialNode,
   type PartialOptions,
-} from '../../bench/overlay/partial-cluster.ts';
+} from '../../scripts/overlay/partial-cluster.ts';
 import { VIEW_SETTINGS } from '../../src/leaf/overlay/hyparview.ts';
 import type { Sighting } from '../../src/leaf/overlay/passive-view.ts';
 
