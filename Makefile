@@ -29,16 +29,16 @@ anti-entropy: build ## Watch a replicated map diverge in a partition and repair 
 
 services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
 ifdef ARGS
-	@node --import ./test/helpers/typescript.mjs bench/services/founding-sockets.ts $(ARGS)
+	@node --import ./scripts/typescript.mjs bench/services/founding-sockets.ts $(ARGS)
 else
 	@node examples/services/main.mjs
 endif
 
 shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
-	@node --import ./test/helpers/typescript.mjs scripts/shards/main.ts
+	@node --import ./scripts/typescript.mjs scripts/shards/main.ts
 
 founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
-	@node --max-old-space-size=16384 --max-semi-space-size=128 --import ./test/helpers/typescript.mjs bench/services/founding.ts $(ARGS)
+	@node --max-old-space-size=16384 --max-semi-space-size=128 --import ./scripts/typescript.mjs bench/services/founding.ts $(ARGS)
 
 datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
 	@node examples/datacenters/main.mjs $(ARGS)
@@ -89,7 +89,7 @@ bench: build ## Compare with memberlist and plain JavaScript, measure the kernel
 	@node bench/main.mjs $(ARGS)
 
 calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
-	@node --import ./test/helpers/typescript.mjs bench/calls/main.ts $(ARGS)
+	@node --import ./scripts/typescript.mjs bench/calls/main.ts $(ARGS)
 
 papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more (PAPER=name picks)
 	@node bench/papers/main.mjs $(ARGS)
@@ -98,7 +98,7 @@ fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="
 	@node bench/fast/experiments.mjs $(ARGS)
 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
-	@node --import ./test/helpers/typescript.mjs bench/fast/detection.ts $(ARGS)
+	@node --import ./scripts/typescript.mjs bench/fast/detection.ts $(ARGS)
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)
@@ -113,7 +113,7 @@ zones: build ## What a cluster of three zones costs on its WAN links, and what i
 	@node bench/zones/main.mjs $(ARGS)
 
 reference: build ## Write docs/reference from the published types (ARGS=--check only compares)
-	@node --import ./test/helpers/typescript.mjs scripts/reference/main.ts $(ARGS)
+	@node --import ./scripts/typescript.mjs scripts/reference/main.ts $(ARGS)
 
 diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
 	@node scripts/diagrams.mjs $(ARGS)
@@ -134,10 +134,10 @@ interop: build ## Run against real peers: serf agents and a Go program on member
 	@node scripts/interop.mjs $(ARGS)
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash)
-	@node --import ./test/helpers/typescript.mjs scripts/release/record.ts $(COMMIT)
+	@node --import ./scripts/typescript.mjs scripts/release/record.ts $(COMMIT)
 
 chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
-	@node --import ./test/helpers/typescript.mjs scripts/chaos/main.ts $(ARGS)
+	@node --import ./scripts/typescript.mjs scripts/chaos/main.ts $(ARGS)
 
 clean: ## Remove everything that was built (node_modules stays)
 	@rm -rf dist modules build out prebuilds coverage *.tgz

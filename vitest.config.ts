@@ -13,7 +13,7 @@ export default defineConfig({
     // Processes: the addon, worker threads and sockets of one file cannot reach another file.
     pool: 'forks',
     // Node loads the sources itself. Vitest's loader makes the engine slower by half.
-    execArgv: ['--expose-gc', '--import', new URL('test/helpers/typescript.mjs', import.meta.url).href],
+    execArgv: ['--expose-gc', '--import', new URL('scripts/typescript.mjs', import.meta.url).href],
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.

@@ -2,7 +2,7 @@
 // emits to a room, and a client on each of the other two receives. Linux only; it needs `redis-server` and
 // the packages that `make interop ARGS=adapters` installs.
 //
-//   node --import ./test/helpers/typescript.mjs bench/socket-io.ts [--write]
+//   node --import ./scripts/typescript.mjs bench/socket-io.ts [--write]
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -199,6 +199,6 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
         .reduce((sum, { wrong }) => sum + wrong, 0),
     ),
     '',
-    methodLine('node --import ./test/helpers/typescript.mjs bench/socket-io.ts --write'),
+    methodLine('node --import ./scripts/typescript.mjs bench/socket-io.ts --write'),
   ];
 }

@@ -59,7 +59,7 @@ const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
 const ECOSYSTEM = ['consul=1.7.3', 'traefik=3.7.1', 'nomad=1.11.3'];
 const REDIS = 'redis-server=8.8.0';
-const LIKE_MACOS = [process.execPath, '--import', './test/helpers/typescript.mjs', 'scripts/like-macos.ts'];
+const LIKE_MACOS = [process.execPath, '--import', './scripts/typescript.mjs', 'scripts/like-macos.ts'];
 const CONDAS = ['micromamba', 'mamba', 'conda'];
 /** Most characters of a failure that are repeated at the end. */
 const FAILURE_LENGTH_MAX = 1500;
@@ -384,7 +384,7 @@ function miss(suites, why, failed) {
 /** Builds a version of hearsay from the git history. Returns '' when it is not available. */
 function buildVersion(commit) {
   note(`building hearsay at ${commit}, unless that was done before`);
-  const args = ['--import', './test/helpers/typescript.mjs', 'scripts/release/build.ts', commit];
+  const args = ['--import', './scripts/typescript.mjs', 'scripts/release/build.ts', commit];
   const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
   if (status === 0) return stdout.trim();
   return status === EXIT_NO_COMMIT

@@ -1,6 +1,6 @@
 // Builds a commit from the git history below out/, without the addon, and prints its folder.
 //
-//   node --import ./test/helpers/typescript.mjs scripts/release/build.ts COMMIT
+//   node --import ./scripts/typescript.mjs scripts/release/build.ts COMMIT
 //
 // Exits with 3 when the history does not have the commit.
 import { execFileSync, spawnSync } from 'node:child_process';

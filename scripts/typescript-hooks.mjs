@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-const cache = new URL('../../node_modules/.cache/hearsay-tests/', import.meta.url);
+const cache = new URL('../node_modules/.cache/hearsay-tests/', import.meta.url);
 
 export async function load(url, context, nextLoad) {
   if (!/^file:.*\.ts(\?|$)/.test(url) || url.includes('/node_modules/')) return nextLoad(url, context);
