@@ -8,6 +8,7 @@ import { Bench } from 'tinybench';
 import { type Backend, chooseBackend } from '../src/kernels/backend.ts';
 import type { BackendName } from '../src/kernels/contract.ts';
 import { hasNativeClass } from '../src/kernels/native.ts';
+import { quantile } from './statistics.ts';
 
 export interface Timed {
   /** Called before each run. Its time does not count. */
@@ -143,9 +144,4 @@ export function timeRound(subject: Timed, operations: number, roundMs: number): 
 
 export function timing(samples: readonly number[]): Timing {
   return { medianNs: quantile(samples, 0.5), p99Ns: quantile(samples, 0.99), samples: samples.length };
-}
-
-export function quantile(values: readonly number[], q: number): number {
-  const sorted = Float64Array.from(values).sort();
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * q))] as number;
 }

@@ -12,6 +12,7 @@ import { methodLine, writeBetween } from '../scripts/markers.mjs';
 import { freePort } from '../scripts/programs.mjs';
 import { Project, type Remote, run, type Untyped } from '../test/interop/adapters/project.ts';
 import { stopChild } from '../test/interop/children.ts';
+import { median } from './statistics.ts';
 
 /** The contenders take turns, and each figure is the median of its rounds. */
 const ROUNDS = 3;
@@ -173,12 +174,12 @@ function cpuUsOf(pids: readonly number[]): number {
 }
 
 async function report(contenders: readonly Contender[]): Promise<string[]> {
-  const median = ({ results }: Contender, load: keyof typeof LOADS, field: keyof Result, digits = 0): string => {
-    const value = results[load].map((result) => result[field]).sort((a, b) => a - b)[ROUNDS >> 1] as number;
+  const figure = ({ results }: Contender, load: keyof typeof LOADS, field: keyof Result, digits = 0): string => {
+    const value = median(results[load].map((result) => result[field]));
     return value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
   };
   const latency = (load: keyof typeof LOADS) => (one: Contender) =>
-    `${median(one, load, 'p50Ms', 1)} / ${median(one, load, 'p99Ms', 1)}`;
+    `${figure(one, load, 'p50Ms', 1)} / ${figure(one, load, 'p99Ms', 1)}`;
   const row = (title: string, cell: (one: Contender) => string | number): string =>
     `| ${title} | ${contenders.map(cell).join(' | ')} |`;
   const { version } = project.require('@socket.io/redis-adapter/package.json') as { version: string };
@@ -188,11 +189,11 @@ async function report(contenders: readonly Contender[]): Promise<string[]> {
     '',
     `| | hearsay | \`@socket.io/redis-adapter\` ${version}, Redis ${redisVersion} |`,
     '|---|---:|---:|',
-    row('highest throughput, events/s', (one) => median(one, 'flood', 'perSecond')),
+    row('highest throughput, events/s', (one) => figure(one, 'flood', 'perSecond')),
     row('latency at 50 events/s, p50 / p99, ms', latency('light')),
     row('latency at 10,000 events/s, p50 / p99, ms', latency('steady')),
-    row('CPU per event at 50 events/s, servers and broker, µs', (one) => median(one, 'light', 'cpuUs')),
-    row('CPU per event at 10,000 events/s, µs', (one) => median(one, 'steady', 'cpuUs')),
+    row('CPU per event at 50 events/s, servers and broker, µs', (one) => figure(one, 'light', 'cpuUs')),
+    row('CPU per event at 10,000 events/s, µs', (one) => figure(one, 'steady', 'cpuUs')),
     row('events lost or out of order, all rounds', ({ results }) =>
       Object.values(results)
         .flat()

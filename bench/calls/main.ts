@@ -3,6 +3,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
+import { median } from '../statistics.ts';
 import { CONTENDERS } from './contenders.ts';
 import type { Load, Reading } from './process.ts';
 
@@ -45,9 +46,8 @@ async function measure(server: ChildProcess, client: ChildProcess, load: Load): 
 }
 
 function cellOf(results: readonly Result[]): string {
-  const median = (key: keyof Result): number =>
-    results.map((one) => one[key]).sort((a, b) => a - b)[results.length >> 1] as number;
-  return `${(100 * Math.round(median('perSecond') / 100)).toLocaleString('en')}/s, ${median('cpuUs').toFixed(0)} µs`;
+  const medianOf = (key: keyof Result): number => median(results.map((one) => one[key]));
+  return `${(100 * Math.round(medianOf('perSecond') / 100)).toLocaleString('en')}/s, ${medianOf('cpuUs').toFixed(0)} µs`;
 }
 
 const pairs = [];

@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import type { LoadTestReport } from '../../src/loadtest/report.ts';
-import { median } from '../program/measure.ts';
+import { median } from '../statistics.ts';
 
 /** memberlist runs up to this size. Each of its members needs over a kilobyte for each other one. */
 const PEER_NODES_MAX = 1000;

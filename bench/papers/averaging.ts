@@ -1,5 +1,6 @@
 import { Prng } from '../../src/util/prng.ts';
-import { atMost, type Experiment, mean, near, quantile, type Row } from './experiment.ts';
+import { quantile } from '../statistics.ts';
+import { atMost, type Experiment, mean, near, type Row } from './experiment.ts';
 
 interface Job {
   readonly nodes: number;

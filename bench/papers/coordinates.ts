@@ -1,7 +1,8 @@
 import { distance, Vivaldi } from '../../src/layers/coordinates/vivaldi.ts';
 import { coordinates as layer, Simulation } from '../../src/sim/index.ts';
 import { Prng } from '../../src/util/prng.ts';
-import { atMost, type Experiment, mean, quantile, type Row } from './experiment.ts';
+import { quantile } from '../statistics.ts';
+import { atMost, type Experiment, mean, type Row } from './experiment.ts';
 
 /** Round trips between the regions of a cloud, ms. */
 const REGIONS = ['us-east', 'us-west', 'europe', 'asia', 'south-america'] as const;

@@ -1,5 +1,6 @@
+import { quantile } from '../statistics.ts';
 import { settled } from './cluster.ts';
-import { type Experiment, near, quantile, type Row } from './experiment.ts';
+import { type Experiment, near, type Row } from './experiment.ts';
 
 interface Job {
   readonly nodes: number;

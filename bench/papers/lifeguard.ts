@@ -1,6 +1,7 @@
 import { Prng } from '../../src/util/prng.ts';
+import { quantile } from '../statistics.ts';
 import { settled } from './cluster.ts';
-import { around, atMost, type Experiment, near, quantile, type Row } from './experiment.ts';
+import { around, atMost, type Experiment, near, type Row } from './experiment.ts';
 
 interface Job {
   readonly config: ConfigName;

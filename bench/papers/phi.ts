@@ -1,7 +1,8 @@
 import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { quantile } from '../statistics.ts';
 import { settled } from './cluster.ts';
-import { atMost, type Experiment, mean, near, quantile, type Row, show } from './experiment.ts';
+import { atMost, type Experiment, mean, near, type Row, show } from './experiment.ts';
 
 type Job =
   | { readonly kind: 'formulas' }

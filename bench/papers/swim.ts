@@ -1,6 +1,7 @@
 import { Prng } from '../../src/util/prng.ts';
+import { quantile } from '../statistics.ts';
 import { settled } from './cluster.ts';
-import { atMost, type Experiment, mean, near, quantile, type Row } from './experiment.ts';
+import { atMost, type Experiment, mean, near, type Row } from './experiment.ts';
 
 type Job =
   | { readonly kind: 'detection'; readonly nodes: number; readonly crashes: number; readonly seed: number }

@@ -1,6 +1,7 @@
 // What ten times as many members, instances and keys cost a program.
 import { execFileSync } from 'node:child_process';
-import { buildProgram, lookupUs, median, round, show } from './measure.ts';
+import { median } from '../statistics.ts';
+import { buildProgram, lookupUs, round, show } from './measure.ts';
 
 interface Content {
   readonly name: string;

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
+import { median } from '../statistics.ts';
 import { Contender } from './contender.ts';
 import { Feeder } from './feeder.ts';
 
@@ -140,10 +141,6 @@ function buildPeer(): string {
     process.stderr.write(`SKIPPED the memberlist column: ${(error as Error).message}\n`);
     return '';
   }
-}
-
-export function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
 export function show(value: number, unit: string): string {

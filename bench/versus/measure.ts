@@ -3,7 +3,8 @@
  * processes that wait in between.
  */
 import { OtherProgram } from '../drivers/other-program.ts';
-import { benchBackends, type MeasureOptions, quantile, type Timing, timeRound, timing } from '../harness.ts';
+import { benchBackends, type MeasureOptions, type Timing, timeRound, timing } from '../harness.ts';
+import { quantile } from '../statistics.ts';
 import type { ContenderName, VersusCase } from './cases.ts';
 import type { VersusSubject } from './contenders.ts';
 import { makeInputs } from './inputs.ts';

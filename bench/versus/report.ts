@@ -1,5 +1,5 @@
 /** The tables of the comparisons. */
-import { quantile } from '../harness.ts';
+import { median } from '../statistics.ts';
 import { CONTENDERS, type ContenderName, type Target, VERSUS } from './cases.ts';
 import type { VersusResult } from './measure.ts';
 
@@ -57,10 +57,7 @@ export function mapsReport(results: readonly VersusResult[]): string {
 export function ratio(result: VersusResult, fast: ContenderName, slow: ContenderName): number | undefined {
   const [a, b] = [result.rounds[fast], result.rounds[slow]];
   if (!a || !b || a.length === 0) return undefined;
-  return quantile(
-    a.map((value, i) => (b[i] as number) / value),
-    0.5,
-  );
+  return median(a.map((value, i) => (b[i] as number) / value));
 }
 
 function wantedOf(targets: readonly Target[]): string {

@@ -8,7 +8,7 @@ import { convergence } from '../../bench/papers/convergence.ts';
 import { coordinates } from '../../bench/papers/coordinates.ts';
 import { demers } from '../../bench/papers/demers.ts';
 import { estimate } from '../../bench/papers/estimate.ts';
-import { around, atMost, type Experiment, near, quantile, runHere } from '../../bench/papers/experiment.ts';
+import { around, atMost, type Experiment, near, runHere } from '../../bench/papers/experiment.ts';
 import { EXPERIMENTS, experimentOf } from '../../bench/papers/experiments.ts';
 import { hyparview } from '../../bench/papers/hyparview.ts';
 import { lifeguard } from '../../bench/papers/lifeguard.ts';
@@ -18,6 +18,7 @@ import { spread } from '../../bench/papers/rounds.ts';
 import { survival } from '../../bench/papers/survival.ts';
 import { suspicion } from '../../bench/papers/suspicion.ts';
 import { swim } from '../../bench/papers/swim.ts';
+import { quantile } from '../../bench/statistics.ts';
 
 function misses<Job, Result>(experiment: Experiment<Job, Result>): string[] {
   return runHere(experiment, 'small')
