@@ -14,18 +14,13 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { buildDashboard } from './build-dashboard.mjs';
 import { exportsOf, keptConstants } from './constants.mjs';
+import { newestChange } from './newest.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
 const modules = join(root, 'modules');
 const stamp = join(dist, '.built');
 const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-
-function newest(path) {
-  const stat = statSync(path);
-  if (!stat.isDirectory()) return stat.mtimeMs;
-  return Math.max(stat.mtimeMs, ...readdirSync(path).map((name) => newest(join(path, name))));
-}
 
 const inputs = [
   'src',
@@ -34,7 +29,7 @@ const inputs = [
   'tsconfig.json',
   ...['build', 'build-dashboard', 'constants', 'worker'].map((name) => `scripts/${name}.mjs`),
 ];
-const fresh = existsSync(stamp) && inputs.every((path) => newest(join(root, path)) <= statSync(stamp).mtimeMs);
+const fresh = existsSync(stamp) && inputs.every((path) => newestChange(join(root, path)) <= statSync(stamp).mtimeMs);
 if (fresh && !process.argv.includes('--force')) process.exit(0);
 
 const began = new Date();

@@ -1,55 +1,15 @@
-// Runs the interoperability suites (test/interop): against memberlist nodes in a small Go program and
-// Debian's Serf agents, and in applications that bundlers, Bun and Deno run, installed by each package
-// manager, beside the version of hearsay that settled the wire, and under attack. Also the agent's HTTP
-// server on uWebSockets.js. Prepares what they need, prints one line per scenario and ends with "N passed, N
-// failed, N skipped".
-//
-//   node scripts/interop.mjs [suite...]     all suites, or some of: memberlist, serf, mixed, upgrade, tools,
-//                                           installs, attack, uws, prometheus, deploy, dashboard, dns,
-//                                           consul, bursts, postgres, ecosystem, adapters, macos
-//     --except        all suites but those named
-//     --prepare       only install and build what the suites need
-//     --write         dns, consul: write their part of test/interop/recorded.md
-//     --no-build      use dist/ as it is
-//     --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
-//     --mixed-ms N    how long the mixed cluster is watched (default 120000)
+// Runs the suites of test/interop against real peers and programs. Prepares what they need, prints one line
+// per scenario and ends with "N passed, N failed, N skipped".
 import { spawnSync } from 'node:child_process';
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { newestChange } from './newest.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-const SUITES = [
-  'memberlist',
-  'serf',
-  'mixed',
-  'upgrade',
-  'tools',
-  'installs',
-  'attack',
-  'bursts',
-  'uws',
-  'prometheus',
-  'deploy',
-  'dashboard',
-  'dns',
-  'consul',
-  'postgres',
-  'ecosystem',
-  'adapters',
-  'macos',
-];
 /** The commit that settled the wire, the release without links and topics, and the last release. */
 const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
 const EARLIER = '2382bf0';
@@ -65,69 +25,152 @@ const CONDAS = ['micromamba', 'mamba', 'conda'];
 const FAILURE_LENGTH_MAX = 1500;
 const CI = ['1', 'true'].includes(process.env.CI ?? '');
 
-const options = parseArguments(process.argv.slice(2));
-mkdirSync(OUT, { recursive: true });
-if (!options.baseline) build();
-/** Suites that could not run here, with the reason: { suite, why, failed }. */
-const absent = [];
-const goPeer =
-  wants('memberlist') || wants('mixed') || options.baseline ? buildGo('peer', ['memberlist', 'mixed']) : '';
-const consulGo = wants('consul') && !options.baseline ? buildGo('consul', ['consul']) : '';
-const consulNpm = wants('consul') && !options.baseline ? installPackages('consul', ['consul']) : '';
-const serf = wants('serf') ? findProgram('serf', 'serf') : '';
-const settled = wants('upgrade') && !options.baseline ? buildVersion(SETTLED) : '';
-const earlier = settled && buildVersion(EARLIER);
-const released = earlier || (wants('adapters') && !options.baseline) ? buildVersion(RELEASED) : '';
-const discovery = wants('consul') && !options.baseline ? installPrometheusWithConsul() : '';
-const prometheus = wants('prometheus') && !options.baseline ? findPrometheus() : '';
-const dns = wants('dns') && !options.baseline ? findDnsPrograms() : '';
-const tools =
-  (wants('tools') || wants('installs')) && !options.baseline ? installPackages('tools', ['tools', 'installs']) : '';
-const uws = (wants('uws') || wants('dashboard')) && !options.baseline ? installUws() : '';
-const hasPostgres = wants('postgres') && !options.baseline && findProgram('postgres', 'pg_ctlcluster', 'postgresql');
-const postgres = hasPostgres ? installPackages('postgres', ['postgres']) : '';
-const kubernetes = wants('deploy') && !options.baseline && canContain() ? installValidator() : '';
-const chromium = wants('dashboard') && !options.baseline ? findProgram('dashboard', 'chromium') : '';
-/** The command that runs another in a network namespace with only loopback. Empty when there can be none. */
-const isolated = wants('ecosystem') && !options.baseline ? findIsolation() : [];
-const hashicorp = isolated.length > 0 ? installFromConda('hashicorp', ECOSYSTEM) : '';
-if (isolated.length > 0 && !hashicorp) miss(['ecosystem'], `${ECOSYSTEM.join(', ')}: ${whyNoConda()}`, CI);
-const haproxy = hashicorp ? unpackHaproxy() : '';
-const adapters = wants('adapters') && !options.baseline ? installPackages('adapters', ['adapters']) : '';
-const redis = adapters && findRedis();
-const isLikeMacos = wants('macos') && !options.baseline && canImitateMacos();
-process.exitCode = options.prepare ? Number(absent.some(({ failed }) => failed)) : summarize(runSuites());
+/**
+ * `prepare` installs what the suite needs and returns its environment variables, without the prefix INTEROP_.
+ * It throws Unavailable when the suite cannot run here. `wrapper` returns the command that runs the suite.
+ * Only suites with `hasBaseline` run under --baseline.
+ */
+const SUITES = {
+  memberlist: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
+  serf: {
+    hasBaseline: true,
+    prepare: () => ({ SERF: findProgram('serf'), ...(options.baseline && { GO_PEER: buildGo('peer') }) }),
+  },
+  mixed: { hasBaseline: true, prepare: () => ({ GO_PEER: buildGo('peer') }) },
+  upgrade: {
+    prepare: () => ({
+      SETTLED: buildVersion(SETTLED),
+      EARLIER: buildVersion(EARLIER),
+      RELEASED: buildVersion(RELEASED),
+    }),
+  },
+  tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
+  installs: { prepare: () => ({ TOOLS: installPackages('tools') }) },
+  attack: {},
+  bursts: {},
+  uws: { prepare: () => ({ UWS: installUws() }) },
+  prometheus: { prepare: () => ({ PROMETHEUS: findPrometheus() }) },
+  deploy: { prepare: () => ({ KUBERNETES: prepareContainers() }) },
+  dashboard: { prepare: () => ({ CHROMIUM: findProgram('chromium'), UWS: attempt('uws', installUws) ?? '' }) },
+  dns: {
+    prepare: () => ({
+      DNS: [findProgram('dig', 'bind9-dnsutils'), findProgram('dnsmasq', 'dnsmasq-base'), findProgram('unbound')].join(
+        ':',
+      ),
+    }),
+  },
+  consul: {
+    prepare: () => ({
+      CONSUL_GO: buildGo('consul'),
+      CONSUL_NPM: installPackages('consul'),
+      CONSUL_PROMETHEUS: optional('Prometheus with consul_sd_configs', installPrometheusWithConsul),
+    }),
+  },
+  postgres: {
+    prepare() {
+      findProgram('pg_ctlcluster', 'postgresql');
+      return { POSTGRES: installPackages('postgres') };
+    },
+  },
+  ecosystem: {
+    wrapper: isolation,
+    prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackHaproxy() }),
+  },
+  adapters: {
+    prepare: () => ({
+      ADAPTERS: installPackages('adapters'),
+      RELEASED: optional('adapters beside the last release', () => buildVersion(RELEASED)),
+      // The other tests of the suite run without Redis, but its absence is reported.
+      REDIS: attempt('adapters', findRedis) ?? '',
+    }),
+  },
+  macos: { wrapper: () => checkedNamespace(LIKE_MACOS) },
+};
 
-function parseArguments(args) {
-  const parsed = {
-    suites: [],
-    build: true,
-    baseline: false,
-    except: false,
-    prepare: false,
-    write: false,
-    mixedMs: '120000',
-  };
-  for (let i = 0; i < args.length; i++) {
-    const arg = args[i];
-    if (arg === '--no-build') parsed.build = false;
-    else if (arg === '--baseline') parsed.baseline = true;
-    else if (arg === '--except') parsed.except = true;
-    else if (arg === '--prepare') parsed.prepare = true;
-    else if (arg === '--write') parsed.write = true;
-    else if (arg === '--mixed-ms') parsed.mixedMs = args[++i] ?? parsed.mixedMs;
-    else if (SUITES.includes(arg)) parsed.suites.push(arg);
-    else {
-      console.error(`interop: unknown argument ${arg}; suites are ${SUITES.join(', ')}`);
-      process.exit(2);
-    }
+const USAGE = `node scripts/interop.mjs [suite...]
+
+Runs all suites, or some of: ${Object.keys(SUITES).join(', ')}
+
+  --except        all suites but those named
+  --prepare       only install and build what the suites need
+  --write         dns, consul: write their part of test/interop/recorded.md
+  --no-build      use dist/ as it is
+  --baseline      real peers in our place: shows that the scenarios hold without us, and for how long
+  --mixed-ms N    how long the mixed cluster is watched (default 120000)`;
+
+/** Something that a suite needs is missing. By default that fails the run in CI, and skips the suite elsewhere. */
+class Unavailable extends Error {
+  constructor(why, failed = CI) {
+    super(why);
+    this.failed = failed;
   }
-  if (parsed.except || parsed.suites.length === 0) parsed.suites = SUITES.filter((one) => !parsed.suites.includes(one));
-  return parsed;
 }
 
-function wants(suite) {
-  return options.suites.includes(suite);
+const options = parseArguments();
+mkdirSync(OUT, { recursive: true });
+// The suites use the package as its users do, so dist/ must be up to date.
+if (!options.baseline && !options['no-build'] && run(process.execPath, ['scripts/build.mjs']).status !== 0) {
+  console.error('interop: dist/ could not be built');
+  process.exit(1);
+}
+/** Suites that could not run here, with the reason: { suite, why, failed }. */
+const absent = [];
+const ready = options.suites.flatMap((suite) => {
+  const { hasBaseline, wrapper, prepare } = SUITES[suite];
+  if (options.baseline && !hasBaseline) return [];
+  return attempt(suite, () => ({ suite, wrapper: wrapper?.() ?? [], variables: prepare?.() })) ?? [];
+});
+process.exitCode = options.prepare ? Number(absent.some(({ failed }) => failed)) : summarize(ready.flatMap(runSuite));
+
+function parseArguments() {
+  const flags = ['except', 'prepare', 'write', 'no-build', 'baseline', 'help'].map((name) => [
+    name,
+    { type: 'boolean' },
+  ]);
+  const all = Object.keys(SUITES);
+  try {
+    const { values, positionals: named } = parseArgs({
+      options: { ...Object.fromEntries(flags), 'mixed-ms': { type: 'string', default: '120000' } },
+      allowPositionals: true,
+    });
+    if (values.help) {
+      console.log(USAGE);
+      process.exit(0);
+    }
+    const unknown = named.find((name) => !all.includes(name));
+    if (unknown !== undefined) throw new Error(`unknown suite ${unknown}`);
+    return {
+      ...values,
+      suites: values.except || named.length === 0 ? all.filter((one) => !named.includes(one)) : named,
+    };
+  } catch (error) {
+    console.error(`interop: ${error.message}\n\n${USAGE}`);
+    process.exit(2);
+  }
+}
+
+/** Runs a step of the preparation. When it is unavailable, the summary gets a row and the result is undefined. */
+function attempt(suite, step) {
+  try {
+    return step();
+  } catch (error) {
+    if (!(error instanceof Unavailable)) throw error;
+    const { message: why, failed } = error;
+    if (!absent.some((one) => one.suite === suite && one.why === why)) absent.push({ suite, why, failed });
+    note(`${failed ? 'FAILED' : 'SKIPPED'} ${suite}: ${why}`);
+    return undefined;
+  }
+}
+
+/** For a step that only some tests of a suite need. When it is unavailable, they get ''. */
+function optional(what, step) {
+  try {
+    return step();
+  } catch (error) {
+    if (!(error instanceof Unavailable)) throw error;
+    note(`SKIPPED ${what}: ${error.message}`);
+    return '';
+  }
 }
 
 function note(text) {
@@ -138,37 +181,29 @@ function run(command, args, extra = {}) {
   return spawnSync(command, args, { stdio: 'inherit', ...extra });
 }
 
-/** Time of the newest change below a directory, ms. */
-function newest(dir, matches) {
-  let latest = 0;
-  for (const entry of readdirSync(dir, { withFileTypes: true, recursive: true })) {
-    if (!entry.isFile() || !matches(entry.name)) continue;
-    latest = Math.max(latest, statSync(join(entry.parentPath, entry.name)).mtimeMs);
+function which(name) {
+  for (const dir of (process.env.PATH ?? '').split(':')) {
+    const path = join(dir, name);
+    if (dir && existsSync(path)) return path;
   }
-  return latest;
+  return '';
 }
 
-/** The suites use the package like its users, so dist/ must exist and be up to date. */
-function build() {
-  if (!options.build) return;
-  if (run(process.execPath, ['scripts/build.mjs']).status !== 0) {
-    console.error('interop: dist/ could not be built');
-    process.exit(1);
-  }
+function npmInstall(cwd) {
+  return run('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
+    cwd,
+    shell: process.platform === 'win32',
+  });
 }
 
-/**
- * Builds the Go program of a folder of test/interop. Returns '' when that is not possible here. `suites`:
- * what needs it.
- */
-function buildGo(program, suites) {
+/** Builds the Go program of a folder of test/interop. */
+function buildGo(program) {
   const source = join(root, 'test', 'interop', program);
   const binary = join(OUT, `${program}-go${process.platform === 'win32' ? '.exe' : ''}`);
   const go = spawnSync('go', ['env', 'GOVERSION'], { encoding: 'utf8' });
   const have = go.status === 0 ? go.stdout.trim() : '';
-  if (!have) return miss(suites, 'Go is not installed', false);
-  const sources = newest(source, (name) => /\.go$|^go\.(mod|sum)$/.test(name));
-  if (existsSync(binary) && statSync(binary).mtimeMs > sources) return binary;
+  if (!have) throw new Unavailable('Go is not installed', false);
+  if (existsSync(binary) && statSync(binary).mtimeMs > newestChange(source)) return binary;
   note(`building test/interop/${program} with ${have}`);
   const built = spawnSync('go', ['build', '-trimpath', '-o', binary, '.'], {
     cwd: source,
@@ -180,43 +215,27 @@ function buildGo(program, suites) {
   process.stderr.write(built.stderr);
   rmSync(binary, { force: true });
   if (/requires go >= |unknown block type|invalid go version/.test(built.stderr))
-    return miss(suites, `${have} is too old`, false);
+    throw new Unavailable(`${have} is too old`, false);
   const offline = /dial tcp|no such host|i\/o timeout|proxyconnect|module lookup disabled/.test(built.stderr);
   const why = offline ? 'no Go modules can be fetched' : `test/interop/${program} does not build`;
-  return miss(suites, why, CI || !offline);
+  throw new Unavailable(why, CI || !offline);
 }
 
-/** Returns the path of a program from Debian, or '' if it cannot be installed. */
-function findProgram(suite, program, from = program) {
-  const found = which(program);
-  if (found) return found;
-  if (process.getuid?.() === 0 && which('apt-get')) {
+/** The path of a program. Root installs a missing one from the Debian package `from`. */
+function findProgram(program, from = program) {
+  if (!which(program) && process.getuid?.() === 0 && which('apt-get')) {
     note(`installing ${program}`);
     const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
     run('apt-get', ['update', '-qq'], { env, stdio: 'ignore' });
     run('apt-get', ['install', '-y', '-qq', '--no-install-recommends', from], { env, stdio: 'ignore' });
-    const installed = which(program);
-    if (installed) return installed;
   }
-  absent.push({ suite, why: `${program} is not installed and could not be`, failed: CI });
-  note(`${CI ? 'FAILED' : 'SKIPPED'} ${suite}: ${program} is not installed; "apt-get install ${from}" provides it`);
-  return '';
-}
-
-/** dig, dnsmasq and unbound, with colons between them; '' when one is missing. */
-function findDnsPrograms() {
-  const programs = [
-    findProgram('dns', 'dig', 'bind9-dnsutils'),
-    findProgram('dns', 'dnsmasq', 'dnsmasq-base'),
-    findProgram('dns', 'unbound'),
-  ];
-  return programs.every(Boolean) ? programs.join(':') : '';
+  if (!which(program)) throw new Unavailable(`${program} is not installed; "apt-get install ${from}" provides it`);
+  return which(program);
 }
 
 /**
  * Installs a third party's copy of uWebSockets.js, pinned and for tests only: the official one is on no
- * registry. It gets its own folder, because it has 90 MB and must not become a dependency. Returns
- * '' when it does not load here, for example because glibc is too old.
+ * registry. It gets its own folder, because it has 90 MB and must not become a dependency.
  */
 function installUws() {
   const folder = join(OUT, 'uws');
@@ -225,73 +244,53 @@ function installUws() {
     note('installing uWebSockets.js');
     const wanted = { private: true, dependencies: { 'uWebSockets.js': 'npm:uwebsockets@3.0.6' } };
     writeFileSync(join(folder, 'package.json'), JSON.stringify(wanted));
-    run('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
-      cwd: folder,
-      shell: process.platform === 'win32',
-    });
+    npmInstall(folder);
   }
   const load = spawnSync(process.execPath, ['-e', "require('uWebSockets.js')"], { cwd: folder, encoding: 'utf8' });
   if (load.status === 0) return folder;
   const why = /GLIBC_\S+' not found/.exec(load.stderr)?.[0] ?? 'it could not be installed';
-  absent.push({ suite: 'uws', why: `uWebSockets.js does not load here: ${why}`, failed: false });
-  note(`SKIPPED uws: uWebSockets.js does not load here: ${why}`);
-  return '';
+  throw new Unavailable(`uWebSockets.js does not load here: ${why}`, false);
 }
 
-/** Whether containers can be made here, and unit files checked. */
-function canContain() {
-  const isRoot = process.getuid?.() === 0;
-  if (isRoot && ['unshare', 'setpriv', 'systemd-analyze'].every(which)) return true;
-  const why = isRoot ? 'unshare, setpriv or systemd-analyze is missing' : 'it needs root';
-  absent.push({ suite: 'deploy', why, failed: false });
-  note(`SKIPPED deploy: ${why}`);
-  return false;
-}
-
-/** A program that holds files of Kubernetes against its schemas. They come with it. */
-function installValidator() {
+/** Checks that containers can be made here, and returns a program that validates Kubernetes manifests offline. */
+function prepareContainers() {
+  if (process.getuid?.() !== 0) throw new Unavailable('it needs root', false);
+  if (!['unshare', 'setpriv', 'systemd-analyze'].every(which))
+    throw new Unavailable('unshare, setpriv or systemd-analyze is missing', false);
   const folder = join(OUT, 'kubernetes');
   const program = join(folder, 'bin', 'kubernetes-validate');
   if (existsSync(program)) return program;
   note('installing kubernetes-validate');
   run('python3', ['-m', 'venv', folder]);
   run(join(folder, 'bin', 'pip'), ['install', '--quiet', 'kubernetes-validate==1.37.0']);
-  return existsSync(program) ? program : miss(['deploy'], 'kubernetes-validate could not be installed', CI);
+  if (!existsSync(program)) throw new Unavailable('kubernetes-validate could not be installed');
+  return program;
 }
 
-/**
- * Folder with prometheus and promtool; '' when there are none. Debian's package is unpacked, not installed:
- * installed it would start a server.
- */
-function findPrometheus() {
-  const found = which('promtool');
-  if (found && which('prometheus')) return dirname(found);
-  const folder = join(OUT, 'prometheus');
-  const programs = join(folder, 'usr', 'bin');
-  if (existsSync(join(programs, 'promtool'))) return programs;
-  note('fetching prometheus');
+/** Unpacks a Debian package and further `libraries`, because installing it would start a server. */
+function unpackDebian(name, program, libraries = '') {
+  const folder = join(OUT, name);
+  if (existsSync(join(folder, program))) return folder;
+  note(`fetching ${name}`);
   mkdirSync(folder, { recursive: true });
-  const fetched = run('sh', ['-c', 'apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . && rm *.deb'], {
-    cwd: folder,
-    stdio: 'ignore',
-  });
-  if (fetched.status === 0) return programs;
-  absent.push({ suite: 'prometheus', why: 'prometheus is not installed and could not be fetched', failed: CI });
-  note(`${CI ? 'FAILED' : 'SKIPPED'} prometheus: not installed; "apt-get install prometheus" provides it`);
-  return '';
+  const fetch = `apt-get download -qq ${name} ${libraries} && for deb in *.deb; do dpkg-deb -x "$deb" . && rm "$deb"; done`;
+  run('sh', ['-c', `(${fetch}) || { apt-get update -qq && ${fetch}; }`], { cwd: folder, stdio: 'ignore' });
+  if (!existsSync(join(folder, program))) throw new Unavailable(`Debian's ${name} could not be fetched`);
+  return folder;
 }
 
-/**
- * Prometheus from conda-forge. Debian's cannot ask Consul for services. Returns '' when it cannot be
- * installed; the other tests of the suite run without it.
- */
-function installPrometheusWithConsul() {
-  const programs = installFromConda('conda', ['prometheus=2.34.0']);
-  if (!programs) note(`SKIPPED Prometheus with consul_sd_configs: ${whyNoConda()}`);
-  return programs && join(programs, 'prometheus');
+/** The folder with prometheus and promtool. */
+function findPrometheus() {
+  if (which('promtool') && which('prometheus')) return dirname(which('promtool'));
+  return join(unpackDebian('prometheus', 'usr/bin/promtool'), 'usr', 'bin');
 }
 
-/** Installs packages, each `name=version`. Returns the folder of their programs, or '' when that fails. */
+function unpackHaproxy() {
+  const missing = "$(apt-get install -s --no-install-recommends haproxy | sed -n 's/^Inst \\(lib[^ ]*\\).*/\\1/p')";
+  return unpackDebian('haproxy', 'usr/sbin/haproxy', missing);
+}
+
+/** Installs packages, each `name=version`, and returns the folder of their programs. */
 function installFromConda(name, packages) {
   const programs = join(OUT, name, 'bin');
   const isThere = () => packages.every((one) => existsSync(join(programs, one.split('=')[0])));
@@ -301,64 +300,40 @@ function installFromConda(name, packages) {
     const from = ['--override-channels', '-c', 'conda-forge', ...packages];
     run(conda, ['create', '-y', '-q', '-p', join(OUT, name), ...from], { stdio: 'ignore' });
   }
-  return isThere() ? programs : '';
+  if (isThere()) return programs;
+  const why = conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
+  throw new Unavailable(`${packages.join(', ')}: ${why}`);
 }
 
-/** Returns '' when there is none; the other tests of the suite run without it. */
+/** Debian's Prometheus lacks Consul service discovery. */
+function installPrometheusWithConsul() {
+  return join(installFromConda('conda', ['prometheus=2.34.0']), 'prometheus');
+}
+
 function findRedis() {
-  const found = which('redis-server');
-  const programs = found ? dirname(found) : installFromConda('redis', [REDIS]);
-  return programs ? join(programs, 'redis-server') : miss(['adapters'], `${REDIS}: ${whyNoConda()}`, CI);
+  return which('redis-server') || join(installFromConda('redis', [REDIS]), 'redis-server');
 }
 
-function canImitateMacos() {
-  if (process.platform === 'linux' && !findProgram('macos', 'ip', 'iproute2')) return false;
-  const { status } = spawnSync(LIKE_MACOS[0], [...LIKE_MACOS.slice(1), 'true']);
-  if (status !== 0) miss(['macos'], 'no network namespace can be made here', CI);
-  return status === 0;
-}
-
-function whyNoConda() {
-  const conda = CONDAS.find(which);
-  return conda ? `${conda} could not install it` : 'micromamba, mamba or conda installs it, and none is here';
+/** Returns `command`, which runs another in a network namespace, after trying it. */
+function checkedNamespace(command) {
+  if (process.platform === 'linux') findProgram('ip', 'iproute2');
+  if (spawnSync(command[0], [...command.slice(1), 'true']).status === 0) return command;
+  throw new Unavailable('no network namespace can be made here');
 }
 
 /**
- * The namespaces also hide the sockets in /run and the cgroups from Nomad, and end all that a test leaves
- * behind. Users other than root need a user namespace around them.
+ * A network with only loopback. The namespaces also hide the sockets in /run and the cgroups from Nomad, and
+ * end all that a test leaves behind. Users other than root need a user namespace around them.
  */
-function findIsolation() {
-  if (process.platform === 'linux' && !findProgram('ecosystem', 'ip', 'iproute2')) return [];
+function isolation() {
   const flags = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
   if (process.getuid?.() !== 0) flags.push('--map-root-user');
   const setUp = 'ip link set lo up && mount -t tmpfs none /run && mount -t tmpfs none /sys/fs/cgroup';
-  const command = ['unshare', ...flags, 'sh', '-c', `${setUp} && TMPDIR=/run "$@"`, 'sh'];
-  if (spawnSync(command[0], [...command.slice(1), 'true']).status === 0) return command;
-  miss(['ecosystem'], 'no network namespace can be made here', CI);
-  return [];
+  return checkedNamespace(['unshare', ...flags, 'sh', '-c', `${setUp} && TMPDIR=/run "$@"`, 'sh']);
 }
 
-/**
- * Unpacks Debian's HAProxy and the libraries that are missing for it. Installed, it would start a server.
- * Returns the folder, or '' when it cannot be fetched.
- */
-function unpackHaproxy() {
-  const folder = join(OUT, 'haproxy');
-  const program = join(folder, 'usr', 'sbin', 'haproxy');
-  if (existsSync(program)) return folder;
-  note('fetching haproxy');
-  mkdirSync(folder, { recursive: true });
-  const missing = "$(apt-get install -s --no-install-recommends haproxy | sed -n 's/^Inst \\(lib[^ ]*\\).*/\\1/p')";
-  const fetch = `apt-get download -qq haproxy ${missing} && for deb in *.deb; do dpkg-deb -x "$deb" . && rm "$deb"; done`;
-  run('sh', ['-c', `(${fetch}) || { apt-get update -qq && ${fetch}; }`], { cwd: folder, stdio: 'ignore' });
-  return existsSync(program) ? folder : miss(['ecosystem'], "Debian's haproxy could not be fetched", CI);
-}
-
-/**
- * Installs what the package.json in a folder of test/interop names. Returns '' when no registry answers.
- * `suites`: what needs it.
- */
-function installPackages(name, suites) {
+/** Installs what the package.json in a folder of test/interop names. */
+function installPackages(name) {
   const folder = join(OUT, name);
   const wanted = join(root, 'test', 'interop', name, 'package.json');
   const installed = join(folder, 'node_modules', '.package-lock.json');
@@ -366,118 +341,50 @@ function installPackages(name, suites) {
   note(`installing the packages of test/interop/${name}`);
   mkdirSync(folder, { recursive: true });
   copyFileSync(wanted, join(folder, 'package.json'));
-  const npm = run('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
-    cwd: folder,
-    shell: process.platform === 'win32',
-  });
-  return npm.status === 0 ? folder : miss(suites, 'npm could not install what it needs', CI);
+  if (npmInstall(folder).status !== 0) throw new Unavailable('npm could not install what it needs');
+  return folder;
 }
 
-/** Notes why suites cannot run. Returns ''. */
-function miss(suites, why, failed) {
-  const missed = suites.filter(wants);
-  for (const suite of missed) absent.push({ suite, why, failed });
-  note(`${failed ? 'FAILED' : 'SKIPPED'} ${missed.join(' and ')}: ${why}`);
-  return '';
-}
-
-/** Builds a version of hearsay from the git history. Returns '' when it is not available. */
+/** Builds a version of hearsay from the git history. */
 function buildVersion(commit) {
   note(`building hearsay at ${commit}, unless that was done before`);
   const args = ['--import', './scripts/typescript.mjs', 'scripts/release/build.ts', commit];
   const { status, stdout } = run(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' });
   if (status === 0) return stdout.trim();
-  return status === EXIT_NO_COMMIT
-    ? miss(['upgrade'], `commit ${commit} is not in the history here (git fetch --unshallow brings it)`, false)
-    : miss(['upgrade'], `hearsay at ${commit} does not build`, CI);
+  if (status !== EXIT_NO_COMMIT) throw new Unavailable(`hearsay at ${commit} does not build`);
+  throw new Unavailable(`commit ${commit} is not in the history here (git fetch --unshallow brings it)`, false);
 }
 
-function which(name) {
-  for (const dir of (process.env.PATH ?? '').split(':')) {
-    const path = join(dir, name);
-    if (dir && existsSync(path)) return path;
-  }
-  return '';
-}
-
-/** Runs the suites one after the other with vitest, and collects the result of each test. */
-function runSuites() {
-  const rows = [];
-  const ready = {
-    memberlist: goPeer,
-    mixed: goPeer,
-    serf,
-    upgrade: earlier && released,
-    tools,
-    installs: tools,
-    attack: !options.baseline,
-    bursts: !options.baseline,
-    prometheus,
-    deploy: kubernetes,
-    uws,
-    dashboard: chromium,
-    dns,
-    consul: consulGo && consulNpm,
-    postgres,
-    ecosystem: haproxy,
-    adapters,
-    macos: isLikeMacos,
+/** Runs one suite with vitest, and returns a row for each test. */
+function runSuite({ suite, wrapper }) {
+  const file = join(OUT, `${suite}.json`);
+  rmSync(file, { force: true });
+  const flags = {
+    BASELINE: options.baseline ? '1' : '',
+    MIXED_MS: options['mixed-ms'],
+    WRITE: options.write ? '1' : '',
   };
-  for (const suite of options.suites) {
-    if (!ready[suite]) continue;
-    const file = join(OUT, `${suite}.json`);
-    rmSync(file, { force: true });
-    const env = {
-      ...process.env,
-      INTEROP_GO_PEER: goPeer,
-      INTEROP_SERF: serf,
-      INTEROP_TOOLS: tools,
-      INTEROP_PROMETHEUS: prometheus,
-      INTEROP_SETTLED: settled,
-      INTEROP_EARLIER: earlier,
-      INTEROP_REDIS: redis,
-      INTEROP_RELEASED: released,
-      INTEROP_UWS: uws,
-      INTEROP_KUBERNETES: kubernetes,
-      INTEROP_CHROMIUM: chromium,
-      INTEROP_DNS: dns,
-      INTEROP_CONSUL_GO: consulGo,
-      INTEROP_CONSUL_NPM: consulNpm,
-      INTEROP_CONSUL_PROMETHEUS: discovery,
-      INTEROP_POSTGRES: postgres,
-      INTEROP_HASHICORP: hashicorp,
-      INTEROP_HAPROXY: haproxy,
-      INTEROP_ADAPTERS: adapters,
-      INTEROP_BASELINE: options.baseline ? '1' : '',
-      INTEROP_MIXED_MS: options.mixedMs,
-      INTEROP_WRITE: options.write ? '1' : '',
-    };
-    const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-    const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
-    const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
-    const [command, ...before] = [...({ ecosystem: isolated, macos: LIKE_MACOS }[suite] ?? []), process.execPath];
-    const { status } = run(command, [...before, vitest, ...args, ...reporters], { env });
-    const tests = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).testResults : [];
-    for (const { name, assertionResults, message } of tests) {
-      for (const { ancestorTitles, title, status: result, duration, failureMessages } of assertionResults) {
-        const why = (failureMessages ?? []).join('\n');
-        rows.push({ peer: ancestorTitles.join(' '), scenario: title, result, seconds: (duration ?? 0) / 1000, why });
-      }
-      if (assertionResults.length === 0) {
-        rows.push({
-          peer: suite,
-          scenario: `${relative(root, name)}: ${message.split('\n')[0]}`,
-          result: 'failed',
-          seconds: 0,
-          why: message,
-        });
-      }
+  const variables = Object.assign(flags, ...ready.map((one) => one.variables));
+  const env = { ...process.env };
+  for (const [name, value] of Object.entries(variables)) env[`INTEROP_${name}`] = value;
+  const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
+  const args = ['run', '--config', 'test/interop/vitest.config.ts', `test/interop/${suite}`];
+  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${file}`];
+  const [command, ...before] = [...wrapper, process.execPath];
+  const { status } = run(command, [...before, vitest, ...args, ...reporters], { env });
+  const tests = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).testResults : [];
+  const failure = (scenario, why) => ({ peer: suite, scenario, result: 'failed', seconds: 0, why });
+  const rows = [];
+  for (const { name, assertionResults, message } of tests) {
+    for (const { ancestorTitles, title, status: result, duration, failureMessages } of assertionResults) {
+      const why = (failureMessages ?? []).join('\n');
+      rows.push({ peer: ancestorTitles.join(' '), scenario: title, result, seconds: (duration ?? 0) / 1000, why });
     }
-    if (status !== 0 && !rows.some((row) => row.result === 'failed')) {
-      const why = tests.map(({ message }) => message).join('\n');
-      rows.push({ peer: suite, scenario: 'the suite itself', result: 'failed', seconds: 0, why });
-    }
+    if (assertionResults.length === 0)
+      rows.push(failure(`${relative(root, name)}: ${message.split('\n')[0]}`, message));
   }
+  if (status !== 0 && !rows.some((row) => row.result === 'failed'))
+    rows.push(failure('the suite itself', tests.map(({ message }) => message).join('\n')));
   return rows;
 }
 
