@@ -9,39 +9,18 @@ ARGS ?=
 SEED ?= 1
 SEEDS ?= 200
 INSTALLED := node_modules/.hearsay-installed
-
-help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+# Node 20 needs a loader to run TypeScript.
+NODE_TS := node --import ./scripts/typescript.mjs
 
 # Runs npm only when the lock file is newer than the last installation.
 $(INSTALLED): package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error
 	@touch $@
 
+##@ Everyday
+
 gossip: build ## Run a cluster on this machine: joining, a rumor, a silent failure, a crash (ARGS="--nodes 50")
 	@node dist/cli/main.js gossip $(ARGS)
-
-membership: build ## Watch membership through the API: join, metadata, leave, crash, false suspicion, partition
-	@node dist/cli/main.js membership $(ARGS)
-
-anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
-	@node dist/cli/main.js anti-entropy $(ARGS)
-
-services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
-ifdef ARGS
-	@node --import ./scripts/typescript.mjs bench/services/founding-sockets.ts $(ARGS)
-else
-	@node examples/services/main.mjs
-endif
-
-shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
-	@node --import ./scripts/typescript.mjs scripts/shards/main.ts
-
-founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
-	@node --max-old-space-size=16384 --max-semi-space-size=128 --import ./scripts/typescript.mjs bench/services/founding.ts $(ARGS)
-
-datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
-	@node examples/datacenters/main.mjs $(ARGS)
 
 loadtest: build ## 10,000 real nodes on this machine: kill some, see when all others knew (6 GiB; fewer: ARGS="--nodes 1000")
 	@node dist/cli/main.js loadtest --nodes 10000 $(ARGS)
@@ -49,23 +28,11 @@ loadtest: build ## 10,000 real nodes on this machine: kill some, see when all ot
 sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its invariants
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)
 
-sim-swarm: build ## Run many of them on all CPU cores (SEEDS=200)
-	@node dist/cli/main.js sim-swarm --seeds $(SEEDS) $(ARGS)
-
-sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation
-	@node scripts/plant-bugs.mjs $(ARGS)
-
-sim-speed: build ## Ten thousand simulated nodes for a minute of theirs: node-periods per second, native and twin
-	@node bench/sim/speed.mjs $(ARGS)
-
 quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
-	@node scripts/quick.mjs
+	@$(NODE_TS) scripts/quick.mjs
 
 test: build check ## Build, check, and run all tests but interop and heavy fuzzing
 	@node_modules/.bin/vitest run $(ARGS)
-
-test-all-nodes: build ## Run the tests on Node 20, 22 and 24
-	@node scripts/test-all-nodes.mjs $(ARGS)
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
 	@node scripts/check.mjs
@@ -76,47 +43,46 @@ format: $(INSTALLED) ## Rewrite the sources in the agreed format, apply safe lin
 build: $(INSTALLED) native ## Build dist/ (what npm publishes), modules/ (for tests and benchmarks) and the addon
 	@node scripts/build.mjs
 
-native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeScript twins serve
-	@node scripts/build-native.mjs $(NATIVE_ARGS)
-
-prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the package serves (installs a compiler below out/)
-	@node scripts/prebuilds.mjs $(ARGS)
-
-test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, emulated (Debian on x64)
-	@node scripts/test-arm64.mjs
-
 bench: build ## Compare with memberlist and plain JavaScript, measure the kernels (BENCH=name picks)
 	@node bench/main.mjs $(ARGS)
 
-calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
-	@node --import ./scripts/typescript.mjs bench/calls/main.ts $(ARGS)
+help: ## List the targets
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more (PAPER=name picks)
-	@node bench/papers/main.mjs $(ARGS)
+##@ More demonstrations
 
-fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
-	@node bench/fast/experiments.mjs $(ARGS)
+membership: build ## Watch membership through the API: join, metadata, leave, crash, false suspicion, partition
+	@node dist/cli/main.js membership $(ARGS)
 
-detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
-	@node --import ./scripts/typescript.mjs bench/fast/detection.ts $(ARGS)
+anti-entropy: build ## Watch a replicated map diverge in a partition and repair itself; compare the strategies
+	@node dist/cli/main.js anti-entropy $(ARGS)
 
-fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
-	@node bench/fast/sockets.mjs $(ARGS)
+services: build ## Processes of three services find each other by name while they crash, drain and are replaced (at scale: ARGS="--instances 100")
+ifdef ARGS
+	@$(NODE_TS) bench/services/founding-sockets.ts $(ARGS)
+else
+	@node examples/services/main.mjs
+endif
 
-leaves: build ## 100,000 leaves of 1,000 simulated members, 2,000 on sockets, and an idle one (10 minutes)
-	@node --max-old-space-size=12288 --max-semi-space-size=128 bench/leaves/main.mjs $(ARGS)
+shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
+	@$(NODE_TS) scripts/shards/main.ts
 
-overlay: build ## Broadcasts to 1,000 and 10,000 simulated members: copies, times, an account of all deliveries (10 minutes)
-	@node bench/overlay/main.mjs $(ARGS)
+datacenters: build ## One cluster in three datacenters: a crash, a zone cut off, the members between the zones die
+	@node examples/datacenters/main.mjs $(ARGS)
 
-zones: build ## What a cluster of three zones costs on its WAN links, and what it survives, simulated (5 minutes)
-	@node bench/zones/main.mjs $(ARGS)
+##@ More tests
 
-reference: build ## Write docs/reference from the published types (ARGS=--check only compares)
-	@node --import ./scripts/typescript.mjs scripts/reference/main.ts $(ARGS)
+interop: build ## Run against real peers: serf agents and a Go program on memberlist
+	@node scripts/interop.mjs $(ARGS)
 
-diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
-	@node scripts/diagrams.mjs $(ARGS)
+chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
+	@$(NODE_TS) scripts/chaos/main.ts $(ARGS)
+
+sim-swarm: build ## Run many simulated clusters on all CPU cores (SEEDS=200)
+	@node dist/cli/main.js sim-swarm --seeds $(SEEDS) $(ARGS)
+
+sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation
+	@node scripts/plant-bugs.mjs $(ARGS)
 
 fuzz: build ## Ten million seeded mutations of packets and streams
 	@node scripts/fuzz.mjs $(ARGS)
@@ -130,14 +96,60 @@ fuzz-long: build ## A hundred million inputs over all targets, in half an hour; 
 attack: build ## Attack a working cluster: what each attacker spends, what the cluster pays (ARGS="--help")
 	@node bench/attack/main.mjs $(ARGS)
 
-interop: build ## Run against real peers: serf agents and a Go program on memberlist
-	@node scripts/interop.mjs $(ARGS)
+test-all-nodes: build ## Run the tests on Node 20, 22 and 24
+	@node scripts/test-all-nodes.mjs $(ARGS)
+
+test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, emulated (Debian on x64)
+	@node scripts/test-arm64.mjs
+
+##@ Measurements
+
+calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
+	@$(NODE_TS) bench/calls/main.ts $(ARGS)
+
+detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
+	@$(NODE_TS) bench/fast/detection.ts $(ARGS)
+
+fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
+	@node bench/fast/experiments.mjs $(ARGS)
+
+fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
+	@node bench/fast/sockets.mjs $(ARGS)
+
+founding: build ## The founding scenario, simulated: members in three zones register at once (ARGS="--members 150"; default 1,000)
+	@$(NODE_TS) --max-old-space-size=16384 --max-semi-space-size=128 bench/services/founding.ts $(ARGS)
+
+leaves: build ## 100,000 leaves of 1,000 simulated members, 2,000 on sockets, and an idle one (10 minutes)
+	@node --max-old-space-size=12288 --max-semi-space-size=128 bench/leaves/main.mjs $(ARGS)
+
+overlay: build ## Broadcasts to 1,000 and 10,000 simulated members: copies, times, an account of all deliveries (10 minutes)
+	@node bench/overlay/main.mjs $(ARGS)
+
+zones: build ## What a cluster of three zones costs on its WAN links, and what it survives, simulated (5 minutes)
+	@node bench/zones/main.mjs $(ARGS)
+
+papers: build ## Published figures beside ours: Demers, SWIM, Lifeguard and more (PAPER=name picks)
+	@node bench/papers/main.mjs $(ARGS)
+
+sim-speed: build ## Ten thousand simulated nodes for a minute of theirs: node-periods per second, native and twin
+	@node bench/sim/speed.mjs $(ARGS)
+
+##@ Documents, builds and releases
+
+reference: build ## Write docs/reference from the published types (ARGS=--check only compares)
+	@$(NODE_TS) scripts/reference/main.ts $(ARGS)
+
+diagrams: build ## Draw all pictures of docs/diagrams from the numbers in docs/data and from the sources
+	@node scripts/diagrams.mjs $(ARGS)
+
+native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeScript twins serve
+	@node scripts/build-native.mjs $(NATIVE_ARGS)
+
+prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the package serves (installs a compiler below out/)
+	@node scripts/prebuilds.mjs $(ARGS)
 
 record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash)
-	@node --import ./scripts/typescript.mjs scripts/release/record.ts $(COMMIT)
-
-chaos: build ## Real processes in network namespaces under restarts, partitions, loss and NAT (ARGS="--help")
-	@node --import ./scripts/typescript.mjs scripts/chaos/main.ts $(ARGS)
+	@$(NODE_TS) scripts/release/record.ts $(COMMIT)
 
 clean: ## Remove everything that was built (node_modules stays)
 	@rm -rf dist modules build out prebuilds coverage *.tgz

@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
+import { PURE_FOLDERS } from './scripts/test-folders.ts';
 
-/** Tests in virtual time, without sockets and processes. */
-const PURE = 'test/{calls,driver,kernels,layers,protocol,scenarios,shards,sim,state,wire}/**/*.test.ts';
+const PURE = `test/{${PURE_FOLDERS.join(',')}}/**/*.test.ts`;
 /** Real peers: `make interop`. */
 const INTEROP = 'test/interop/**';
 

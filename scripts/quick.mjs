@@ -5,10 +5,9 @@ import { spawn, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { PURE_FOLDERS } from './test-folders.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** Folders of tests without sockets and processes, as in vitest.config.ts. */
-const PURE = ['driver', 'kernels', 'layers', 'protocol', 'scenarios', 'sim', 'state', 'wire'];
 
 function git(...args) {
   return spawnSync('git', args, { cwd: root, encoding: 'utf8' }).stdout.split('\n').filter(Boolean);
@@ -50,13 +49,13 @@ async function test() {
   const changed = changedFiles();
   const folders = new Set(changed.flatMap((file) => /^(?:src|test)\/([^/]+)\//.exec(file)?.[1] ?? []));
   const present = readdirSync(`${root}test`, { withFileTypes: true }).filter((entry) => entry.isDirectory());
-  const others = present.map(({ name }) => name).filter((name) => folders.has(name) && !PURE.includes(name));
+  const others = present.map(({ name }) => name).filter((name) => folders.has(name) && !PURE_FOLDERS.includes(name));
   // The others use hearsay as programs do: from dist/.
   const built = others.length > 0 ? await run('scripts/build.mjs') : { code: 0 };
   if (built.code !== 0) return built;
 
   const names = new Set(changed.flatMap((file) => [subject(file), basename(dirname(file))]));
-  const wanted = [...PURE, ...others.filter((name) => name !== 'interop')].flatMap(testFiles).filter((file) => {
+  const wanted = [...PURE_FOLDERS, ...others.filter((name) => name !== 'interop')].flatMap(testFiles).filter((file) => {
     const isSlow = /^\/\/ @module-tag slow$/m.test(readFileSync(`${root}${file}`, 'utf8'));
     return !isSlow || names.has(subject(file)) || names.has(subject(file).split('-')[0]);
   });

@@ -1,0 +1,13 @@
+/** The folders of test/ that run in virtual time, without sockets and processes. */
+export const PURE_FOLDERS: readonly string[] = [
+  'calls',
+  'driver',
+  'kernels',
+  'layers',
+  'protocol',
+  'scenarios',
+  'shards',
+  'sim',
+  'state',
+  'wire',
+];
