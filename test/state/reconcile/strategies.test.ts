@@ -155,22 +155,23 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
     expect(again.dump()).toEqual(full.dump());
   });
 
-  it('a first sync that broke off is continued and not repeated', () => {
-    if (strategy === PEEL_BACK) return;
-    const [full, empty] = [new RegisterStore('full'), new RegisterStore('empty')];
-    for (let i = 0; i < 5000; i++) full.write(bytes(`key ${i}`), new Uint8Array(30), i);
-    for (let breaks = 0; breaks < 3; breaks++) {
-      let messages = 0;
-      for (const _ of deliveries(strategy, empty, full, { salt: breaks, budgetBytes: 4096 }))
-        if (++messages > 15) break;
-    }
-    const arrived = empty.size;
-    expect(arrived).toBeGreaterThan(500);
-    expect(arrived).toBeLessThan(5000);
-    const { acceptor } = converse(strategy, empty, full, { salt: 9, budgetBytes: 4096 });
-    expect(empty.dump()).toEqual(full.dump());
-    expect(acceptor.stats.entriesSent).toBe(5000 - arrived);
-  });
+  if (strategy !== PEEL_BACK) {
+    it('a first sync that broke off is continued and not repeated', () => {
+      const [full, empty] = [new RegisterStore('full'), new RegisterStore('empty')];
+      for (let i = 0; i < 5000; i++) full.write(bytes(`key ${i}`), new Uint8Array(30), i);
+      for (let breaks = 0; breaks < 3; breaks++) {
+        let messages = 0;
+        for (const _ of deliveries(strategy, empty, full, { salt: breaks, budgetBytes: 4096 }))
+          if (++messages > 15) break;
+      }
+      const arrived = empty.size;
+      expect(arrived).toBeGreaterThan(500);
+      expect(arrived).toBeLessThan(5000);
+      const { acceptor } = converse(strategy, empty, full, { salt: 9, budgetBytes: 4096 });
+      expect(empty.dump()).toEqual(full.dump());
+      expect(acceptor.stats.entriesSent).toBe(5000 - arrived);
+    });
+  }
 
   it('a deleted record whose deletion mark was removed does not come back', () => {
     const a = new RegisterStore('a');
