@@ -55,8 +55,6 @@ function types(title, project) {
 }
 
 const biome = bin('@biomejs/biome', 'bin/biome');
-// Do this first, because the other tools write the same files.
-if (fix) await run('comments', process.execPath, [join(root, 'scripts/wrap-comments.mjs')]);
 const jobs = fix
   ? [() => run('biome', process.execPath, [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
   : [

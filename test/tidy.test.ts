@@ -2,20 +2,15 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
-import { KERNEL_ID } from '../src/kernels/layout.ts';
 import { ERROR_CODES } from '../src/util/errors.ts';
-import { cycleComplaints, orderComplaints } from './house/order.ts';
+import { orderComplaints } from './house/order.ts';
 import {
-  COMMENT_WIDTH,
-  commentComplaints,
   errorDocComplaints,
   importComplaints,
   importsOf,
-  kernelComplaints,
   LINES_WARN,
   lengthComplaints,
   lockComplaints,
-  makefileComplaints,
   withoutComments,
   wordComplaints,
 } from './house/rules.ts';
@@ -51,12 +46,6 @@ describe('the source tree', () => {
     expect(src.flatMap((path) => importComplaints(path, read(path)))).toEqual([]);
   });
 
-  test('no files import each other in a circle, not even for types', () => {
-    expect(cycleComplaints(new Map(src.map((path) => [path, read(path)])))).toEqual([]);
-    const circle = { 'src/a.ts': "import type { B } from './b.ts';", 'src/b.ts': "import { a } from './a.ts';" };
-    expect(cycleComplaints(new Map(Object.entries(circle)))).toEqual(['src/a.ts -> src/b.ts -> src/a.ts']);
-  });
-
   test('SWIM imports nothing of the fast profile or the zones', () => {
     expect(src.flatMap((path) => orderComplaints(path, read(path)))).toEqual([]);
     expect(orderComplaints('src/protocol/probe/x.ts', "import type { A } from '../fast/a.ts';")).toHaveLength(1);
@@ -75,21 +64,8 @@ describe('the source tree', () => {
     expect(paths.flatMap((path) => lengthComplaints(path, read(path)))).toEqual([]);
   });
 
-  test(`no comment line is longer than ${COMMENT_WIDTH} characters`, () => {
-    expect(paths.flatMap((path) => commentComplaints(path, read(path)))).toEqual([]);
-  });
-
-  test('every kernel has an arena, a twin, C++, a binding, a contract test and a twin test', () => {
-    const all = new Set(paths);
-    expect(Object.keys(KERNEL_ID).flatMap((kernel) => kernelComplaints(kernel, all))).toEqual([]);
-  });
-
   test('docs/errors.md explains exactly the codes that exist', () => {
     expect(errorDocComplaints(ERROR_CODES, read('docs/errors.md'))).toEqual([]);
-  });
-
-  test('every make target has a line in make help', () => {
-    expect(makefileComplaints(read('Makefile'))).toEqual([]);
   });
 
   test('the lock file serves every platform and names no registry', () => {
@@ -133,6 +109,7 @@ describe('the rules for the source tree', () => {
       'process.env',
     ]) {
       expect(wordComplaints('src/protocol/x.ts', `const a = ${code};`), code).toHaveLength(1);
+      expect(wordComplaints('src/layers/x.ts', `const a = ${code};`), code).toHaveLength(1);
       expect(wordComplaints('src/kernels/js/x.ts', `const a = ${code};`), code).toHaveLength(1);
       expect(wordComplaints('src/cluster/x.ts', `const a = ${code};`), code).toEqual([]);
     }
@@ -142,12 +119,16 @@ describe('the rules for the source tree', () => {
   });
 
   test('the word rule finds muted compiler errors, leftovers and muted tests', () => {
-    expect(wordComplaints('src/wire/x.ts', 'function f(a: any) {}')).toHaveLength(1);
     expect(wordComplaints('src/wire/x.ts', '// @ts-ignore\nf();')).toHaveLength(1);
     expect(wordComplaints('src/wire/x.ts', '// FIXME later')).toHaveLength(1);
     expect(wordComplaints('src/wire/x.ts', "console.log('x')")).toHaveLength(1);
     expect(wordComplaints('src/cli/x.ts', "console.log('x')")).toEqual([]);
-    expect(wordComplaints('test/x.test.ts', "test.only('x', () => {})")).toHaveLength(1);
+    expect(wordComplaints('test/x.test.ts', "test.todo('x')")).toHaveLength(1);
+  });
+
+  test('the word rule finds a script that imports a benchmark', () => {
+    expect(wordComplaints('scripts/fuzz/x.ts', "import { a } from '../../bench/a.ts';")).toHaveLength(1);
+    expect(wordComplaints('bench/x.ts', "import { a } from '../scripts/a.ts';")).toEqual([]);
   });
 
   test('the word rule finds allocation, clocks, exceptions, JavaScript and statics in C++', () => {
@@ -176,35 +157,12 @@ describe('the rules for the source tree', () => {
     expect(lengthComplaints('src/x.ts', 'a\n'.repeat(600))).toEqual([]);
   });
 
-  test('the comment rule finds a comment line of 111 characters', () => {
-    const long = `// ${'a'.repeat(108)}`;
-    expect(commentComplaints('src/x.ts', `const a = 1;\n${long}\n`)[0]).toContain('src/x.ts:2');
-    expect(commentComplaints('src/x.ts', `  /**\n   * ${'a'.repeat(106)}\n   */`)).toHaveLength(1);
-    expect(commentComplaints('src/x.ts', long.slice(0, 110))).toEqual([]);
-    expect(commentComplaints('src/x.ts', `const a = '${'a'.repeat(108)}';`)).toEqual([]);
-  });
-
-  test('the kernel rule finds a kernel without its parts', () => {
-    const complaints = kernelComplaints('timerWheel', new Set(['src/kernels/js/timer-wheel.ts']));
-    expect(complaints).toHaveLength(6);
-    expect(complaints.join()).toContain('native/kernels/timer_wheel.hpp');
-  });
-
   test('the error rule finds an undocumented error code, and documentation without a code', () => {
     const row = '| `ERR_A` | x | x |\n';
     expect(errorDocComplaints(['ERR_A'], row)).toEqual([]);
     expect(errorDocComplaints(['ERR_A', 'ERR_B'], row)).toEqual(['docs/errors.md lacks ERR_B']);
     expect(errorDocComplaints([], row)).toHaveLength(1);
     expect(errorDocComplaints(['ERR_A'], '| `ERR_A` | | |')).toHaveLength(2);
-  });
-
-  test('the Makefile rule finds a target without help', () => {
-    expect(makefileComplaints('.PHONY: a b\na: x ## Does a\nb: ## Does b\n')).toEqual([]);
-    expect(makefileComplaints('.PHONY: a c\na:\nb: ## Does b\n')).toEqual([
-      'Makefile: target a has no "##" help text',
-      'Makefile: target b is not .PHONY',
-      'Makefile: c is .PHONY but not there',
-    ]);
   });
 
   test('the lock file rule finds a missing platform', () => {

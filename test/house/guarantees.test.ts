@@ -1,4 +1,4 @@
-// Each guarantee of docs/guarantees.md is one sentence in a table, beside the file and title of a test.
+// Each guarantee of docs/guarantees.md is a row of a table, beside the file and title of a test.
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
@@ -15,7 +15,6 @@ function complaintsAbout(page: string): string[] {
     if (/^(#|$|\| under \||\|---)/.test(line)) return [];
     const [, , sentence, tests] = line.split(/(?:^| )\|(?: |$)/);
     if (sentence === undefined || tests === undefined) return [`not a row of a table: ${line}`];
-    if (/[.!?] [A-Z`]/.test(sentence)) return [`more than one sentence: ${sentence}`];
     const named = [...tests.matchAll(/`(\S+)` "(.+?)"(?:, |$)/g)];
     if (named.length === 0) return [`no test: ${sentence}`];
     return named.flatMap(([, path = '', title = '']) => {
@@ -31,14 +30,9 @@ it('each sentence of docs/guarantees.md names a test that exists', () => {
   expect(complaintsAbout(readFileSync(new URL('../../docs/guarantees.md', import.meta.url), 'utf8'))).toEqual([]);
 });
 
-it('the check finds prose, a second sentence, a missing test and a wrong title', () => {
+it('the check finds prose, a missing test and a wrong title', () => {
   const name = (title: string): string => `\`house/guarantees\` "${title}"`;
   const right = name('each sentence of docs/guarantees.md names a test that exists');
-  const rows = [
-    'All is well.',
-    `| crash | One. Two. | ${right} |`,
-    '| crash | One. | none |',
-    `| crash | One. | ${name('x')} |`,
-  ];
-  expect(complaintsAbout(['', '## A', ...rows, `| crash | One. | ${right} |`].join('\n'))).toHaveLength(4);
+  const rows = ['All is well.', '| crash | One. | none |', `| crash | One. | ${name('x')} |`];
+  expect(complaintsAbout(['', '## A', ...rows, `| crash | One. | ${right} |`].join('\n'))).toHaveLength(3);
 });

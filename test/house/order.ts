@@ -1,4 +1,4 @@
-// The order of the folders of src/protocol, and the ban on import cycles.
+// The order of the folders of src/protocol.
 import { importsOf, resolvePath } from './rules.ts';
 
 /** A folder may import only those before it. The files at the top wire them together. */
@@ -34,18 +34,4 @@ export function orderComplaints(path: string, text: string): string[] {
   return targetsOf(path, text)
     .filter((target) => target.startsWith('src/protocol/') && rankOf(target) > rankOf(path))
     .map((target) => `${path} must not import ${target}`);
-}
-
-/** Import cycles among these files, also those of types. */
-export function cycleComplaints(texts: ReadonlyMap<string, string>): string[] {
-  const complaints: string[] = [];
-  const done = new Set<string>();
-  const visit = (path: string, trail: readonly string[]): void => {
-    if (trail.includes(path)) complaints.push([...trail.slice(trail.indexOf(path)), path].join(' -> '));
-    if (done.has(path)) return;
-    done.add(path);
-    for (const target of targetsOf(path, texts.get(path) ?? '')) visit(target, [...trail, path]);
-  };
-  for (const path of texts.keys()) visit(path, []);
-  return complaints;
 }

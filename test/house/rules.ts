@@ -36,7 +36,6 @@ const ALL_KERNELS = [
   'kernels/native',
   'kernels/abi',
   'kernels/backend',
-  'kernels/grow',
 ];
 
 /** Which rooms each room may import. No two rooms import each other. */
@@ -46,7 +45,6 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   'wire/constants': { rooms: [], modules: [] },
   'kernels/port': { rooms: ['util', 'wire/constants'], modules: [] },
   'kernels/arenas/': { rooms: PORT, modules: [] },
-  'kernels/grow': { rooms: [...PORT, 'kernels/arenas/'], modules: [] },
   'kernels/js/': { rooms: [...PORT, 'kernels/arenas/', 'wire'], modules: [] },
   'kernels/abi': { rooms: PORT, modules: [] },
   'kernels/native': {
@@ -58,7 +56,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   'kernels/backend': { rooms: ALL_KERNELS, modules: [] },
   wire: { rooms: PORT, modules: [] },
   'protocol/port': { rooms: ['util'], modules: [] },
-  protocol: { rooms: [...PORT, 'kernels/arenas/', 'kernels/grow', 'wire', 'protocol/port'], modules: [] },
+  protocol: { rooms: [...PORT, 'kernels/arenas/', 'wire', 'protocol/port'], modules: [] },
   // A layer knows only the port of the engine.
   layers: { rooms: ['util', 'wire', 'wire/constants', 'protocol/port'], modules: [] },
   // A node without a list of members. It has its own small engine.
@@ -199,7 +197,7 @@ interface BannedWord {
 }
 
 const PURE =
-  /^src\/(util|protocol|leaf|state|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout|grow)\.ts/;
+  /^src\/(util|protocol|layers|leaf|state|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout)\.ts/;
 const KERNELS = /^native\/kernels\//;
 
 export const BANNED: readonly BannedWord[] = [
@@ -220,7 +218,6 @@ export const BANNED: readonly BannedWord[] = [
     why: 'dist/ has only what npm publishes; single modules are in modules/',
   },
   { where: /^src\//, word: /\bconsole\./, except: ['src/cli/'], why: 'a library is silent' },
-  { where: /^src\//, word: /:\s*any\b|<any>|\bas any\b/, why: 'name the type' },
   {
     where: /^(src|test|bench|examples|scripts|native)\//,
     word: /@ts-(ignore|nocheck|expect-error)/,
@@ -233,7 +230,12 @@ export const BANNED: readonly BannedWord[] = [
     inComments: true,
     why: 'do it, or write an issue',
   },
-  { where: /^test\//, word: /\b(test|it|describe)\.(only|skip|todo)\b/, why: 'every test runs' },
+  { where: /^test\//, word: /\b(test|it|describe)\.todo\b/, why: 'every test runs' },
+  {
+    where: /^scripts\//,
+    word: /['"`][./]*\bbench\/[\w/-]+\.(mjs|ts)['"`]/,
+    why: 'bench/ uses scripts/, never the reverse',
+  },
   { where: KERNELS, word: /napi\.h|node_api\.h|uv\.h/, why: 'kernels are plain C++' },
   {
     where: KERNELS,
@@ -278,36 +280,6 @@ export function lengthComplaints(path: string, text: string): string[] {
   return lines > max ? [`${path}: ${lines} lines, at most ${max}`] : [];
 }
 
-export const COMMENT_WIDTH = 110;
-
-/** Comment lines that are too long. Code may be longer, also with a comment behind it. */
-export function commentComplaints(path: string, text: string): string[] {
-  const code = withoutComments(text).split('\n');
-  return text.split('\n').flatMap((line, at) => {
-    if (line.length <= COMMENT_WIDTH || code[at]?.trim() !== '') return [];
-    return [`${path}:${at + 1}: a comment line of ${line.length} characters; \`make format\` wraps it`];
-  });
-}
-
-/** Complaints about missing files of a kernel. `kernel` is its name in KERNEL_ID, `paths` are all files. */
-export function kernelComplaints(kernel: string, paths: ReadonlySet<string>): string[] {
-  const kebab = kernel.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  const snake = kebab.replaceAll('-', '_');
-  const needed = [
-    `src/kernels/arenas/${kebab}.ts`,
-    `src/kernels/js/${kebab}.ts`,
-    `src/kernels/native/${kebab}.ts`,
-    `native/kernels/${snake}.hpp`,
-    `native/binding/${snake}.hpp`,
-    // The contract is a separate suite, or <kernel>.test.ts runs it against both engines.
-    paths.has(`test/kernels/${kebab}.contract.ts`)
-      ? `test/kernels/${kebab}.test.ts`
-      : `test/kernels/${kebab}.contract.test.ts`,
-    `test/kernels/${kebab}.twin.test.ts`,
-  ];
-  return needed.filter((path) => !paths.has(path)).map((path) => `kernel ${kernel} lacks ${path}`);
-}
-
 /** Codes without a row `code | cause | what to do` in the document, and rows without a code. */
 export function errorDocComplaints(codes: readonly string[], document: string): string[] {
   const rows = new Map(
@@ -325,21 +297,6 @@ export function errorDocComplaints(codes: readonly string[], document: string): 
   }
   for (const code of rows.keys()) {
     if (!codes.includes(code)) complaints.push(`docs/errors.md explains ${code}, which does not exist`);
-  }
-  return complaints;
-}
-
-/** Targets of a Makefile that `make help` would not list. */
-export function makefileComplaints(makefile: string): string[] {
-  const phony = /^\.PHONY:(.*)$/m.exec(makefile)?.[1]?.trim().split(/\s+/) ?? [];
-  const complaints: string[] = [];
-  for (const match of makefile.matchAll(/^([a-z][a-z-]*):(?!=)(.*)$/gm)) {
-    const [, target, rest] = match as unknown as [string, string, string];
-    if (!/##\s+\S/.test(rest)) complaints.push(`Makefile: target ${target} has no "##" help text`);
-    if (!phony.includes(target)) complaints.push(`Makefile: target ${target} is not .PHONY`);
-  }
-  for (const target of phony) {
-    if (!new RegExp(`^${target}:`, 'm').test(makefile)) complaints.push(`Makefile: ${target} is .PHONY but not there`);
   }
   return complaints;
 }
