@@ -98,7 +98,8 @@ const sharedClasses = {
 /** The adapter has to extend the class of the program's own Socket.IO. */
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
- * The simulator and the commands have their own copies of the engine. `isCompact` keeps the package small.
+ * The simulator and the commands have their own copies of the engine. `isCompact` removes their whitespace to keep
+ * the package small. The library keeps it, because a crash prints the source line.
  */
 const bundles = [
   {
@@ -129,7 +130,6 @@ const bundles = [
     entryPoints: { 'cjs/index': 'src/index.ts' },
     plugins: [lazyBuiltins],
     rewrite: withStaticImports,
-    isCompact: true,
   },
   { ...esm, entryPoints: { 'esm/prometheus': 'src/metrics/index.ts' } },
   { ...cjs, entryPoints: { 'cjs/prometheus': 'src/metrics/index.ts' } },
@@ -144,7 +144,6 @@ const bundles = [
     entryPoints: { 'cjs/worker': 'scripts/worker.mjs' },
     plugins: [piscinaInOneFile, lazyBuiltins],
     external: ['@napi-rs/nice'],
-    isCompact: true,
   },
   { ...cjs, entryPoints: { 'cjs/worker-cached': 'scripts/worker-cached.ts' } },
 ];
@@ -209,10 +208,9 @@ function renameImports() {
 }
 
 /**
- * Copies the declarations for the entry points, once as ES modules and once as CommonJS, because TypeScript
- * does not let CommonJS programs use the types of an ES module. `#private` becomes a normal private property,
- * because programs that are compiled to ES5 cannot read it. Its name is that of the class, so that a subclass
- * can have one too.
+ * Copies the declarations as CommonJS, because TypeScript does not let CommonJS programs use the types of an ES
+ * module. The ES entry points re-export them. `#private` becomes a normal private property, because programs
+ * that are compiled to ES5 cannot read it. Its name is that of the class, so that a subclass can have one too.
  */
 function writeTypes(entries) {
   const wanted = new Set(entries);
@@ -225,13 +223,15 @@ function writeTypes(entries) {
     for (const [, , target] of text.matchAll(address)) {
       wanted.add(relative(modules, join(modules, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));
     }
-    for (const [folder, extension, declaration] of [
-      ['esm', 'js', '.d.ts'],
-      ['cjs', 'cjs', '.d.cts'],
-    ]) {
-      const path = join(dist, folder, 'types', file.replace(/\.d\.ts$/, declaration));
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text.replace(address, `$1$2.${extension}$3`));
-    }
+    write(join(dist, 'cjs/types', file.replace(/\.d\.ts$/, '.d.cts')), text.replace(address, '$1$2.cjs$3'));
   }
+  for (const file of entries) {
+    const up = '../'.repeat(file.split('/').length + 1);
+    write(join(dist, 'esm/types', file), `export * from '${up}cjs/types/${file.replace(/\.d\.ts$/, '.cjs')}';\n`);
+  }
+}
+
+function write(path, text) {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text);
 }
