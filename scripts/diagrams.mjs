@@ -192,7 +192,7 @@ function sources(dir) {
 
 /** What news does to a member that is known: every combination is put to the rules that the table uses. */
 async function memberStates() {
-  const [{ supersedes, VERDICT }, { STATUS }] = await Promise.all(
+  const [{ supersedes, PRECEDENCE }, { STATUS }] = await Promise.all(
     ['kernels/js/precedence', 'wire/constants'].map((path) => import(`../modules/${path}.js`)),
   );
   const edges = new Map();
@@ -200,7 +200,7 @@ async function memberStates() {
   for (const [from, status] of Object.entries(STATUS)) {
     for (const [news, newStatus] of Object.entries(STATUS)) {
       const accepted = ['lower', 'the same', 'a higher'].filter(
-        (_, i) => supersedes(status, known, newStatus, known - 1 + i, 0) === VERDICT.accept,
+        (_, i) => supersedes(status, known, newStatus, known - 1 + i, 0) === PRECEDENCE.accept,
       );
       if (accepted.length === 0) continue;
       if (from === news) continue;

@@ -83,7 +83,7 @@ export const BUGS = [
     name: 'stale-suspicion',
     what: 'a suspicion of an earlier incarnation is believed',
     file: 'src/kernels/js/precedence.ts',
-    from: 'case STATUS.suspect:\n      if (newIncarnation < knownIncarnation) return VERDICT.ignore;',
+    from: 'case STATUS.suspect:\n      if (newIncarnation < knownIncarnation) return PRECEDENCE.ignore;',
     to: 'case STATUS.suspect:',
   },
   {

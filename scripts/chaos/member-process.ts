@@ -17,7 +17,7 @@ export class MemberProcess {
   #ending: Error | undefined;
   #resume: NodeJS.Timeout | undefined;
 
-  constructor(life: string, child: ChildProcessWithoutNullStreams, report: (report: Report) => void) {
+  constructor(processId: string, child: ChildProcessWithoutNullStreams, report: (report: Report) => void) {
     this.#child = child;
     this.started = this.#replyTo(0);
     // A write to a process that has crashed fails. The next request reports the crash.
@@ -33,12 +33,12 @@ export class MemberProcess {
       const waiting = this.#waiting.get(reply.id);
       this.#waiting.delete(reply.id);
       if (reply.error === undefined) waiting?.resolve(reply.result);
-      else waiting?.reject(new Error(`${life}: ${reply.error}`));
+      else waiting?.reject(new Error(`${processId}: ${reply.error}`));
     });
     this.#closed = new Promise((resolve) => {
       child.once('close', (code, signal) => {
         clearTimeout(this.#resume);
-        this.#ending = new Error(`crash: ${life} has ended with ${signal ?? code}: ${this.#stderr.trim()}`);
+        this.#ending = new Error(`crash: ${processId} has ended with ${signal ?? code}: ${this.#stderr.trim()}`);
         for (const { reject } of this.#waiting.values()) reject(this.#ending);
         resolve();
       });

@@ -40,12 +40,15 @@ async function evaluate(scope: Scope, id: number, source: string, argument: unkn
   }
 }
 
-const { life, options } = JSON.parse(process.argv[2] as string) as { life: ProcessId; options: hearsay.ClusterOptions };
+const { processId, options } = JSON.parse(process.argv[2] as string) as {
+  processId: ProcessId;
+  options: hearsay.ClusterOptions;
+};
 process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
   reply({ report: { type: 'warning', code, message } }),
 );
 const cluster = await hearsay.Cluster.start(options);
-const program = new Program(cluster, life, (report) => reply({ report }));
+const program = new Program(cluster, processId, (report) => reply({ report }));
 const counters = new Counters(cluster);
 const scope: Scope = {
   hearsay,

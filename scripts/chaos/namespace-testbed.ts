@@ -106,7 +106,7 @@ export class NamespaceTestbed implements Testbed {
     return new AgentProcess(child, socketPath(name, folder));
   }
 
-  async start(placement: Placement, life: ProcessId, report: (report: Report) => void): Promise<void> {
+  async start(placement: Placement, processId: ProcessId, report: (report: Report) => void): Promise<void> {
     const { name, seeds, isMoved, isBehindNat, key } = placement;
     for (const seed of seeds) this.#seeds.add(seed);
     if (isMoved) {
@@ -118,8 +118,8 @@ export class NamespaceTestbed implements Testbed {
     const advertise = host.mappedAddress;
     const placed = { ...(advertise && { advertise }), ...(key && { keys: [key] }) };
     const options = { name, seeds: seeds.map((seed) => this.ipOf(seed)), ...placed, ...own };
-    const args = ['--no-warnings', 'member.mjs', JSON.stringify({ life, options })];
-    const member = new MemberProcess(life, this.#spawnNode(name, host, wrapper, args), report);
+    const args = ['--no-warnings', 'member.mjs', JSON.stringify({ processId, options })];
+    const member = new MemberProcess(processId, this.#spawnNode(name, host, wrapper, args), report);
     this.#members.set(name, member);
     await member.started;
   }

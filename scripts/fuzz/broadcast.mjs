@@ -5,7 +5,7 @@ import { COMBINE, combinedOf } from '../../modules/layers/broadcast/combine.js';
 import { idOf } from '../../modules/layers/broadcast/id.js';
 import { encodeMessage, encodeReport, encodeShort, KIND } from '../../modules/layers/broadcast/message.js';
 import { encodePart } from '../../modules/layers/broadcast/part.js';
-import { ASKED, encodeQuestion } from '../../modules/layers/broadcast/request.js';
+import { ASKED, encodeRequest } from '../../modules/layers/broadcast/request.js';
 import { bytesOf } from '../../modules/util/bytes.js';
 import { LightCluster } from '../overlay/light.mjs';
 import { Counts, REASONS } from './targets.mjs';
@@ -46,10 +46,10 @@ export class BroadcastTarget {
 function validMessage(inputs) {
   const id = idOf(inputs.below(2), inputs.below(IDS));
   const level = inputs.below(13);
-  const question = {
+  const request = {
     kind: inputs.below(4),
     limit: 5,
-    about: inputs.pick(Object.values(ASKED)),
+    requestKind: inputs.pick(Object.values(ASKED)),
     text: bytesOf('load?'),
   };
   const answer = combinedOf({ kind: COMBINE.top, limit: 5 }, 'n1', bytesOf('7'));
@@ -59,7 +59,7 @@ function validMessage(inputs) {
     level,
     attempt: inputs.below(5),
     wantsReport: inputs.below(2) === 0,
-    isQuestion: false,
+    isRequest: false,
     isPart: false,
     place: inputs.below(4) === 0 ? { before: inputs.below(IDS), agoMs: inputs.below(9000) } : undefined,
     waitMs: inputs.below(600),
@@ -72,7 +72,7 @@ function validMessage(inputs) {
     case 0:
       return encodeMessage(message);
     case 1:
-      return encodeMessage({ ...message, isQuestion: true, data: encodeQuestion(question) });
+      return encodeMessage({ ...message, isRequest: true, data: encodeRequest(request) });
     case 2:
       return encodeMessage({ ...message, isPart: true, data: encodePart(new Uint8Array(200), inputs.below(IDS), 0) });
     case 3:

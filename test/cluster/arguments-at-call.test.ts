@@ -10,7 +10,7 @@ import { Cluster } from 'hearsay';
 import { Simulation } from 'hearsay/sim';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
-import { TIMEOUT_MS, startNode, startNodes } from '../helpers/clusters.ts';
+import { startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
 const data = (length = 4): Buffer => Buffer.alloc(length, 'data');

@@ -2,7 +2,7 @@
 import { createServer } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
-import { nextEvent, TIMEOUT_MS, startNode, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, startNode, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 
 // Only Linux has all of 127.0.0.0/8. It sends from 127.0.0.1 unless a socket is bound to another address.

@@ -2,7 +2,7 @@
 import { Cluster } from 'hearsay';
 import { expect, test, vi } from 'vitest';
 import { encodeIntent, parseIntent, SERF_VERSIONS } from '../../src/wire/serf.ts';
-import { nextEvent, TIMEOUT_MS, startNode, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, startNode, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
 import { encode } from '../interop/msgpack.ts';
 
 const WAIT = { timeout: TIMEOUT_MS };

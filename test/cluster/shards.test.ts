@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
-import { nextEvent, TIMEOUT_MS, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { nextEvent, startNode, startNodes, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 

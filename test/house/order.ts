@@ -8,7 +8,7 @@ const PROTOCOL_FOLDERS = [
   'packets',
   'gossip',
   'membership',
-  'layer-host',
+  'layer-runner',
   'probe',
   'sync',
   'zones',

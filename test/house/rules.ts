@@ -54,7 +54,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   // The twins handle calls that are too small to be worth a call into C++.
   'kernels/native/': { rooms: [...PORT, 'kernels/arenas/', 'kernels/js/', 'kernels/native'], modules: [] },
   'kernels/backend': { rooms: ALL_KERNELS, modules: [] },
-  wire: { rooms: PORT, modules: [] },
+  wire: { rooms: ['util', 'wire/constants'], modules: [] },
   'protocol/port': { rooms: ['util'], modules: [] },
   protocol: { rooms: [...PORT, 'kernels/arenas/', 'wire', 'protocol/port'], modules: [] },
   // A layer knows only the port of the engine.

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, it } from 'vitest';
-import { TIMEOUT_MS, startNode } from '../helpers/clusters.ts';
+import { startNode, TIMEOUT_MS } from '../helpers/clusters.ts';
 
 const children: ChildProcess[] = [];
 afterEach(() => {

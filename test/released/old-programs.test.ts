@@ -1,9 +1,9 @@
 // Programs that were written against 83dd618, for behaviour that its names alone do not show.
 import { BoundsChecker, Simulation } from 'hearsay/sim';
 import { expect, it } from 'vitest';
-import { driveMaps } from '../../src/cluster/features/map-port.ts';
 import type { Bridge } from '../../src/cluster/bridge/bridge.ts';
 import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
+import { driveMaps } from '../../src/cluster/features/map-port.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 
 function pair(): Simulation {

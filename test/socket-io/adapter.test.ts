@@ -3,7 +3,7 @@ import type { Cluster } from 'hearsay';
 import { afterEach, describe, expect, it } from 'vitest';
 import { encodeBatch, entryOf, parseBatch } from '../../src/socket-io/batch.ts';
 import { createAdapter } from '../../src/socket-io/index.ts';
-import { TIMEOUT_MS, startNode, startNodes } from '../helpers/clusters.ts';
+import { startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
 const emitOf = (...packet: unknown[]) => ({ type: 9, uid: 'u', nsp: '/', data: { packet } });
