@@ -1,7 +1,7 @@
 import type { Cluster, ShardsStatus } from '../index.ts';
 import type { Clock } from '../util/clock.ts';
 import type { LiveEventKind } from './view/messages.ts';
-import { conditionOf, shardCount } from './view/shard-words.ts';
+import { conditionOf, ownerless, shardCount } from './view/shard-words.ts';
 
 /** Pause between two surveys, ms. It grows with the cluster, because each agent asks every host. */
 const PAUSE_MIN_MS = 5000;
@@ -71,8 +71,8 @@ export class ShardHealth {
       if (!before?.losses?.some((known) => known.host === host && known.at === at))
         yield { kind: 'lost', name: host, text: `${now.name}, ${shardCount(count)} since its start` };
     }
-    if (now.unavailable > 0 && !before?.unavailable)
-      yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
-    if (now.unavailable === 0 && before?.unavailable) yield { kind: 'available', name: '', text: now.name };
+    const [wasDown, isDown] = [before !== undefined && ownerless(before) > 0, ownerless(now) > 0];
+    if (isDown && !wasDown) yield { kind: 'unavailable', name: '', text: `${now.name}, ${conditionOf(now)}` };
+    if (wasDown && !isDown) yield { kind: 'available', name: '', text: now.name };
   }
 }

@@ -6,7 +6,7 @@ import { Losses } from './losses.ts';
 import { encodeResult, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
 import type { ShardCall, ShardConflict, ShardLoss, ShardPhase, SingletonOptions } from './types.ts';
 
-/** How long `gain`, `lose` and `merge` may take, ms. */
+/** How long `gain`, `lose`, `merge` and `onLoss` may take, ms. */
 export const CALLBACK_MS = 10_000;
 /** How long a closing shard waits for its running calls, ms. It is the default timeout of a call. */
 export const RUNNING_CALLS_MS = 5000;
@@ -97,6 +97,8 @@ export class Copies {
   claimAfterMs = 0;
   /** Failures of `gain` or of the job in a row. */
   failures = 0;
+  /** Calls of `onLoss` that have not ended. A drain waits for them, because the process may exit after it. */
+  pendingLosses = 0;
   readonly losses: Losses;
   /** Tells the host to look at a shard again. */
   readonly onChange: (id: number) => void;
@@ -175,7 +177,13 @@ export class Copies {
     const { onLoss } = this.#callbacks;
     this.#context.counters.dropped++;
     this.losses.add(loss);
-    new Promise((resolve) => resolve(onLoss?.(loss))).catch((error) => this.#fault(loss, 'onLoss', error));
+    if (!onLoss) return;
+    this.pendingLosses++;
+    void this.#within(CALLBACK_MS, new Promise((resolve) => resolve(onLoss(loss))))
+      .catch((error) => this.#fault(loss, 'onLoss', error))
+      .then(() => {
+        if (--this.pendingLosses === 0) this.onChange(loss.id);
+      });
   }
 
   /** Puts a copy in doubt. It answers nothing from now on. */

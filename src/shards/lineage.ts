@@ -53,6 +53,19 @@ export function choose(own: Rival, offered: Rival, hasLease: boolean): { keepsOw
   return { keepsOwn: order >= 0, isConflict };
 }
 
+/**
+ * True when `original` is the older copy and has answered no call, while `other` has. State that changed
+ * outside `answer` is then only in the original.
+ */
+export function isUncalledOriginal(original: Lineage, other: Lineage): boolean {
+  return original.origin < other.origin && original.answered.length === 0 && other.answered.length > 0;
+}
+
 function contains(a: Lineage, b: Lineage): boolean {
-  return b.answered.every(([generation, moves]) => a.answered.some((own) => own[0] === generation && own[1] >= moves));
+  // A full lineage has dropped its oldest generations. It had those of `b` if it has the newest of `b`.
+  const oldest = a.answered[LINEAGE_MAX - 1]?.[0] ?? 0;
+  return b.answered.every(
+    ([generation, moves], i) =>
+      (i > 0 && generation < oldest) || a.answered.some((own) => own[0] === generation && own[1] >= moves),
+  );
 }

@@ -1,7 +1,7 @@
 import type { Context } from './context.ts';
 import { type Copies, Copy } from './copies.ts';
-import type { HostRecord } from './hosts.ts';
-import { assumedLineage, choose, extend, overlap, type Rival } from './lineage.ts';
+import { type HostRecord, SINGLETON } from './hosts.ts';
+import { assumedLineage, choose, extend, isUncalledOriginal, overlap, type Rival } from './lineage.ts';
 import type { Offer, OfferOutcome } from './messages.ts';
 import type { Presence } from './presence.ts';
 
@@ -17,7 +17,7 @@ export class Offers {
   readonly #copies: Copies;
   readonly #presence: Presence;
   readonly #port: OfferPort;
-  /** The latest offer of each sender for each shard. A repeated offer gets the same verdict. */
+  /** The latest offer of each sender for each shard. A repeated offer gets the same outcome. */
   readonly #outcomes = new Map<
     string,
     { readonly life: number; readonly byId: Map<number, { serial: number; outcome: Promise<OfferOutcome> }> }
@@ -82,7 +82,13 @@ export class Offers {
   async #reconcile(own: Copy, offered: Rival, state: Uint8Array | undefined): Promise<boolean> {
     const copies = this.#copies;
     const { id, epoch, lineage, isSuspended } = own;
-    const { keepsOwn, isConflict } = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
+    const choice = choose({ epoch, lineage, isDoubt: isSuspended }, offered, this.#port.hasLease);
+    const { keepsOwn } = choice;
+    // Without `merge`, reporting each shard that nobody has called would only be noise.
+    const savesOriginal =
+      (copies.canMerge || this.#context.record.count === SINGLETON) &&
+      (isUncalledOriginal(lineage, offered.lineage) || isUncalledOriginal(offered.lineage, lineage));
+    const isConflict = choice.isConflict || savesOriginal;
     if (isSuspended && !offered.isDoubt) own.revive(offered.epoch);
     // A survey that is running must notice that the offered copy has come here.
     copies.put(own);
@@ -98,6 +104,8 @@ export class Offers {
     own.state = merged ?? winner;
     own.isStateLost = false;
     own.lineage = isOwnKept ? extend(own.lineage, offered.lineage.answered) : extend(offered.lineage, lineage.answered);
+    // The survivor accounts for the original from now on, so a duplicate of that is not merged again.
+    if (savesOriginal) own.lineage = { ...own.lineage, origin: Math.min(lineage.origin, offered.lineage.origin) };
     if (isConflict && loser && !merged) copies.reportLoss({ id, reason: 'conflict', state: loser });
     return true;
   }

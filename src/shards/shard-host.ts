@@ -215,7 +215,7 @@ export class ShardHost {
       this.#startOpenings();
       this.#startClaim();
     }
-    if (this.#drain && this.copies.size === 0) {
+    if (this.#drain && this.copies.size === 0 && this.copies.pendingLosses === 0) {
       this.copies.losses.report();
       this.#drain.end();
     }

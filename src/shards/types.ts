@@ -67,7 +67,7 @@ export interface SingletonOptions<S = unknown> {
    * it, `loser` is discarded.
    */
   readonly merge?: (winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict) => Awaitable<Uint8Array | string>;
-  /** Gets each state that this host discards. It is not awaited. */
+  /** Gets each state that this host discards. A drain waits up to 10 s for it. */
   readonly onLoss?: (loss: ShardLoss) => unknown;
 }
 

@@ -29,6 +29,7 @@ const HOST_STATES = {
   failing: 'gain fails',
 } as const;
 
+const HANDOFF_PHASES = ['closing', 'packed', 'offered'];
 /** Most groups of moving shards that are named for one host. */
 const MOVES_SHOWN = 3;
 
@@ -50,8 +51,23 @@ export function stateOf({ state, standby }: ShardHostSummary): string {
   return HOST_STATES[state === 'serving' ? (standby ?? state) : state];
 }
 
+/** The unavailable shards without those in a handoff to a serving host, which every deploy has for a moment. */
+export function ownerless({ unavailable, hosts }: ShardsSummary): number {
+  const receivers = new Set(hosts.filter((host) => stateOf(host) === 'serving').map(({ name }) => name));
+  const inHandoff = new Set<number>();
+  for (const { name, state, moving } of hosts) {
+    if (state !== 'serving' && state !== 'draining') continue;
+    for (const { id, phase, target } of moving)
+      if (HANDOFF_PHASES.includes(phase) && target !== name && receivers.has(target)) inHandoff.add(id);
+  }
+  for (const { open } of hosts) for (const id of open) inHandoff.delete(id);
+  return unavailable - inHandoff.size;
+}
+
 /** What makes the headline red and `hearsay shards` exit with 1. */
-export function problemsOf({ name, isSingleton, unavailable, losses }: ShardsSummary): string[] {
+export function problemsOf(summary: ShardsSummary): string[] {
+  const { name, isSingleton, losses } = summary;
+  const unavailable = ownerless(summary);
   const lack = isSingleton ? 'no owner' : `${shardCount(unavailable)} unavailable`;
   return [...(unavailable > 0 ? [`${name} has ${lack}`] : []), ...(losses ? [`${name} has lost state`] : [])];
 }

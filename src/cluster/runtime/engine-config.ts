@@ -8,6 +8,7 @@ import { systemNonces } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import { engineOptions } from '../input/engine-options.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { threadCpuUs } from './thread-time.ts';
 
 /**
  * The wall time in microseconds. The system reports whole milliseconds. The rest comes from the monotonic
@@ -19,10 +20,7 @@ function wallUs(): number {
 
 const STOPWATCH: Stopwatch = {
   nowUs: () => Math.round(performance.now() * 1000),
-  workedUs: () => {
-    const { user, system } = process.cpuUsage();
-    return user + system;
-  },
+  workedUs: threadCpuUs,
 };
 
 /** The settings of the engine, with what only its host has: its address, secrets, clocks and layers. */
