@@ -3,7 +3,8 @@ import nodeModule from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { markAsUntransferable } from 'node:worker_threads';
-import { errorMessage, HearsayError } from '../util/errors.ts';
+import { errorMessage } from '../util/error-helpers.ts';
+import { HearsayError } from '../util/errors.ts';
 import { type Abi, abiDifferences } from './abi.ts';
 import type { Arena } from './contract.ts';
 

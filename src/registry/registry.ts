@@ -1,4 +1,5 @@
-import { HearsayError, invalidArgument } from '../util/errors.ts';
+import { invalidArgument } from '../util/error-helpers.ts';
+import { HearsayError } from '../util/errors.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import { CallSignals } from './call-signals.ts';

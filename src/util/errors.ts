@@ -92,16 +92,3 @@ export class HearsayError extends Error {
     this.code = code;
   }
 }
-
-export function invalidArgument(message: string): HearsayError {
-  return new HearsayError('ERR_ARGUMENT_INVALID', message);
-}
-
-export function invalidConfig(message: string): HearsayError {
-  return new HearsayError('ERR_CONFIG_INVALID', message);
-}
-
-/** The message of whatever was thrown. */
-export function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

@@ -1,5 +1,5 @@
 import { parseAddressParts } from '../../util/address.ts';
-import { invalidConfig } from '../../util/errors.ts';
+import { invalidConfig } from '../../util/error-helpers.ts';
 import type { ListenOptions } from '../http/listen.ts';
 import { checkProtection } from '../http/protection.ts';
 import { tokensIn } from '../input/secrets.ts';

@@ -4,7 +4,8 @@ import { type Coordinate, DIMENSIONS } from '../../layers/coordinates/vivaldi.ts
 import type { AgedUpdate, Agreement } from '../../layers/reports/reports.ts';
 import type { ShardsStatus } from '../../shards/types.ts';
 import type { Clock } from '../../util/clock.ts';
-import { HearsayError, invalidArgument } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
+import { HearsayError } from '../../util/errors.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, BOOLEAN, LIST, MS, NUMBER } from '../../util/options.ts';
 import { type Bridge, layerCallerOf } from '../bridge/bridge.ts';

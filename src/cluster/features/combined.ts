@@ -2,7 +2,7 @@ import { answersOf, COMBINE, LIMIT_MAX, numberOf, numbersOf } from '../../layers
 import type { TreeAskRequest } from '../../layers/broadcast/index.ts';
 import { ASKED } from '../../layers/broadcast/request.ts';
 import type { Tally } from '../../layers/broadcast/tally.ts';
-import { invalidArgument } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, MS, NUMBER } from '../../util/options.ts';
 import { framedArgument, msArgument, optionsArgument } from '../input/arguments.ts';

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
 import { chooseByKey } from '../../util/rendezvous.ts';

@@ -1,6 +1,7 @@
 import { encodeFrame, TOPIC_BYTES_MAX } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { HearsayError, invalidArgument } from '../../util/errors.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
+import { HearsayError } from '../../util/errors.ts';
 import { unknownKeys } from '../../util/misspelling.ts';
 import { isIntegerWithin } from '../../util/numbers.ts';
 import { AS_IS, converted, type Forms, NUMBER } from '../../util/options.ts';

@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { errorMessage } from '../../util/errors.ts';
+import { errorMessage } from '../../util/error-helpers.ts';
 import { ask } from '../state/agent.ts';
 
 const RETRY_MS = 5000;

@@ -1,7 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapEntries, MapEntry, MapSummary } from '../../agent/view/messages.ts';
-import { errorMessage } from '../../util/errors.ts';
+import { errorMessage } from '../../util/error-helpers.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
 import { ask } from '../state/agent.ts';

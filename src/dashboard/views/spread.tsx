@@ -1,7 +1,7 @@
 import { signal, useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { Spread } from '../../agent/view/messages.ts';
-import { errorMessage } from '../../util/errors.ts';
+import { errorMessage } from '../../util/error-helpers.ts';
 import { Field } from '../field/field.tsx';
 import type { Block } from '../field/layout.ts';
 import { useAnswer } from '../parts/answer.tsx';

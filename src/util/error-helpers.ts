@@ -1,0 +1,15 @@
+// Apart from errors.ts, which the other entries of the package import from the main one.
+import { HearsayError } from './errors.ts';
+
+export function invalidArgument(message: string): HearsayError {
+  return new HearsayError('ERR_ARGUMENT_INVALID', message);
+}
+
+export function invalidConfig(message: string): HearsayError {
+  return new HearsayError('ERR_CONFIG_INVALID', message);
+}
+
+/** The message of whatever was thrown. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
