@@ -12,8 +12,8 @@ namespace hearsay::binding {
 
 /// The C++ objects that are alive, and the class of each. napi_unwrap returns any pointer that an object
 /// wraps, also one of another addon. A pointer that is found here is one of ours and has the given class;
-/// nothing is read through it before that is known. (Type tags of Node-API answer the same question in 100
-/// ns, this lookup takes 5.)
+/// nothing is read through it before that is known. (Type tags of Node-API do the same check in 100 ns, this
+/// lookup takes 5.)
 class LiveHandles {
  public:
   void add(const void* handle, uint32_t class_id) { classes_[handle] = class_id; }

@@ -213,7 +213,7 @@ class KernelHandle : public Handle<Derived> {
   /// this.
   bool attach(uint8_t* data, size_t size) { return kernel_.attach(data, size); }
 
-  /// For kernels that use this one. The address does not change during the life of the handle.
+  /// For kernels that use this one. The address does not change during the lifetime of the handle.
   Kernel* kernel() { return &kernel_; }
 
  protected:

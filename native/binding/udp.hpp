@@ -106,8 +106,8 @@ class UdpSocket : public Handle<UdpSocket> {
 
  private:
   /// The data that the event loop uses. libuv needs a handle until its close callback has run. At that time
-  /// the JavaScript object may be gone (collected, or its worker terminated). So this struct has a life of
-  /// its own, and the callback frees it.
+  /// the JavaScript object may be gone (collected, or its worker terminated). So this struct has its own
+  /// lifetime, and the callback frees it.
   struct State {
     io::UdpSocket socket;
     napi_env env = nullptr;
@@ -181,7 +181,7 @@ class UdpSocket : public Handle<UdpSocket> {
         if (state->owner != nullptr) state->notify(kEventClosed);
         napi_delete_reference(state->env, state->callback);
       }
-      // At teardown the environment frees the reference itself. This call tells it that we have finished.
+      // At teardown the environment frees the reference itself. This call signals that we have finished.
       napi_remove_async_cleanup_hook(state->hook);
       ::operator delete(state->memory);
       delete state;

@@ -125,7 +125,7 @@ class UdpSocket {
     if (fd_ < 0) return -errno;
     grow_buffer(SO_RCVBUF, SO_RCVBUFFORCE, buffer_bytes);
     grow_buffer(SO_SNDBUF, SO_SNDBUFFORCE, buffer_bytes);
-    // Without these options an unconnected socket is not told about ICMP "port unreachable". With them the
+    // Without these options an unconnected socket does not receive ICMP "port unreachable". With them the
     // refusal also names its receiver.
     set_option(SOL_IP, IP_RECVERR, 1);
     if (v6_) set_option(SOL_IPV6, IPV6_RECVERR, 1);

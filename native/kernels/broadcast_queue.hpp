@@ -44,8 +44,8 @@ class BroadcastQueue {
     return queued;
   }
 
-  /// Encodes and queues the news of the marked changes of a table, from `first` on. Returns the first change
-  /// that is not done: its news does not fit, and `may_evict` is false.
+  /// Encodes and queues the updates of the marked changes of a table, from `first` on. Returns the first
+  /// change that is not done: its update does not fit, and `may_evict` is false.
   uint32_t relay(const MemberTable& members, const RecordView& records, uint32_t first, bool may_evict) {
     view_.word(layout::queue::finishedCount) = 0;
     const MemberRows& rows = members.rows();
@@ -172,7 +172,7 @@ class BroadcastQueue {
     return true;
   }
 
-  /// Makes room for this many entries at once, because an eviction is cheap only in a lane that is in order.
+  /// Frees space for this many entries at once, because an eviction is cheap only in a sorted lane.
   void evict_for(uint32_t entries) {
     const uint32_t keep = view_.capacity - std::min(entries, view_.capacity);
     if (view_.word(layout::header::live) <= keep) return;

@@ -111,7 +111,7 @@ class Digest {
     return count;
   }
 
-  /// `cells` is a multiple of 4, at most cell_capacity(); `out` has room for them.
+  /// `cells` is a multiple of 4, at most cell_capacity(); `out` has space for them.
   void sketch(uint32_t cells, uint8_t* out) {
     fill_own(cells);
     for (uint32_t i = 0; i < cells; i++)

@@ -73,7 +73,7 @@ class Interner {
     return true;
   }
 
-  /// Returns the id of these bytes and adds a reference; 0 when there is no room, kCrowded when the hash
+  /// Returns the id of these bytes and adds a reference; 0 when there is no space, kCrowded when the hash
   /// chain is full.
   uint32_t intern(const uint8_t* bytes, std::size_t size) {
     if (size > layout::kBlockBytesMax) return 0;

@@ -259,7 +259,7 @@ class MemberRows {
   /// `index` is below change_count().
   const Change& change(uint32_t index) const { return out_[index]; }
 
-  /// Tells readers on other threads that something has changed.
+  /// Signals a change to readers on other threads.
   void mark_changed() { word(layout::header::changeCount)++; }
 
  private:

@@ -108,7 +108,7 @@ class MemberTable {
     rows_.word(layout::table::outCount) = 0;
     if (!rows_.is_used(slot) || rows_.is_self(slot)) return 0;
     const bool began = rows_.begin();
-    // No rebroadcast: the member itself tells everybody it talks to.
+    // No rebroadcast: the member itself sends this to every peer that it contacts.
     const bool changed = update_ext(slot, ext, rows_.row(slot).incarnation, layout::kNoRecord, 0);
     rows_.end(began);
     return changed ? 1 : 0;
@@ -269,7 +269,7 @@ class MemberTable {
     uint32_t claim = claim_of(record);
     if (claim == kNothing) return need::none;
     if (!has_name(view, record)) return need::none;
-    // A record has at most one effect, so room for one change is enough.
+    // A record has at most one effect, so space for one change is enough.
     if (rows_.is_out_full()) return need::out;
     const auto name = view.bytes(record.name_offset, record.name_length);
     // A record before this one may have brought the same new name.
@@ -286,8 +286,8 @@ class MemberTable {
     return need::none;
   }
 
-  /// True when the member of the draft can talk to us. memberlist refuses every list that contains a member
-  /// that cannot.
+  /// True when the draft's member has a compatible protocol version. memberlist refuses every list that
+  /// contains an incompatible member.
   bool is_compatible_with_us() const {
     const uint32_t self_slot = rows_.word(layout::table::selfSlot);
     return self_slot == 0 || draft_.is_compatible_with(Profile(profiles_->bytes(rows_.row(self_slot - 1).profile_id)));
@@ -388,9 +388,9 @@ class MemberTable {
     return need::none;
   }
 
-  /// Adds details from an alive message at a known incarnation: a newer extension word, or the layers and
-  /// the start if we do not know them yet (we may have heard of the member through one that does not pass
-  /// them on). These two alone are not passed on as news. Returns need::none, or what is missing.
+  /// Adds details from an alive message at a known incarnation: a newer extension word, or the layers and the
+  /// start if we do not know them yet (we may have heard of the member through one that does not pass them
+  /// on). These two alone are not gossiped. Returns need::none, or what is missing.
   uint32_t add_details(uint32_t slot, const RecordView& view, const Record& record, uint32_t index) {
     using namespace layout;
     Row& row = rows_.row(slot);

@@ -48,7 +48,7 @@ class PacketCodec {
   uint32_t packet_capacity() const { return packet_capacity_; }
   uint32_t inbox_bytes() const { return inbox_bytes_; }
 
-  /// Reads the datagrams [first, count) as far as there is room. Returns the number of records. `count` is at
+  /// Reads the datagrams [first, count) as far as there is space. Returns the number of records. `count` is at
   /// most packet_capacity().
   uint32_t index(uint32_t count, uint32_t first = 0) {
     using namespace layout;
@@ -66,7 +66,7 @@ class PacketCodec {
       if (code != reject::none) {
         take_back(first_record, first_scratch);
         skipped_parts_ = first_skipped;
-        // Earlier datagrams have used the room that this one needs. The next call has all of it.
+        // Earlier datagrams have used the space that this one needs. The next call has all of it.
         if (code == reject::oversized && (first_record > 0 || first_scratch > scratch_)) break;
       }
       store(at + packet::result, 0u - code);
@@ -261,7 +261,7 @@ class PacketCodec {
     return reject::none;
   }
 
-  /// Returns a zeroed record with kind and packet number, or null when there is no room.
+  /// Returns a zeroed record with kind and packet number, or null when there is no space.
   uint8_t* new_record(uint32_t kind) {
     if (record_count_ == record_limit_) return nullptr;
     uint8_t* target = base_ + records_ + std::size_t{record_count_} * layout::record::stride;

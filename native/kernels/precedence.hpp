@@ -1,4 +1,4 @@
-// Decides which news replaces what we know (protocol §9.2 to §9.5). src/kernels/js/precedence.ts is the
+// Decides which update replaces what we know (protocol §9.2 to §9.5). src/kernels/js/precedence.ts is the
 // specification and explains the rules. Incarnations are compared only here.
 #pragma once
 
@@ -80,7 +80,8 @@ inline bool layers_contradict(uint32_t own_ext, uint32_t own_layers, uint32_t cl
   return own_ext != 0 && claimed_layers != 0 && claimed_layers != own_layers;
 }
 
-/// True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
+/// True when two starts belong to different processes of a member. 0 is an unknown start, which proves
+/// nothing.
 inline bool are_different_boots(uint64_t start_ms, uint64_t other_ms) {
   return start_ms != 0 && other_ms != 0 && start_ms != other_ms;
 }

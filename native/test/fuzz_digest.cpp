@@ -43,7 +43,7 @@ class Fixture {
         const int32_t items = kernel_.hash_table(members_.table);
         if (is_damaged_) break;
         require(items <= static_cast<int32_t>(kRows), "more items than there is room for");
-        // A damaged table can also claim fewer rows than it uses. Then it is refused even if there is room.
+        // A damaged table can also claim fewer rows than it uses. Then it is refused even if there is space.
         const bool is_too_large = members_.rows.get(table::rowTop) > kRows;
         require(items < 0 || !is_too_large, "hashed a table that is too large");
         if (members_.is_damaged) break;

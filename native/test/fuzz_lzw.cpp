@@ -1,5 +1,5 @@
-// Fuzz target of LZW. It decodes any bytes into any room, and whatever is compressed must be restored by
-// decompression.
+// Fuzz target of LZW. It decodes any bytes into a buffer of any size, and whatever is compressed must be
+// restored by decompression.
 
 #include "../kernels/lzw.hpp"
 
@@ -11,7 +11,7 @@ using namespace hearsay;
 using fuzz::Bytes;
 using fuzz::require;
 
-/// Decodes `packed` back to `bytes`. Exactly enough room must suffice; one byte less must be oversized.
+/// Decodes `packed` back to `bytes`. Exactly enough space must suffice; one byte less must be oversized.
 void check_round_trip(LzwDecoder& decoder, LzwEncoder& encoder, const Bytes& bytes) {
   Bytes packed(bytes.size() + bytes.size() / 2 + bytes.size() / 1024 + 16);
   const int64_t size = encoder.encode(bytes.data(), bytes.size(), packed.data(), packed.size());
@@ -28,7 +28,7 @@ void check_round_trip(LzwDecoder& decoder, LzwEncoder& encoder, const Bytes& byt
     require(decoder.decode(packed.data(), packed.size(), small.data(), small.size(), written) == LzwResult::oversized,
             "too little room is noticed");
   }
-  // The encoder gives up when the result would not be shorter than the room.
+  // The encoder gives up when the result would not be shorter than the output buffer.
   Bytes tight(packed.size());
   require(encoder.encode(bytes.data(), bytes.size(), tight.data(), tight.size()) == -1, "no room, no result");
 }

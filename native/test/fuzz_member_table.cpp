@@ -1,5 +1,5 @@
-// Fuzz target of the member table: datagrams and bodies through the codec, invalid records, local news, time,
-// and damage to each of the arenas that a merge uses.
+// Fuzz target of the member table: datagrams and bodies through the codec, invalid records, local updates,
+// time, and damage to each of the arenas that a merge uses.
 
 #include "fuzz_members.hpp"
 

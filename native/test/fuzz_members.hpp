@@ -279,7 +279,7 @@ class Members {
     codec.memory.reset();
   }
 
-  /// Writes valid records of a few names, so that there is often news about known members.
+  /// Writes valid records of a few names, so that updates often concern known members.
   void known_names(Input& input) {
     using namespace layout;
     static constexpr uint8_t kKinds[] = {message::alive, message::alive, message::suspect, message::dead,

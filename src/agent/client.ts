@@ -22,7 +22,7 @@ export class AgentRefused extends Error {
   }
 }
 
-/** Which agent to talk to. */
+/** Which agent to connect to. */
 export interface AgentChoice {
   /** Name of an agent of this machine. */
   readonly agent?: string | undefined;
@@ -165,7 +165,7 @@ export class AgentClient {
     return new Promise((resolve, reject) => {
       const headers = {
         ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
-        // Node does not tell the length of what comes with DELETE.
+        // Node does not send Content-Length for the body of a DELETE.
         ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
       };
       const sent = request({ ...this.#where, method, path: `${path}${search}`, headers, signal }, (response) => {

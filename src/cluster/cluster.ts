@@ -299,10 +299,10 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Asks members a question of at most 64 KiB: `await cluster.ask(cluster.members(), 'version')`. Each gives
-   * one answer. 2,000 questions are sent per second; `timeoutMs` (default 5000) starts with the last one.
-   * Lost packets are sent again, but the other program sees each question once. A member that is or becomes
-   * dead counts as silent at once.
+   * Sends a request of at most 64 KiB to members: `await cluster.ask(cluster.members(), 'version')`. Each gives one
+   * answer. 2,000 requests are sent per second; `timeoutMs` (default 5000) starts with the last one. Lost packets are
+   * retransmitted, but the other program sees each request once. A member that is or becomes dead counts as silent at
+   * once.
    */
   ask(
     members: readonly (Member | string)[],
@@ -316,9 +316,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Answers questions of ask(): `cluster.answer(async ({ from, data }) => version)`. When the handler throws,
-   * the asking member gets the error. At most 1,024 questions wait. undefined: stop answering. Each `topic`
-   * has its own handler.
+   * Answers requests of ask(): `cluster.answer(async ({ from, data }) => version)`. When the handler throws, the asking
+   * member gets the error. At most 1,024 requests wait. undefined: stop answering. Each `topic` has its own handler.
    */
   answer(handler: QuestionHandler | undefined, options: TopicOptions = {}): void {
     this.#requests.setHandler(handler, options);
@@ -466,8 +465,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
-   * Questions of operators: do all members agree, which members answer, why was a member declared dead, how
-   * far has an update spread.
+   * Diagnostics for operators: whether all members agree, which members answer, why a member was declared dead, and how
+   * far an update has spread.
    */
   readonly admin: ClusterAdmin;
 
@@ -507,7 +506,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#shutdown;
   }
 
-  /** Stops at once and tells nobody: the others have to detect that this node is gone. Safe to call twice. */
+  /** Stops at once without announcing a leave, so the other members must detect the failure. Safe to call twice. */
   stop(): Promise<void> {
     this.#stopping ??= this.#shutDown();
     return this.#stopping;

@@ -62,9 +62,9 @@ export interface ClusterOptions {
    */
   readonly tags?: Tags;
   /**
-   * The zone of this node, usually its datacenter: one word, at most 64 letters, digits, dots, dashes and
-   * underscores. Members probe and gossip only inside their zone, and the three oldest members of each zone
-   * tell the other zones (docs/datacenters.md). The others see it as the tag `zone`. Default none.
+   * The zone of this node, usually its datacenter: one word, at most 64 letters, digits, dots, dashes and underscores.
+   * Members probe and gossip only inside their zone, and the three oldest members of each zone relay updates to the
+   * other zones (docs/datacenters.md). The others see it as the tag `zone`. Default none.
    */
   readonly zone?: string;
   /**

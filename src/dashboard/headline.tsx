@@ -9,7 +9,7 @@ import { only } from './state/shell.ts';
 import { headline } from './state/verdict.ts';
 import { clock, num } from './text.ts';
 
-/** Few members have room for the last hour of each, so they need no sum. */
+/** A small cluster has space to show each member's last hour, so it needs no summary. */
 const PULSE_FROM = 40;
 
 const STATES: readonly (readonly [StateLetter, 'alive' | 'suspected' | 'failed' | 'left'])[] = [

@@ -12,9 +12,7 @@ export interface MapDriverPort
   extends MemberSource,
     Pick<ReplicatorOptions, 'kernel' | 'seed' | 'clockRefused' | 'clockOutvoted' | 'cannotShare'> {
   readonly clock: Clock;
-  /**
-   * Tells the other members that this node has maps. From `done` on, every change of a member is reported.
-   */
+  /** Announces that this node has maps. From `done` on, every change of a member is reported. */
   announce(done: () => void): void;
   /**
    * Sends a piece of state to a member. `sent` is called with the result; omit it when the result does not

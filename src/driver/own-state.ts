@@ -53,8 +53,8 @@ export class OwnState {
   }
 
   /**
-   * The state as an answer. Everybody who gets the same state gets the same array. With keys, this means the
-   * same bytes under the same nonce, which tells an observer nothing.
+   * The state as an answer. Everybody who gets the same state gets the same array. With keys, this means the same bytes
+   * under the same nonce, which reveals nothing to an observer.
    */
   answer(state: WantedState, done: (bytes: Uint8Array | Error) => void): void {
     this.#make(state, (made) => {

@@ -18,9 +18,8 @@ const QUICK_MS = 1000;
 const QUICK_ROUNDS = 120;
 
 /**
- * Finds the way back into the cluster, and brings others back: asks seeds that are no living members, looks
- * for failed members, and tells those that return that they were declared dead. It has no timer while there
- * is nothing to do.
+ * Rejoins the cluster and brings other members back: contacts seeds that are not live members, pings failed members,
+ * and notifies those that return that they were declared dead. It has no timer while idle.
  */
 export class Rejoiner {
   /** undefined for a node without seeds. */

@@ -1,13 +1,13 @@
 import type { RejoinPort } from './rejoin-port.ts';
 
-/** Members that return within this time are told together, ms. By then the others have them back too. */
+/** Members that return within this time are notified in one batch, ms. By then the others have them back too. */
 const HOLD_MS = 1000;
-/** About this many members tell each one, so that one notice arrives whatever the size of the cluster. */
+/** About this many members notify each returned member, so that one notice arrives whatever the size of the cluster. */
 const TELLERS = 8;
 
 /**
- * Tells a member that is back that we had declared it dead, so that its program gets the event 'rejoined'.
- * The member cannot know this itself: it was paused or cut off when the others decided.
+ * Notifies a returned member that we had declared it dead, so that its program gets the event 'rejoined'. The member
+ * cannot know this itself: it was paused or cut off when the others decided.
  */
 export class ReturnNotices {
   readonly #port: RejoinPort;

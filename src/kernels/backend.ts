@@ -70,7 +70,7 @@ export interface EngineKernelOptions {
   readonly stateCodec?: PacketCodec;
   readonly names?: Interner;
   readonly profiles?: Interner;
-  /** Initial room for names and profiles. Default as for members. */
+  /** Initial capacity for names and profiles. Default as for members. */
   readonly nameCapacity?: number;
   /** Starts small, for thousands of engines in one process. Default false. */
   readonly compact?: boolean;

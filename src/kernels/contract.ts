@@ -23,9 +23,8 @@ export const STATUS_UNKNOWN = 255;
 export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as const;
 
 /**
- * Why merge() stopped before the last record. The engine enlarges the arena in question and continues. With
- * `refusal` it marks the record as refused instead: its name or profile was made to collide with others, and
- * more room does not help.
+ * Why merge() stopped before the last record. The engine enlarges that arena and continues. With `refusal` it marks the
+ * record as refused instead: its name or profile was made to collide with others, and more space does not help.
  */
 export const NEED = { none: 0, out: 1, rows: 2, names: 3, profiles: 4, refusal: 5 } as const;
 
@@ -101,8 +100,8 @@ interface Kernel {
 export interface Interner extends Kernel {
   readonly capacity: number;
   /**
-   * Returns the id of these bytes and adds a reference. Returns 0 when there is no id or heap room left, and
-   * CROWDED when the hash chain is full. At most BLOCK_BYTES_MAX bytes.
+   * Returns the id of these bytes and adds a reference. Returns 0 when there is no id or heap space left, and CROWDED
+   * when the hash chain is full. At most BLOCK_BYTES_MAX bytes.
    */
   intern(bytes: Uint8Array): number;
   /** Returns the id of these bytes without adding a reference; 0 when they are unknown. */
@@ -298,14 +297,13 @@ export interface BroadcastQueue extends Kernel {
 }
 
 /**
- * Fingerprints of a member table. With them two nodes find the rows in which they differ, and exchange only
- * few bytes. The content is needed for one call only, so all engines of a thread may share one.
+ * Fingerprints of a member table. With them two nodes find the rows in which they differ, and exchange only few bytes.
+ * The content is needed for one call only, so all engines of a thread may share one.
  *
- * The item of a row has 64 bits. Its name half is the upper half of the SipHash of the name. Its state half
- * is a hash of name, profile, incarnation, status, extension word and salt. For a suspect row, profile and
- * extension word are left out. Dead and left rows have no item: two nodes may have learned of a death
- * differently and forget it at different times, and they need not tell each other. The interners keep the
- * keyed hashes of names and profiles.
+ * The item of a row has 64 bits. Its name half is the upper half of the SipHash of the name. Its state half is a hash
+ * of name, profile, incarnation, status, extension word and salt. For a suspect row, profile and extension word are
+ * left out. Dead and left rows have no item: two nodes may have learned of a death differently and forget it at
+ * different times, and they need not reconcile that. The interners keep the keyed hashes of names and profiles.
  */
 export interface Digest extends Kernel {
   /** Most rows of a table. */

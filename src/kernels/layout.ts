@@ -274,7 +274,7 @@ export const QUEUE = {
   queuedCount: 172, // messages that were queued, since creation (wraps)
   requestsOffset: 192,
 } as const;
-/** A packet to fill: how much room there is, and which message comes first. */
+/** A packet to fill: its capacity, and which message comes first. */
 export const QUEUE_REQUEST = {
   leadOffset: 0, // relative to the section `in`: a message that goes first (ping, ack...)
   leadLength: 4, // 0 = none

@@ -1,7 +1,7 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
 import type { AnyCommand, Command } from './command.ts';
 
-/** Tells our maps that a member announces maps in the form of the first version, without this layer. */
+/** Signals to our maps that a member announces maps in the form of the first version, without this layer. */
 const NO_LAYER = Uint8Array.of(0, 0);
 
 /** Argument of the command `send`. */

@@ -28,7 +28,7 @@ import { Search } from './search.ts';
 const LINKS = 2;
 /** Broadcasts whose ids are remembered: more than core members keep, so that none comes twice. */
 const SEEN_MAX = 2 * UPDATES_MAX;
-/** A broadcast of which a core member has told, and which has not come, is fetched after this time, ms. */
+/** Delay before fetching a broadcast that a core member has announced but that has not arrived, ms. */
 const DOUBT_MS = 1000;
 /**
  * A leaf without a core member looks also at broadcasts that are so much older than the last answer, ms. They
@@ -43,7 +43,7 @@ const TOO_LARGE = `ERR_MESSAGE_TOO_LARGE broadcast: expected at most ${PAYLOAD_B
  * first, once, ms.
  */
 const LATE_MS = 200;
-/** Questions without an answer at the same time. */
+/** Most requests in flight. */
 export const REQUESTS_MAX = 1024;
 
 export type LeafEvent =
@@ -119,7 +119,7 @@ export class LeafEngine {
   #broadcasts = 0;
   /** Ids of broadcasts that we may lack, and when we ask for them. */
   #doubts: { readonly link: CoreLink; readonly ids: Uint8Array; readonly dueMs: number }[] = [];
-  /** False until a core member has told us others. Before that we attach to one, which may be any. */
+  /** False until a core member has sent us a list of others. Before that we attach to one, which may be any. */
   #hasPlaces = false;
   readonly #neighbours: Neighbours;
   /** When to look for other leaves. */
@@ -239,8 +239,8 @@ export class LeafEngine {
   }
 
   /**
-   * Sends a question to a core member; if that one is lost, to another one. With `home`, only this one is
-   * asked. `done` is called once. Returns false when too many are under way, or that one is gone.
+   * Sends a request to a core member; if that one is lost, to another one. With `home`, only this one is asked. `done`
+   * is called once. Returns false when too many are under way, or that one is gone.
    */
   request(
     nowMs: number,
@@ -289,7 +289,7 @@ export class LeafEngine {
     return this.request(nowMs, FRAME.broadcast, [words(this.#bootId, count), data], timeoutMs, done);
   }
 
-  /** Tells the core members that the leaf goes. */
+  /** Notifies the core members that the leaf is leaving. */
   leave(): void {
     this.#isOver = true;
     this.#neighbours.leave(this.#nowMs, []);
@@ -408,7 +408,7 @@ export class LeafEngine {
     this.#settle(nowMs);
   }
 
-  /** One core member sends the broadcasts, and gets our questions. */
+  /** One core member sends the broadcasts, and gets our requests. */
   #settle(nowMs: number): void {
     const [first] = this.#links;
     if (first && !this.#links.some(({ isEager }) => isEager)) first.makeEager(nowMs);
@@ -464,7 +464,7 @@ export class LeafEngine {
     return true;
   }
 
-  /** A core member tells us others, in the order in which our name prefers them. */
+  /** Handles a list of other core members, in the order in which our name prefers them. */
   #learn(nowMs: number, link: CoreLink, fields: ByteReader): void {
     const places = placesOf(fields);
     if (places.length === 0) return;
@@ -476,7 +476,7 @@ export class LeafEngine {
     this.#search.begin(nowMs);
   }
 
-  /** A core member tells the ids of the latest broadcasts. We may lack some, or they are on their way. */
+  /** Handles the ids of a core member's latest broadcasts. Those that we lack may be lost or still in flight. */
   #doubt(nowMs: number, link: CoreLink, ids: Uint8Array): void {
     if (ids.length > 0) this.#doubts.push({ link, ids: ids.slice(), dueMs: nowMs + DOUBT_MS });
   }

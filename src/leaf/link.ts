@@ -10,7 +10,7 @@ import {
 import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import type { Address } from '../util/address.ts';
 
-/** A leaf tells its core members so often that it is there, ms. */
+/** Interval of a leaf's heartbeats to its core members, ms. */
 export const HEARTBEAT_MS = 2000;
 /**
  * A heartbeat without an answer is repeated after this time, or later, ms. After so many heartbeats the core
@@ -18,7 +18,7 @@ export const HEARTBEAT_MS = 2000;
  */
 const REPEAT_MS = 500;
 const HEARTBEATS_MAX = 5;
-/** A full answer does not tell all ids. The next heartbeat asks for the rest after this time, ms. */
+/** A full answer may omit some ids. The next heartbeat asks for the rest after this time, ms. */
 const MORE_MS = 100;
 /** The list of other core members is renewed after so many heartbeats. */
 const PLACES_HEARTBEATS = 30;
@@ -35,7 +35,7 @@ export interface LinkPort {
 export class CoreLink {
   readonly address: Address;
   readonly session: number;
-  /** The life of the core member's process. */
+  /** The core member's boot id. */
   readonly core: number;
   readonly channel: Channel;
   readonly #port: LinkPort;

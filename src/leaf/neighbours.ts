@@ -31,9 +31,8 @@ export interface NeighboursPort {
 }
 
 /**
- * The other leaves, for the time when no core member can be reached. A few of them are our neighbours, and
- * broadcasts travel from neighbour to neighbour. A leaf that finds a core member tells the others where it
- * is.
+ * The other leaves, for the time when no core member can be reached. A few of them are our neighbours, and broadcasts
+ * travel from neighbour to neighbour. A leaf that finds a core member sends its address to the others.
  */
 export class Neighbours {
   readonly #port: NeighboursPort;
@@ -106,7 +105,10 @@ export class Neighbours {
     return true;
   }
 
-  /** Tells another leaf where core members are. Returns false when we know none, or have told too many. */
+  /**
+   * Sends the addresses of core members to another leaf. Returns false when we know none, or have notified too many
+   * leaves.
+   */
   notify(nowMs: number, to: Address, cores: readonly Address[]): boolean {
     if (cores.length === 0 || !this.#noticeBudget.spend(nowMs)) return false;
     const fields = cores.flatMap(({ ip, port }) => [

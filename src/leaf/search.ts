@@ -3,10 +3,7 @@ import type { RetransmitTimeout } from '../layers/leaves/retransmit-timeout.ts';
 import { type Address, formatAddress, sameEndpoint } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 
-/**
- * Pause between two rounds of questions, or longer, ms. Each round asks twice as many core members as the
- * last one.
- */
+/** Pause between two rounds of requests, or longer, ms. Each round asks twice as many core members as the last one. */
 const ROUND_MS = 300;
 /** Core members that are asked in one round, at most. */
 const ROUND_MAX = 8;
@@ -28,7 +25,7 @@ interface Trial {
   attempts: number;
   /** It is there, and takes those who repeat this cookie. */
   cookie: number | undefined;
-  /** The life of its process. */
+  /** Its boot id. */
   core: number;
   /** We have asked it to take us. */
   isChosen: boolean;
@@ -114,7 +111,7 @@ export class Search {
   }
 
   /**
-   * A core member is there. `attached`: the lives of those that have taken us; one of them may have a second
+   * A core member has responded. `attached`: the boot ids of those that have accepted us; one of them may have a second
    * address. Returns false when we have not asked it.
    */
   onProof(nowMs: number, from: Address, message: LeafMessage, wanted: number, attached: readonly number[]): boolean {
@@ -132,9 +129,7 @@ export class Search {
     return true;
   }
 
-  /**
-   * A core member takes us, or refuses. Returns the life of its process; undefined when we have not asked it.
-   */
+  /** A core member accepts or refuses us. Returns its boot id; undefined when we have not asked it. */
   onAnswer(from: Address): number | undefined {
     const key = formatAddress(from);
     const trial = this.#trials.get(key);

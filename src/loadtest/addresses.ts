@@ -1,8 +1,8 @@
 import type { Address } from '../util/address.ts';
 
 /**
- * Node i has the address 127.(64 + upper bits).x.y and the port of its shard. On Linux all of
- * 127.0.0.0/8 is this machine; loopback.ts serves other systems.
+ * Node i has the address 127.(64 + upper bits).x.y and the port of its thread. On Linux all of 127.0.0.0/8 is this
+ * machine; loopback.ts serves other systems.
  */
 const FIRST = 64;
 const ZERO = '0'.charCodeAt(0);
@@ -32,19 +32,19 @@ export function nameOf(index: number): string {
   return `n${index}`;
 }
 
-/** Nodes are given to the shards in turn, so that a fault of neighbouring nodes affects all shards. */
+/** Nodes are assigned to threads round-robin, so that a fault of neighbouring nodes affects all threads. */
 function threadOf(index: number, threads: number): number {
   return index % threads;
 }
 
-/** `ports` has one for each shard, or one for each node. */
+/** `ports` has one for each thread, or one for each node. */
 export function addressOf(index: number, ports: readonly number[]): Address {
   return { ip: ipOf(index), port: ports[threadOf(index, ports.length)] as number };
 }
 
 /** Index of a node by its name. */
 export function indexOfName(name: string): number {
-  // Number() would need a new text for each of a million verdicts.
+  // Number() would need a new string for each of a million dead declarations.
   let index = 0;
   for (let i = 1; i < name.length; i++) index = 10 * index + name.charCodeAt(i) - ZERO;
   return index;

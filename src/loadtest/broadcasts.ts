@@ -4,7 +4,7 @@ import { type BroadcastCounts, LATENCY_BUCKETS } from './types.ts';
 
 /** Bytes that cannot be compressed, so they can be found in a packet. */
 const TEXT = Buffer.from(Uint8Array.from({ length: 1000 }, (_, i) => (i * i * 7919) >> 3));
-/** Copies are told by the end of the text. There may be membership updates in the same packet. */
+/** Copies are recognized by the end of the text. There may be membership updates in the same packet. */
 const END = TEXT.subarray(-16);
 
 /**

@@ -1,13 +1,13 @@
 import type { Prng } from '../util/prng.ts';
 
-/** Knows which nodes of a load test are down, and how many verdicts about them are expected. */
+/** Tracks which nodes of a load test are down, and how many dead declarations about them are expected. */
 export class KilledNodes {
   readonly #nodes: number;
   readonly #prng: Prng;
   readonly #down = new Set<number>();
   /** Number of killed nodes since reset(), even if they have restarted. */
   killed = 0;
-  /** Number of verdicts that live nodes should report about them. */
+  /** Number of dead declarations that live nodes should report about them. */
   expected = 0;
 
   constructor(nodes: number, prng: Prng) {

@@ -19,7 +19,7 @@ export interface LoadNode {
   pausedUntilMs: number;
   /** Packets that arrived while the node was paused. */
   held: { readonly from: Address; readonly bytes: Uint8Array }[];
-  /** When the engine has to be called, ms of this shard's clock. */
+  /** When the engine has to be called, ms of this thread's clock. */
   dueMs: number;
   /** When each wheel of the scheduler will check the node. This may be earlier. */
   urgentMs: number;

@@ -42,7 +42,7 @@ export class LoadThread {
   readonly #input: ThreadInput;
   readonly #backend: Backend;
   readonly #nodes: LoadNode[] = [];
-  /** By index among the nodes of all shards. */
+  /** By index among the nodes of all threads. */
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
   readonly #heartbeats: HeartbeatBoard;
@@ -92,7 +92,7 @@ export class LoadThread {
     this.#rejoiner = setInterval(() => this.#rejoin(), REJOIN_LOOK_MS);
   }
 
-  /** Binds the sockets. Returns the port of the shard, or that of each of its nodes. */
+  /** Binds the sockets. Returns the port of the thread, or that of each of its nodes. */
   async bind(): Promise<{ readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }> {
     const wildcard = { ip: new Uint8Array(4), port: 0 };
     const native = this.#input.udp === 'dgram' || this.#translation ? undefined : nativeUdp();
@@ -185,8 +185,8 @@ export class LoadThread {
     const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
     const nonces = new Prng(rngSeed);
     const config: EngineConfig = PROFILES[profile]({
-      // No compression: one listener serves all streams of a shard. Compressing the states of thousands of
-      // nodes on two processors would take most of the time.
+      // No compression: one listener serves all streams of a thread. Compressing the states of thousands of nodes on
+      // two processors would take most of the time.
       compression: false,
       layers: [{ kind: broadcast }],
       sharesProcess: true,
@@ -233,7 +233,7 @@ export class LoadThread {
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.tableWritten(now));
   }
 
-  /** The clock runs again. Call this on all shards at the same time, or some members seem to be dead. */
+  /** The clock runs again. Call this on all threads at the same time, or some members seem to be dead. */
   go(): void {
     this.#time.go();
   }
@@ -296,7 +296,7 @@ export class LoadThread {
     this.#tally.faulty = this.#faults.concerned;
   }
 
-  /** One node sends a message to all. Does nothing when the node belongs to another shard. */
+  /** One node sends a message to all. Does nothing when the node belongs to another thread. */
   broadcast(index: number): void {
     const node = this.#byIndex[index];
     node?.driver.turn((now) => {
@@ -358,7 +358,7 @@ export class LoadThread {
     ]);
   }
 
-  /** Integer ms since the start of the shard. */
+  /** Integer ms since the start of the thread. */
   #now(): number {
     return Math.floor(this.#time.nowMs);
   }
@@ -435,8 +435,8 @@ export class LoadThread {
         if (this.#sockets.length > 1) nodeAt(index).socket.flush();
       },
       connect: (index, to, timeoutMs, done) => {
-        // The system of a killed node would refuse connections, but the shard's listener would accept them.
-        // So refuse here, and apply faults here too: a translated stream does not show its sender.
+        // The system of a killed node would refuse connections, but the thread's listener would accept them. So refuse
+        // here, and apply faults here too: a translated stream does not show its sender.
         const target = indexOf(to.ip);
         if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
           setImmediate(done, new Error('connection refused'));
@@ -541,11 +541,11 @@ const SOURCE_IP = new Uint8Array(4);
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
 const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;
-/** Most streams that others may have open to the nodes of one shard. */
+/** Most streams that others may have open to the nodes of one thread. */
 const STREAMS_MAX = 4096;
 /**
- * Buffer size of the socket that serves all nodes of a shard. In production each node has 2 MiB. Without the
- * necessary privilege the system grants less.
+ * Buffer size of the socket that serves all nodes of a thread. In production each node has 2 MiB. Without the necessary
+ * privilege the system grants less.
  */
 const BUFFER_BYTES = 256 * 1024 * 1024;
 /** How often to choose nodes that try failed members again, ms. */

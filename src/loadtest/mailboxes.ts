@@ -46,7 +46,7 @@ export class Mailboxes {
     return this.#first[owner] !== NONE;
   }
 
-  /** Copies a packet. Returns false when there is no room. */
+  /** Copies a packet. Returns false when there is no space. */
   put(owner: number, from: Address, bytes: Uint8Array): boolean {
     const offset = this.#findSpace(bytes.length);
     if (offset === NONE) return false;

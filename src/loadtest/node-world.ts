@@ -3,7 +3,7 @@ import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Address } from '../util/address.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 
-/** The outside world of all nodes of a shard. The first argument is the index of the node. */
+/** The outside world of all nodes of a thread. The first argument is the index of the node. */
 export interface ThreadWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs'> {
   send(index: number, to: Address, bytes: Uint8Array): void;
   flush(index: number): void;

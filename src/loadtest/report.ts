@@ -24,15 +24,15 @@ export interface LoadTestReport {
   readonly joinMs: number | undefined;
   readonly killed: number;
   /**
-   * Times from the kill, ms: the first dead declaration of each killed node, and the verdict of every live
+   * Times from the kill, ms: the first dead declaration of each killed node, and the dead declaration of every live
    * observer about each.
    */
   readonly first: Quantiles | undefined;
   readonly every: Quantiles | undefined;
-  /** How many verdicts were expected, and how many were made. */
+  /** How many dead declarations were expected, and how many were made. */
   readonly verdictsExpected: number;
   readonly verdicts: number;
-  /** Number of verdicts over time, for the plot: [ms, number up to this time]. */
+  /** Number of dead declarations over time, for the plot: [ms, number up to this time]. */
   readonly curve: readonly (readonly [number, number])[];
   /** undefined when no node has sent a broadcast. */
   readonly broadcasts: BroadcastReport | undefined;
@@ -93,7 +93,7 @@ export interface Spread {
 export const LATE_MS_MAX = 25;
 const DROPS_MAX = 0.001;
 
-/** Data that the shards do not count. */
+/** Data that the threads do not count. */
 export type Facts = Pick<
   LoadTestReport,
   | 'nodes'
@@ -129,7 +129,7 @@ export function processFacts(
   };
 }
 
-/** Makes the report from the full samples of the shards. */
+/** Makes the report from the full samples of the threads. */
 export function reportOf(samples: readonly Sample[], { broadcastsSent, ...facts }: Facts): LoadTestReport {
   const total = (pick: (sample: Sample) => number): number => samples.reduce((sum, each) => sum + pick(each), 0);
   const most = (pick: (sample: Sample) => number): number => Math.max(...samples.map(pick));
@@ -207,7 +207,7 @@ export function problemOf(report: LoadTestReport): string | undefined {
   return joinMs === undefined && start === 'join' ? 'not all nodes saw all others in time' : undefined;
 }
 
-/** Combines what the nodes of all shards see. */
+/** Combines what the nodes of all threads see. */
 export function viewOf(samples: readonly Pick<Sample, 'view'>[]): {
   readonly min: number;
   readonly mean: number;
@@ -221,7 +221,7 @@ export function viewOf(samples: readonly Pick<Sample, 'view'>[]): {
   };
 }
 
-/** The sum of the histograms of all shards. */
+/** The sum of the histograms of all threads. */
 function joined(samples: readonly Sample[], pick: (sample: Sample) => Uint32Array | undefined): Float64Array {
   const sum = new Float64Array(LATENCY_BUCKETS);
   for (const sample of samples)

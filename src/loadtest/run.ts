@@ -57,8 +57,8 @@ const SAMPLE_MS = 1000;
 const RESET_MS = 250;
 const YOUNG_MB = 128;
 /**
- * Joins at the same time per shard. Each join waits for its own turns, and most of them for the node through
- * which all join.
+ * Joins at the same time per thread. Each join waits for its own turns, and most of them for the node through which all
+ * join.
  */
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
@@ -322,8 +322,8 @@ class LoadFleet implements Stage {
       const worker = new Worker(new URL('../../dist/cli/loadtest-worker.js', import.meta.url), {
         ...workerOptions(process.env),
         workerData: input,
-        // Tables are outside of the heap, and most other objects are short-lived. With more room for young
-        // objects, fewer of them are copied.
+        // Tables are outside of the heap, and most other objects are short-lived. With a larger young generation, fewer
+        // of them are copied.
         resourceLimits: { maxOldGenerationSizeMb: 4096, maxYoungGenerationSizeMb: YOUNG_MB },
       });
       worker.on('message', (message: FromThread) => {
@@ -373,7 +373,7 @@ class LoadFleet implements Stage {
     for (const worker of this.#workers) worker.postMessage(message);
   }
 
-  /** Sends a message to all shards and waits until each has handled it. */
+  /** Sends a message to all threads and waits until each has handled it. */
   async #sendAllAndWait(message: ToThread): Promise<void> {
     this.#waiting = this.#workers.length;
     const ready = this.#ready();

@@ -5,7 +5,7 @@ import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { Mailboxes } from './mailboxes.ts';
 import { Wheel } from './wheel.ts';
 
-/** Room for waiting packets, per node of the shard. */
+/** Buffer for queued packets, bytes per node of the thread. */
 const MAIL_BYTES = 8192;
 /** Most packets that wait for a paused node. A socket's buffer holds about as many. */
 const PAUSED_PACKETS_MAX = 256;
@@ -38,7 +38,7 @@ export class Scheduler {
   /** The node whose packets are in the shared codec. */
   #collecting: LoadNode | undefined;
 
-  /** `nodes` has a place for each node of all shards. `count` of them belong to this one. */
+  /** `nodes` has a place for each node of all threads. `count` of them belong to this one. */
   constructor(nodes: readonly (LoadNode | undefined)[], count: number, nowMs: number) {
     this.#nodes = nodes;
     this.#mail = new Mailboxes(nodes.length, count * MAIL_BYTES);

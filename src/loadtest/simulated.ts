@@ -17,7 +17,7 @@ import { viewSizes } from './view.ts';
 /** Virtual time advances in steps of this length, ms. So nobody waits much longer than necessary. */
 const STEP_MS = 50;
 const SAMPLE_MS = 1000;
-/** Number of members through which a restarted node joins, as in a shard. */
+/** Number of members through which a restarted node joins, as in a thread. */
 const PEERS = 3;
 
 /**

@@ -1,15 +1,13 @@
 import type { Clock } from '../util/clock.ts';
 import { LongWork } from './long-work.ts';
 
-/**
- * The time of the nodes of a shard, ms. It can pause while something takes long that is not measured.
- */
+/** The time of the nodes of a thread, ms. It can pause while something takes long that is not measured. */
 export class Stopwatch {
   readonly #read: () => number;
   #startedMs: number;
   #stoppedMs: number | undefined;
 
-  /** `read` tells the time of any clock that never goes back, ms. */
+  /** `read` returns the time of any monotonic clock, ms. */
   constructor(read: () => number) {
     this.#read = read;
     this.#startedMs = read();

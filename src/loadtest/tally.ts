@@ -11,17 +11,17 @@ type Counts = Pick<Sample, 'declarationCount' | 'falsePositives' | 'suspicions' 
   readonly accused: readonly number[];
 };
 
-/** Counts the verdicts of nodes about each other, true and false ones. All times are ms of the same clock. */
+/** Counts the dead declarations of nodes about each other, true and false ones. All times are ms of the same clock. */
 export class Tally {
   /**
-   * Nodes that a fault affects. Verdicts by them and about them do not count as false: without packets a node
+   * Nodes that a fault affects. Dead declarations by them or about them are not false positives: without packets a node
    * must believe that the others are gone.
    */
   faulty: ReadonlySet<number> = new Set();
-  /** By node. NaN: it runs. A map would cost as much as the rest of a verdict. */
+  /** By node. NaN: it runs. A map would cost as much as the rest of a dead declaration. */
   readonly #killedAtMs: Float64Array;
   readonly #declarations = new Uint32Array(LATENCY_BUCKETS);
-  /** By node: the time of the first verdict about it, -1 = none. */
+  /** By node: the time of the first dead declaration about it, -1 = none. */
   readonly #firsts: Int32Array;
   readonly #accused = new Set<number>();
   declarationCount = 0;

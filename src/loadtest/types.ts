@@ -4,7 +4,7 @@ import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 /** Latencies are counted per millisecond, up to a minute. Longer ones are in the last group. */
 export const LATENCY_BUCKETS = 60_001;
 
-/** Input for the thread of a shard. */
+/** Input for the thread of a thread. */
 export interface ThreadInput {
   /** The system has no loopback address but 127.0.0.1. */
   readonly hasOneAddress: boolean;
@@ -38,8 +38,8 @@ export type Fault =
     };
 
 /**
- * Messages from the coordinator to a shard. Times are ms of the clock that all threads share
- * (performance.timeOrigin + performance.now()).
+ * Messages from the coordinator to a thread. Times are ms of the clock that all threads share (performance.timeOrigin +
+ * performance.now()).
  */
 export type ToThread =
   | { readonly kind: 'ports'; readonly ports: readonly number[] }
@@ -57,14 +57,14 @@ export type ToThread =
   | { readonly kind: 'sample'; readonly id: number; readonly isFull: boolean }
   | { readonly kind: 'stop' };
 
-/** Messages from a shard to the coordinator. */
+/** Messages from a thread to the coordinator. */
 export type FromThread =
   | { readonly kind: 'bound'; readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }
   | { readonly kind: 'ready' }
   | { readonly kind: 'sample'; readonly id: number; readonly sample: Sample }
   | { readonly kind: 'failed'; readonly message: string };
 
-/** The results of one shard. */
+/** The results of one thread. */
 export interface Sample {
   /**
    * How many members its live nodes know as alive or suspect (fewest, sum, most), and the number of live
@@ -72,13 +72,13 @@ export interface Sample {
    */
   readonly view: { readonly min: number; readonly sum: number; readonly max: number; readonly nodes: number };
   /**
-   * Verdicts about killed nodes (each observer once), by ms since the kill; and the time of the first verdict
-   * about each.
+   * Dead declarations about killed nodes (each observer once), by ms since the kill; and the time of the first dead
+   * declaration about each.
    */
   readonly declarations: Uint32Array | undefined;
   readonly declarationCount: number;
   readonly firsts: readonly (readonly [node: number, ms: number])[];
-  /** Verdicts of healthy observers about live nodes, and the names of these nodes. */
+  /** Dead declarations of healthy observers about live nodes, and the names of these nodes. */
   readonly falsePositives: number;
   readonly accused: readonly number[];
   readonly suspicions: number;

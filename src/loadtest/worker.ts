@@ -2,7 +2,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { LoadThread } from './load-thread.ts';
 import type { FromThread, ThreadInput, ToThread } from './types.ts';
 
-/** The thread of a shard. */
+/** The entry point of a load test thread. */
 const port = parentPort;
 if (!port) throw new Error('hearsay: loadtest/worker.js is the inside of a worker thread');
 const input = workerData as ThreadInput;

@@ -105,8 +105,8 @@ export class GossipEngine {
   }
 
   /**
-   * Collects a datagram for handleInbox(). When there is no more room, the collected ones are handled at
-   * once. Engines that share a codec must take turns: no other engine may use the codec before handleInbox().
+   * Collects a datagram for handleInbox(). When there is no more space, the collected ones are handled at once. Engines
+   * that share a codec must take turns: no other engine may use the codec before handleInbox().
    */
   addPacket(nowMs: number, from: Address, bytes: Uint8Array): void {
     this.#advance(nowMs);
@@ -164,7 +164,7 @@ export class GossipEngine {
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** `config.beats` has not heard the successor's heartbeat, which was due at `dueMs`. */
+  /** `config.beats` has not received the successor's heartbeat, which was due at `dueMs`. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.onSilence(dueMs);
@@ -190,8 +190,8 @@ export class GossipEngine {
   }
 
   /**
-   * Tells the others that we leave. The request is done when the update was sent often enough, or when there
-   * are no other members. Then stop driving the engine.
+   * Announces our leave. The request is done when the update was sent often enough, or when there are no other members.
+   * Then stop driving the engine.
    */
   leave(nowMs: number): number {
     this.#advance(nowMs);
@@ -222,15 +222,15 @@ export class GossipEngine {
   }
 
   /**
-   * Tells the others whether we have replicated maps, so that they send us the state of maps. Has no effect
-   * without `extensions`.
+   * Announces whether we have replicated maps, so that other members send us the state of maps. Has no effect without
+   * `extensions`.
    */
   setReplicates(nowMs: number, replicates: boolean): void {
     this.#advance(nowMs);
     this.#parts.commands.setReplicates(replicates);
   }
 
-  /** Tells the others whether the thread of our application runs (protocol §20). */
+  /** Announces whether our application's thread is stalled (protocol §20). */
   setStalled(nowMs: number, stalled: boolean): void {
     this.#advance(nowMs);
     this.#parts.commands.setStalled(stalled);
@@ -283,8 +283,8 @@ export class GossipEngine {
   }
 
   /**
-   * Tells all members that a failed member has left, so that they no longer try to reach it. Returns false
-   * when we do not know it as dead.
+   * Announces that a failed member has left, so that members no longer try to reach it. Returns false when we do not
+   * know it as dead.
    */
   giveUp(nowMs: number, name: string): boolean {
     this.#advance(nowMs);

@@ -81,7 +81,7 @@ export class Inbox {
     this.#froms = sendersOf(parts.context.kernels.codec);
   }
 
-  /** Collects a datagram. When there is no room for it, the earlier ones are applied first. */
+  /** Collects a datagram. When there is no space for it, the earlier ones are applied first. */
   add(nowMs: number, from: Address, bytes: Uint8Array): void {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
@@ -180,8 +180,8 @@ export class Inbox {
   }
 
   /**
-   * A member suspects us at an old incarnation, or holds us for dead. It has missed our refutation, and
-   * gossip does not repeat updates. So we tell it again; otherwise we would soon be dead for it, and stay so.
+   * A member suspects us at an old incarnation, or considers us dead. It has missed our refutation, and gossip does not
+   * repeat updates. Resend it, or that member would soon declare us dead for good.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;

@@ -1,9 +1,9 @@
 import type { Address } from '../util/address.ts';
 
 /**
- * A layer is a protocol of its own that runs over the cluster: averaging, coordinates, questions and answers,
- * or one from a program. It runs in the engine's thread and is driven like the engine: no clock, no sockets,
- * no Math.random (docs/layers.md).
+ * A layer is a protocol of its own that runs over the cluster: averaging, coordinates, requests and answers, or one
+ * from a program. It runs in the engine's thread and is driven like the engine: no clock, no sockets, no Math.random
+ * (docs/layers.md).
  *
  * Layers import only this file, `wire` and `util`. The engine does not know any layer by name.
  */
@@ -196,7 +196,7 @@ export interface ZoneView {
   readonly own: string;
   /** The names of the other zones with living members, at most 64. */
   others(): string[];
-  /** The members that tell other zones what happens in this one, the oldest first. */
+  /** The members that forward this zone's updates to other zones, oldest first. */
   relays(zone: string): MemberRef[];
   /** The name of a member's zone; '' if it has none. */
   zoneOf(member: MemberRef): string;
@@ -258,8 +258,8 @@ export interface LayerPort {
    */
   sendPlainBroadcast(to: MemberRef, id: string, origin: string, payload: Uint8Array): void;
   /**
-   * A layer with `takesStrangers` may answer an unknown sender with as many bytes as it got from there. Call
-   * this when the sender has proven its address: then the layer may keep `stranger` and send it anything.
+   * A layer with `takesStrangers` may answer an unknown sender with as many bytes as it got from there. Call this when
+   * the sender has proven its address: then the layer may keep `unknownSender` and send it anything.
    */
   vouch(unknownSender: MemberRef): void;
   /** The layer has nothing more to do with this sender. */

@@ -65,7 +65,7 @@ import { ZoneTraffic } from './table/zone-traffic.ts';
 import { ZoneUpdates } from './zones/zone-updates.ts';
 import { Zones } from './zones/zones.ts';
 
-/** When we begin to ask for members that had no room in the table, ms. */
+/** Delay before requesting the members that did not fit into the table, ms. */
 const MISSED_MS = 250;
 const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 

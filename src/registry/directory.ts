@@ -23,7 +23,7 @@ interface Owner {
   readonly name: string;
   /** Set while it is live, or lost with its instances still offered. */
   member: RegistryMember | undefined;
-  /** It is replaced and not changed, because an array that has grown keeps room for 16 more. */
+  /** Replaced instead of mutated, because an array that has grown keeps spare capacity for 16 more elements. */
   entries: readonly Entry[];
 }
 

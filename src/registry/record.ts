@@ -27,7 +27,7 @@ const NO_META: Meta = Object.freeze({});
 /** What a member announces about one of its instances. */
 export interface ServiceRecord {
   readonly name: string;
-  /** Tells instances apart that have the same name and port. Usually ''. */
+  /** Distinguishes instances that have the same name and port. Usually ''. */
   readonly id: string;
   /** Where it listens; '' when this is the address of its member. */
   readonly host: string;
@@ -89,7 +89,7 @@ export function encodeRecord({ host, status, tags, meta, weight, since, life }: 
   };
   const text = JSON.stringify(fields);
   const { length } = bytesOf(text);
-  // The difference is shorter than the time itself. A record that has no room for it goes without.
+  // The difference is shorter than the absolute time. It is omitted from a record that would become too large.
   const tied = JSON.stringify({ ...fields, l: life ? since - life : undefined });
   if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
   const [tagBytes, metaBytes] = [fields.t, fields.m].map((field) => bytesOf(JSON.stringify(field) ?? '').length);

@@ -12,7 +12,7 @@ export class Agreement {
   #up = 0;
   /** Number of running nodes that know the right number of alive members. */
   #right = 0;
-  /** A node has started or stopped, so everything is counted again at the next question. */
+  /** A node has started or stopped, so everything is counted again at the next query. */
   #isStale = true;
 
   /** Call this when a node has started or stopped. */

@@ -58,7 +58,7 @@ export interface NodeOptions {
   readonly tags?: Tags;
   /** Its zone, as in the options of a Cluster. */
   readonly zone?: string;
-  /** Names or addresses of nodes. Each of its lives joins through them, as a Cluster does. Default none. */
+  /** Names or addresses of nodes. Each of its processes joins through them, as a Cluster does. Default none. */
   readonly seeds?: readonly string[];
   /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
   readonly lacks?: readonly string[];

@@ -287,7 +287,7 @@ export class Simulation {
   }
 
   /**
-   * Ends a process without telling the others. By default it falls silent, as after a loss of power. With
+   * Ends a process without notifying the others. By default it falls silent, as after a loss of power. With
    * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash.
    */
   crash(name: string, options?: { readonly closeSockets?: boolean }): void {
@@ -298,9 +298,9 @@ export class Simulation {
   }
 
   /**
-   * Restarts a crashed process with its old name and without memory. With `incarnation` it continues from its
-   * last incarnation. With `elsewhere` it has a new address, like a rescheduled pod. In any case it has to
-   * refute what the others know of its earlier life.
+   * Restarts a crashed process with its old name and without memory. With `incarnation` it continues from its last
+   * incarnation. With `elsewhere` it has a new address, like a rescheduled pod. In any case it has to refute what the
+   * others know of its previous process.
    */
   restart(
     name: string,

@@ -17,7 +17,7 @@ import { type ClusterMessage, type ClusterResponse, MessageType } from 'socket.i
 export type Envelope = ClusterMessage | ClusterResponse;
 
 export interface Batch {
-  /** Random for each server, so it identifies the sender's life. */
+  /** Random for each server, so it identifies the sender's process. */
   readonly sender: string;
   /** Counts the sender's broadcasts from 1. 0 for responses. */
   readonly sequence: number;

@@ -10,7 +10,7 @@ const WARN_MS = 10_000;
 /** The adapter of one namespace, as the bus sees it. */
 export interface Endpoint {
   receive(member: string, message: Envelope): void;
-  /** Tells the other servers that this one exists. */
+  /** Announces this server to the others. */
   announce(): void;
   /** Forgets the servers of a member that is dead or has left. */
   drop(member: string): void;

@@ -19,7 +19,7 @@ export interface Passage {
  */
 export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
 
-/** Returns a verdict, or undefined to ask the next rule. */
+/** Returns a decision, or undefined to ask the next rule. */
 export type FaultRule = (passage: Passage, random: Prng) => Verdict | undefined;
 
 /** Drops this share of all packets, 0 to 1. */

@@ -39,7 +39,7 @@ export interface TcpHandlers {
 }
 
 const IDLE_TIMEOUT_MS = 10_000;
-/** A NAT forgets an idle connection after a minute or more, and tells neither side. */
+/** A NAT forgets an idle connection after a minute or more, and notifies neither side. */
 const KEEPALIVE_MS = 30_000;
 
 /**

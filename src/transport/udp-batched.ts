@@ -20,8 +20,8 @@ const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32 } 
 const SEND_BYTES_MIN = 16 * 1024;
 
 /**
- * Memory for one batch of received datagrams: 4 MiB of address space, of which only touched pages are used. A
- * slot has room for the largest datagram, but most need only one page.
+ * Memory for one batch of received datagrams: 4 MiB of address space, of which only touched pages are used. A slot has
+ * space for the largest datagram, but most need only one page.
  */
 class Ring {
   readonly bytes = new Uint8Array(DESCRIPTORS_BYTES + BATCH_PACKETS * SLOT_BYTES);

@@ -17,6 +17,6 @@ export const DESCRIPTOR_FLAG = {
 
 /** Most datagrams per receive or send call. */
 export const BATCH_PACKETS = 64;
-/** Room for one received datagram: the largest that IP allows. */
+/** Space for one received datagram: the largest that IP allows. */
 export const SLOT_BYTES = 65536;
 export const DESCRIPTORS_BYTES = BATCH_PACKETS * DESCRIPTOR.stride;

@@ -48,7 +48,7 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
-/** Warnings that tell the operator to correct something in the setup. docs/warnings.md explains each. */
+/** Warnings that ask the operator to correct something in the setup. docs/warnings.md explains each. */
 export const WARNING_CODES = [
   'HEARSAY_NO_SEED',
   'HEARSAY_ONLY_SEED',

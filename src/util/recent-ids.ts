@@ -1,6 +1,6 @@
 import { Fifo } from './fifo.ts';
 
-/** The latest ids, for deduplication. The oldest is forgotten when there is no room. */
+/** The latest ids, for deduplication. The oldest is evicted at capacity. */
 export class RecentIds {
   readonly #ids = new Set<string>();
   readonly #oldestFirst = new Fifo<string>();

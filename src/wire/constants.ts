@@ -77,7 +77,7 @@ export const EXT_KEY = 'Hs';
 export const LAYERS_KEY = 'Hl';
 /**
  * Map key of the time at which a member's process started: START_BYTES bytes, big-endian ms since 1970. It
- * tells the lives of one name apart. It counts only when the member's layers contain START_BIT.
+ * distinguishes processes with the same name. It counts only when the member's layers contain START_BIT.
  */
 export const START_KEY = 'Hb';
 export const START_BYTES = 6;
@@ -138,15 +138,14 @@ export const NAME_BYTES_MAX = 512;
 export const META_BYTES_MAX = 512;
 
 /**
- * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a
- * larger step is a lie, or the answer of a member to a lie. If we believed any step, a single datagram could
- * bring a member to the largest incarnation, and then it could refute nothing any more. The limit allows one
- * change per second for half a year.
+ * How far an incarnation in an update may be above the known one. Honest members raise theirs by one, so a larger step
+ * is forged, or refutes a forged one. If we believed any step, a single datagram could bring a member to the largest
+ * incarnation, and then it could refute nothing any more. The limit allows one change per second for half a year.
  */
 export const LEAP_MAX = 0x1000000;
 /**
- * Pause between two larger steps, ms. To bring a member to the largest incarnation, an attacker then has to
- * lie to every member for minutes.
+ * Pause between two larger steps, ms. To bring a member to the largest incarnation, an attacker then has to send forged
+ * updates to every member for minutes.
  */
 export const LEAP_PAUSE_MS = 1000;
 

@@ -2,8 +2,8 @@
  * CRC-32 as in zlib and Ethernet: reflected polynomial edb88320, initial and final inversion (protocol §6.3).
  */
 
-// Row r tells what a byte contributes when r more bytes follow it in its block. So the look-ups of eight
-// bytes do not wait for each other ("slicing by 8"), which takes half the time of a single table.
+// Row r holds what a byte contributes when r more bytes follow it in its block. So the look-ups of eight bytes do not
+// wait for each other ("slicing by 8"), which takes half the time of a single table.
 const SLICES = 8;
 const TABLE = new Uint32Array(256 * SLICES);
 for (let i = 0; i < 256; i++) {

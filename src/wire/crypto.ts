@@ -82,7 +82,7 @@ export function systemNonces(clock: () => number = () => 0): NonceSource {
 }
 
 /**
- * Writes the envelope of `plain` to `out` from `at` and returns the end offset. There must be room for
+ * Writes the envelope of `plain` to `out` from `at` and returns the end offset. There must be space for
  * encryptedBytes(). The nonce is sent in clear text; `aad` is authenticated but not sent.
  */
 export function encryptInto(

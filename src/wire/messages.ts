@@ -133,7 +133,7 @@ const writer = new MsgpackWriter(new Uint8Array(0));
 /** More than the keys and headers of the fields of pingSource(). */
 const SOURCE_KEYS_BYTES = 64;
 
-/** The fields of a ping that tell where it comes from. They are the same in all pings of a member. */
+/** The fields of a ping that identify its sender. They are the same in all pings of a member. */
 export interface PingSource {
   readonly count: number;
   readonly bytes: Uint8Array;

@@ -1,11 +1,11 @@
 const TWO_32 = 4294967296;
 
 /**
- * Writes values as current memberlist releases do (§3.1): strings and bytes in the raw family, integers in
- * their shortest form. The caller writes map keys in byte order.
+ * Writes values as current memberlist releases do (§3.1): strings and bytes in the raw family, integers in their
+ * shortest form. The caller writes map keys in byte order.
  *
- * Without a buffer the writer makes its own, which grows. A given buffer is never exceeded: the writer goes
- * on counting, so that `finish` can tell how much room is needed.
+ * Without a buffer the writer makes its own, which grows. A given buffer is never exceeded: the writer goes on
+ * counting, so that `finish` can report how much space is needed.
  */
 export class MsgpackWriter {
   bytes: Uint8Array;

@@ -240,7 +240,7 @@ export class MsgpackReader {
     return left;
   }
 
-  /** Skips values whose first byte tells their length. A list of members has hardly any others. */
+  /** Skips values whose first byte encodes their length. A list of members has hardly any others. */
   #skipShort(pending: number): number {
     const { bytes, end } = this;
     let { pos } = this;

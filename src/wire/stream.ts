@@ -31,7 +31,7 @@ import { STREAM_LIMITS, type StreamLimits } from './stream-limits.ts';
 const FRAME_HEADER_BYTES = 5;
 /** The chunk with the end of a message may have so many more bytes. */
 const CHUNK_BYTES = 128 * 1024;
-/** One in so many bytes of unwritten room counts as held. */
+/** One in so many bytes of unwritten space counts as held. */
 const UNWRITTEN_SHARE = 4;
 const NONE: Uint8Array = new Uint8Array(0);
 
@@ -195,7 +195,7 @@ export class StreamReader {
   /** Bytes of memory that the unfinished message uses. */
   get heldBytes(): number {
     const { data, envelope } = this.#deferred ?? {};
-    // Room that was never written needs no memory. A part of it counts, because it needs addresses.
+    // Unwritten capacity needs no physical memory. A part of it counts, because it uses address space.
     const { length } = this.#bytes;
     const held = Math.min(length, Math.max(2 * this.#end, Math.floor(length / UNWRITTEN_SHARE)));
     return held + (this.#envelope?.pieces.takenBytes ?? 0) + (envelope?.length ?? data?.length ?? 0);
@@ -232,7 +232,7 @@ export class StreamReader {
   #append(chunk: Uint8Array): void {
     const need = this.#end + chunk.length;
     if (need > this.#bytes.length) {
-      // A long message gets all the room that it may need, so that it is never copied again.
+      // A long message gets all the space that it may need, so that it is never copied again.
       const scan = this.#end > COPIED_BYTES_MAX / 2 ? this.#scan : undefined;
       const capacity = scan ? scan.endMax + CHUNK_BYTES : 2 * this.#bytes.length;
       const larger = allocUnsafe(Math.max(need, capacity, 512));

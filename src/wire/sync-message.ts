@@ -10,7 +10,7 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  *   parts in the order of their bits
  */
 
-/** In version 2 rows may contain the start of their member. An answer has the version of its question. */
+/** In version 2 rows may contain the start of their member. An answer has the version of its request. */
 export const SYNC_VERSION = { plain: 1, withStarts: 2 } as const;
 export const SYNC_HEADER_BYTES = 5;
 /** At most this many bytes follow the header. */

@@ -8,7 +8,7 @@ const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** What happens within this time wakes a client once. */
 const QUIET_MS = 100;
-/** Questions whose index is remembered, beside those that somebody waits for. */
+/** Queries whose index is remembered, besides those that a client is waiting on. */
 export const QUERIES_KEPT = 4096;
 
 /** What a client asks for. */
@@ -17,7 +17,7 @@ export interface BlockingQuery<T = unknown> {
   readonly subject: string;
   /** It depends on everything that begins so. */
   readonly isPrefix?: boolean;
-  /** Tells questions apart that are about the same: the options of the request. */
+  /** Distinguishes queries on the same subject: the options of the request. */
   readonly variant?: string;
   readonly read: () => T;
   /** The index that follows from the answer, where there is one. It may grow while the answer stays. */
@@ -28,7 +28,7 @@ export interface BlockingQuery<T = unknown> {
   readonly toJson?: (answer: T) => string;
 }
 
-/** The answer to a question, shared by all who ask it. */
+/** The answer to a query, shared by all its clients. */
 interface Topic {
   readonly blockingQuery: BlockingQuery;
   body: Buffer;
@@ -51,10 +51,9 @@ export const BLOCKING = {
 };
 
 /**
- * Consul's blocking queries. Each answer has an index in the header X-Consul-Index; a client that sends it
- * back as `?index=` gets the next answer when something has changed, or after `?wait=`. Each question has an
- * index of its own, so nobody is woken by changes of something else. What it costs depends on the number of
- * questions, not of clients.
+ * Consul's blocking queries. Each answer has an index in the header X-Consul-Index; a client that sends it back as
+ * `?index=` gets the next answer when something has changed, or after `?wait=`. Each query has an index of its own, so
+ * nobody is woken by changes of something else. What it costs depends on the number of queries, not of clients.
  */
 export class BlockingQueries {
   readonly #clock: Clock;

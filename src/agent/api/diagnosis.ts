@@ -10,7 +10,7 @@ import { refusing } from './actions.ts';
 
 const SPREAD_KINDS: readonly SpreadKind[] = ['rumor', 'broadcast', 'joined', 'failed', 'left'];
 
-/** Answers to "why?": why a member was declared dead, how far news has come, and which way is slow. */
+/** Diagnostic routes: why a member was declared dead, how far an update has spread, and which path is slow. */
 export function diagnosisRoutes({ cluster }: AgentContext, view: View, clock: Clock): readonly Route[] {
   const { admin } = cluster;
   const spread = new SpreadWatch(cluster, clock, (name) => view.idOf(name));

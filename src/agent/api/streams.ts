@@ -30,7 +30,7 @@ export interface EventLine {
   readonly text?: string;
 }
 
-/** The log tells of zones, and programs of their layers. */
+/** Zone events are reported in the log, and layer events by programs. */
 type StreamedEvent = Exclude<ClusterEvent, { type: 'layer' } | { zone: string }>;
 
 /** Answers that go on until the client goes: one JSON on each line. */

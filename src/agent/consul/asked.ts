@@ -26,7 +26,7 @@ export const FILTER = { ...LISTED, filter: 'Only entries that match this express
 /** Options that choose other entries, so that their answers have an index of their own. */
 const CHOOSING = ['passing', 'tag', 'near', 'node-meta', 'dc', 'datacenter', 'keys', 'separator', 'recurse', 'filter'];
 
-/** Answers a list at once, or when it has changed. `isFiltered`: the question looks at `?filter=` itself. */
+/** Answers a list at once, or when it has changed. `isFiltered`: the query applies `?filter=` itself. */
 export function answerList<T>(
   { blocking, catalog, consistentAsStale }: ConsulContext,
   request: HttpRequest,

@@ -29,7 +29,7 @@ export class AnswerWriter {
   readonly #counts: Record<Section, number> = { answer: 0, authority: 0, additional: 0 };
   #at = 0;
   #limit = 0;
-  /** A record had no room. No other one is written then. */
+  /** A record did not fit, so no further one is written. */
   #isFull = false;
   /** It was one of those that answer the question, so the client has to ask again over TCP. */
   #isCut = false;
@@ -52,7 +52,7 @@ export class AnswerWriter {
     return this.#counts.answer > 0 || this.#isCut;
   }
 
-  /** Writes a record; `data` writes what it says. Returns false when there was no room for it. */
+  /** Writes a record; `data` writes its data. Returns false when it did not fit. */
   record(section: Section, name: string, type: number, ttl: number, data: () => void): boolean {
     if (this.#isFull) return false;
     const start = this.#at;

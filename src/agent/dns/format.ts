@@ -13,7 +13,7 @@ export const TYPE = {
   ANY: 255,
 } as const;
 
-/** The result of a question. `badVersion` needs EDNS: the header has room for four bits. */
+/** The result of a question. `badVersion` needs EDNS: the header has space for four bits. */
 export const RCODE = {
   ok: 0,
   formatError: 1,

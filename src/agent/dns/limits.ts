@@ -9,7 +9,7 @@ export const DNS_LIMITS = {
    * get the answers. Beyond this limit an answer only says "ask again over TCP".
    */
   bytesPerSecond: 262_144,
-  /** One answer over UDP to another machine. It has room for about 180 SRV records. */
+  /** One answer over UDP to another machine. It has space for about 180 SRV records. */
   remoteAnswerBytes: 8192,
   /** Answers over UDP that the machine has not sent yet. Further ones are lost. */
   unsentBytes: 1_048_576,

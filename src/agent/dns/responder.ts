@@ -49,8 +49,8 @@ export class Responder {
   }
 
   /**
-   * The answer to a packet; undefined when it must get none. `room`: the longest answer that this client may
-   * get now. With 0 it only hears that it shall ask over TCP.
+   * The answer to a packet; undefined when it must get none. `capacity`: the longest answer that this client may get
+   * now. With 0 it is only asked to retry over TCP.
    */
   answer(packet: Uint8Array, isStream: boolean, bytesMax: number = STREAM_BYTES): Buffer | undefined {
     const query = readQuery(packet);
@@ -196,7 +196,7 @@ export class Responder {
     this.#writer.record('answer', name, type, this.#options.ttl, () => this.#writer.name(value));
   }
 
-  /** Writes nothing when somebody asks for addresses of the other kind. Returns false when it has no room. */
+  /** Writes nothing when somebody asks for addresses of the other kind. Returns false when it has no space. */
   #writeAddress(section: Section, name: string, ip: Uint8Array | undefined, asked: number): boolean {
     const type = ip?.length === 4 ? TYPE.A : TYPE.AAAA;
     if (!ip || (asked !== type && asked !== TYPE.ANY)) return true;
@@ -228,7 +228,7 @@ function domainOf(name: string): string {
   return name.slice(name.lastIndexOf('.') + 1);
 }
 
-/** Each instance once. Most answers have room for few, so the rest is not shuffled. */
+/** Each instance once. Few fit into most answers, so the rest is not shuffled. */
 function* inRandomOrder<T>(list: readonly T[]): Generator<T> {
   const rest = [...list];
   for (let i = 0; i < rest.length; i++) {

@@ -44,7 +44,7 @@ function run(
     const [file, args] = typeof script === 'string' ? [script, []] : [script[0] as string, script.slice(1)];
     const shell = typeof script === 'string';
     const child = spawn(file, args, { shell, env, detached: !isWindows, windowsHide: true });
-    // When the system has no room for another process, this comes later, and the child has no streams.
+    // When the system cannot start another process, the error arrives asynchronously, and the child has no streams.
     child.once('error', reject);
     const stdout = tail(child.stdout, outputBytes);
     const stderr = tail(child.stderr, outputBytes);

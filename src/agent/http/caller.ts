@@ -5,7 +5,7 @@ const nothing = (): void => undefined;
  * so only those have one who ask for it.
  */
 export class Caller {
-  /** Called when the client has gone before it had its answer. There is room for one listener. */
+  /** Called when the client disconnects before it has its answer. Only one listener is supported. */
   onGone: () => void = nothing;
   #hasGone = false;
   #gone: AbortController | undefined;

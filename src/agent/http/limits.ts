@@ -1,9 +1,9 @@
-/** What strangers can make the server hold. All of it is bounded. */
+/** Bounds on the resources that unknown clients can make the server hold. */
 export interface HttpLimits {
   readonly bodyBytes: number;
   /**
-   * Connections over TCP. The unix socket has as many of its own, so operators get through when strangers
-   * fill these.
+   * Connections over TCP. The unix socket has as many of its own, so operators get through when unknown clients fill
+   * these.
    */
   readonly connections: number;
   /** Requests and viewers under way from one other machine. */

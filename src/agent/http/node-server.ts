@@ -131,7 +131,7 @@ export class NodeServer implements ServerFace {
       end();
       if (!response.writableFinished) caller.leave();
       const next = queue.shift();
-      // Node tells of the end of the current answer only.
+      // Node reports the end of the current response only.
       if (next && !socket.destroyed) next();
       else this.#queues.delete(socket);
     });
@@ -142,7 +142,7 @@ export class NodeServer implements ServerFace {
       // Not awaited: thousands may wait for an answer, and this function would keep all that it knows.
       void exchange.run(body, caller).then((answer) => this.#write(response, answer, caller));
     } catch (error) {
-      // The client has gone: nobody is left to tell.
+      // The client has disconnected, so there is nobody to notify.
       if (!(error instanceof HttpError)) return void response.destroy();
       await this.#write(response, refusal(error), caller);
       // The rest of the body has to pass before the next request. It has as long as any request.

@@ -28,8 +28,8 @@ export function outgoing({ status, headers, body = EMPTY }: HttpResponse): Outgo
 }
 
 /**
- * Sends a body piece by piece. `write` resolves when there is room for the next one. Ends when the client
- * goes, which also ends the iterable.
+ * Sends a body piece by piece. `write` resolves when there is space for the next one. Ends when the client goes, which
+ * also ends the iterable.
  */
 export async function pump(
   body: AsyncIterable<string | Uint8Array>,

@@ -18,7 +18,7 @@ export interface HttpRequest {
   readonly body: Uint8Array;
   /** Where the request came from: the agent's unix socket, this machine, or another one. */
   readonly from: 'socket' | 'loopback' | 'network';
-  /** Tells when the client has gone. */
+  /** Signals when the client has disconnected. */
   readonly caller: Caller;
 }
 

@@ -341,7 +341,7 @@ function countConnections(app: UwsApp, max: number): Counter {
       const before = requests;
       run();
       viewers++;
-      // Some versions tell the filter of an upgrade, others do not.
+      // Some versions notify the filter of an upgrade, others do not.
       if (requests === before) requests--;
     },
     viewerClosed: () => {

@@ -37,7 +37,7 @@ export function firstStatement({ text }: Text): string {
 class DocumentReader {
   readonly #input: Text;
   readonly #warn: Warn;
-  /** Where the last question for a line ended. Questions come in order, so counting goes on from there. */
+  /** Where the last line lookup ended. Lookups come in order, so counting resumes from there. */
   #counted = { offset: 0, line: 1 };
 
   constructor(input: Text, warn: Warn) {

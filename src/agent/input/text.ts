@@ -19,7 +19,7 @@ export class InputError extends Error {
   readonly exitCode = 2;
 }
 
-/** Largest file of settings, services, keys or tokens. It has room for an agent's 10,000 checks. */
+/** Largest file of settings, services, keys or tokens. It is enough for an agent's 10,000 checks. */
 export const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 export const NOT_UTF8 = 'this is not UTF-8; save the file as UTF-8';
@@ -47,7 +47,7 @@ export function readText(path: string): Text {
   return decodeText(path, readStart(path));
 }
 
-/** At most one byte above the limit. A pipe or a device does not tell its size. */
+/** At most one byte above the limit. A pipe or a device does not report its size. */
 function readStart(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);
   let file: number | undefined;

@@ -4,7 +4,7 @@ import { ServiceHealth } from './service-health.ts';
 
 /** Where members without a zone are. Consul has the same name for it. */
 export const DATACENTER = 'dc1';
-/** How long the first question waits for the services of the other members, ms. */
+/** How long the first request waits for the services of the other members, ms. */
 const FIRST_MS = 2000;
 /** The registry is a view of this map. */
 const MAP = 'hearsay.services';

@@ -20,7 +20,7 @@ export interface ConsulMetadata {
 const KEY = 'hearsay.agent';
 const REASON_CHARACTERS = 100;
 
-/** What the registry announces. An annex for which the record has no room is cut down, or left out. */
+/** What the registry announces. Consul metadata that does not fit into the record is truncated or omitted. */
 export function announcementOf(
   { id, name, port, tags, meta, weight, address: host, taggedAddresses, enableTagOverride }: ServiceDefinition,
   reasons: Pick<ConsulMetadata, 'maintenance' | 'nodeMaintenance'>,
@@ -46,7 +46,9 @@ function fits(announcement: Announcement): boolean {
   }
 }
 
-/** The annex of an instance, and its metadata without it. Any member may have written anything there. */
+/**
+ * Splits an instance's Consul metadata from its other metadata. Untrusted: any member may have written anything there.
+ */
 export function consulMetadataOf({ meta: all }: Instance): ConsulMetadata & { readonly meta: Instance['meta'] } {
   const { [KEY]: metadata, ...meta } = all;
   if (!isRecord(metadata)) return { meta };

@@ -15,7 +15,7 @@ const LIMITS = { records: 100_000, totalBytes: 64 << 20, valueBytes: VALUE_BYTES
  * say so, which also makes an agent that knows only floats skip the entry.
  */
 const WIDE_FLAGS = 0.5;
-/** How long the first question waits for the keys of the other members, ms. */
+/** How long the first request waits for the keys of the other members, ms. */
 const FIRST_MS = 2000;
 
 export interface KvEntry {

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { writeAtomically } from '../../cluster/features/atomic-file.ts';
 
-// The SHA-256 of every key that a keys file has held, one on each line. It tells a key of the settings that a
-// rotation has retired from one that a rotation has brought while the agent was away. The keys file itself
-// stays the plain list that Serf reads.
+// The SHA-256 of every key that a keys file has held, one on each line. It distinguishes a key of the settings that a
+// rotation has retired from one that a rotation has brought while the agent was away. The keys file itself stays the
+// plain list that Serf reads.
 
 const HEADER = 'hearsay key history 1';
 
@@ -12,7 +12,7 @@ export function historyPath(keysFile: string): string {
   return `${keysFile}.history`;
 }
 
-/** Those of `keys` that the keys file has never held. None when there is no history that could tell. */
+/** Those of `keys` that the keys file has never held. None when there is no history. */
 export function unseenKeys(keysFile: string, keys: readonly string[]): string[] {
   const history = readHistory(keysFile);
   return history ? keys.filter((key) => !history.includes(digestOf(key))) : [];

@@ -13,8 +13,8 @@ import { type ReadSettings, readSettings, type SettingsSources } from './read.ts
 import type { Settings } from './table.ts';
 
 /**
- * Reads the settings and checks all that can be known without opening a port: the files that they name, and
- * whether they go together. The start, a reload and `hearsay config check` all take their verdict from here.
+ * Reads the settings and checks all that can be known without opening a port: the files that they name, and whether
+ * they go together. The start, a reload and `hearsay config check` all use this check.
  */
 export function verifiedSettings(sources: SettingsSources): ReadSettings {
   const read = readSettings(sources);

@@ -53,7 +53,7 @@ function fileName(name: string, bytesMax = Number.POSITIVE_INFINITY): string {
   return `${plain.slice(0, Math.max(0, bytesMax - HASH_CHARACTERS - 1))}-${hash}`;
 }
 
-/** Throws when the folder of a socket has left no room even for a shortened name. */
+/** Throws when the folder of a socket has left no space even for a shortened name. */
 export function checkSocketPath(socket: string): void {
   if (Buffer.byteLength(socket) > PATH_BYTES_MAX) throw new Error(`${socket} has more than ${PATH_BYTES_MAX} bytes`);
 }

@@ -9,8 +9,8 @@ const STATUS_MS = 10_000;
 type Send = (path: Uint8Array, message: Uint8Array) => number;
 
 /**
- * Tells systemd how the agent does. A unit of `Type=notify` has started when the agent says so, and with
- * `WatchdogSec=` systemd restarts an agent whose main loop stands still. Does nothing where no systemd waits.
+ * Reports the agent's state to systemd. A unit of `Type=notify` has started when the agent says so, and with
+ * `WatchdogSec=` systemd restarts an agent whose main loop hangs. Does nothing where no systemd waits.
  */
 export class Systemd {
   readonly #log: { warn(fields: object, message: string): void };
@@ -34,7 +34,7 @@ export class Systemd {
     else log.warn({ problem }, 'systemd waits for a message that only the native module can send: use Type=exec');
   }
 
-  /** The agent has started. From now on systemd gets the beats of the watchdog, and the number of members. */
+  /** The agent has started. From now on systemd gets watchdog heartbeats, and the number of members. */
   ready({ cluster }: Pick<AgentContext, 'cluster'>): void {
     if (!this.#send) return;
     this.#notify('READY=1');
@@ -45,7 +45,7 @@ export class Systemd {
       this.#status = status;
     };
     heartbeat();
-    // systemd waits for twice as long, so a beat may come late.
+    // systemd waits for twice as long, so a heartbeat may come late.
     this.#timer = setInterval(heartbeat, Math.min(STATUS_MS, this.#watchdogMs / 2 || STATUS_MS)).unref();
   }
 
@@ -59,7 +59,7 @@ export class Systemd {
     this.#notify('READY=1');
   }
 
-  /** The agent leaves the cluster. The watchdog gets its beats until stop(). */
+  /** The agent leaves the cluster. The watchdog gets heartbeats until stop(). */
   stopping(): void {
     this.#notify('STOPPING=1');
   }

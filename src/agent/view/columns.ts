@@ -8,7 +8,7 @@ const TRIP_SHARE = 0.1;
 /** So many empty places and unused words are always fine. */
 const WASTE_MIN = 1000;
 
-/** What viewers are told of one member. */
+/** What viewers receive about one member. */
 interface Row {
   name: string;
   address: string;
@@ -115,7 +115,7 @@ export class Columns {
     };
   }
 
-  /** Takes over estimated round trips, ms, and answers those that are news. */
+  /** Stores estimated round-trip times, ms, and returns those that have changed. */
   updateTrips(trips: Iterable<readonly [name: string, ms: number]>): readonly (readonly [number, number])[] {
     const changed: [number, number][] = [];
     for (const [name, ms] of trips) {

@@ -30,7 +30,7 @@ export class Inquiries {
   #lookedAt = Number.NEGATIVE_INFINITY;
   #trips: ReadonlyMap<string, number> | undefined;
   #isAskingForSuspicions = false;
-  /** How far each suspicion had come when it was told, by member and time. */
+  /** How far each suspicion had come when it was last sent, by member and time. */
   #lastSent = new Map<string, string>();
   #suspicions: SuspicionReport[] = [];
   /** Suspicions that had not ended when the engine was asked last. */

@@ -1,13 +1,12 @@
 /**
- * What the agent tells its viewers: the dashboard, and programs that follow a cluster. All of it is JSON.
+ * What the agent sends to its viewers: the dashboard, and programs that follow a cluster. All of it is JSON.
  *
- * A viewer gets one snapshot by HTTP, then numbered changes over a WebSocket. When a number is missing it
- * gets a new snapshot. Members are named by their place in the snapshot's lists (`id`), which they keep for
- * as long as `run` is the same. Times are milliseconds of the agent's wall clock, unless a name says
- * otherwise.
+ * A viewer gets one snapshot by HTTP, then numbered changes over a WebSocket. When a number is missing it gets a new
+ * snapshot. Members are named by their place in the snapshot's lists (`id`), which they keep for as long as `run` is
+ * the same. Times are milliseconds of the agent's wall clock, unless a name says otherwise.
  *
- * An agent on another machine answers 401 without a token. It is sent as `Authorization: Bearer TOKEN`; a
- * WebSocket names it among its protocols: `['hearsay', 'token.' + base64url(TOKEN)]`.
+ * An agent on another machine answers 401 without a token. It is sent as `Authorization: Bearer TOKEN`; a WebSocket
+ * names it among its protocols: `['hearsay', 'token.' + base64url(TOKEN)]`.
  */
 
 /**
@@ -73,7 +72,7 @@ export interface AgentInfo {
   readonly server: 'uws' | 'node';
   readonly profile: string;
   readonly startedAt: number;
-  /** How long news takes to reach all members, ms, by theory: who is less far behind agrees. */
+  /** Theoretical time for an update to reach all members, ms. A member that lags less counts as agreeing. */
   readonly newsMs: number;
   /** Nobody can change anything over the network, because the agent has no tokens. */
   readonly isReadOnly: boolean;
@@ -101,13 +100,13 @@ export interface Summary {
 export interface Agreement {
   readonly at: number;
   /**
-   * Members that were asked, all that run hearsay; those that answered; those of them with the same list,
-   * or with one that is not older than news takes.
+   * Members that were asked, all that run hearsay; those that answered; those of them with the same list, or with one
+   * that lags by at most `newsMs`.
    */
   readonly asked: number;
   readonly answered: number;
   readonly agree: number;
-  /** Ids of members that answered and have another list for longer than news takes. At most 16. */
+  /** Ids of members that answered and whose list has differed for longer than `newsMs`. At most 16. */
   readonly behind: readonly number[];
 }
 
@@ -219,13 +218,13 @@ export interface SuspicionStep {
 }
 
 /**
- * `GET /v1/hearsay/spread?news=rumor` or `?news=failed`: how the latest news of this kind reached the
- * members; `null` when there was none. `POST /v1/hearsay/spread` sends a test rumor, which is the latest one
- * from then on. Viewers ask again until `isComplete`.
+ * `GET /v1/hearsay/spread?news=rumor` or `?news=failed`: how the latest update of this kind reached the members; `null`
+ * when there was none. `POST /v1/hearsay/spread` sends a test rumor, which is the latest one from then on. Viewers ask
+ * again until `isComplete`.
  */
 export interface Spread {
   readonly news: 'rumor' | 'broadcast' | 'joined' | 'failed' | 'left';
-  /** The member that the news is about, or that sent the rumor or broadcast. */
+  /** The member that the update is about, or that sent the rumor or broadcast. */
   readonly about: string;
   readonly startedAt: number;
   /** Members that were asked when they heard of it. For a rumor or a broadcast: all. */

@@ -4,13 +4,13 @@ import type { Spread } from './messages.ts';
 
 /** Members that are asked when they heard of a change of a member. */
 const SAMPLE = 256;
-/** News of which all members are asked. */
+/** Kinds of update for which all members are queried. */
 const SENT: readonly SpreadKind[] = ['rumor', 'broadcast'];
 /** Test rumors are sent at most so often, whoever asks for them. */
 const RUMOR_MS = 2000;
 /** Viewers that ask within this time get the same answer. */
 const FRESH_MS = 250;
-/** News that took so many times longer than it should arrives no more. */
+/** An update that is this many times slower than expected will not arrive any more. */
 const TIMEOUT_FACTOR = 3;
 /** Points of the expected curve. */
 const POINTS = 40;
@@ -19,7 +19,7 @@ const EULER = 0.5772;
 
 export type SpreadKind = Spread['news'];
 
-/** Follows how news reaches the members. However many viewers ask, the members are asked once. */
+/** Follows how an update reaches the members. However many viewers ask, the members are asked once. */
 export class SpreadWatch {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
@@ -42,7 +42,7 @@ export class SpreadWatch {
     this.#answers.delete('rumor');
   }
 
-  /** The latest news of this kind; undefined when there was none. */
+  /** The latest update of this kind; undefined when there was none. */
   latest(kind: SpreadKind): Promise<Spread | undefined> {
     const now = this.#clock.now();
     const known = this.#answers.get(kind);

@@ -41,7 +41,7 @@ const SUSPICION_EVENTS: ReadonlySet<LiveEventKind> = new Set(['suspected', 'answ
 
 const compress = promisify(gzip);
 
-/** An event that is not told yet. Its member may have no id before the members are read. */
+/** An event that has not been sent yet. Its member may have no id before the members are read. */
 interface Happening extends Omit<LiveEvent, 'id'> {
   /** '' when it is about no member. */
   readonly name: string;
@@ -74,7 +74,7 @@ export class View implements Channel {
   /** When something had happened last. */
   #changedAt = Number.NEGATIVE_INFINITY;
   readonly #lostZones = new Set<string>();
-  /** As it was told last. */
+  /** The summary as last sent. */
   #summary: Summary = { alive: 0, suspected: 0, failed: 0, left: 0, blocked: 0, health: 0 };
   readonly #inquiries: Inquiries;
   /** What is not in a change yet. */
@@ -209,7 +209,7 @@ export class View implements Channel {
     this.#scheduleUpdate();
   }
 
-  /** There is something to tell: at once after a quiet time, else together with what comes next. */
+  /** Schedules a message to the viewers: at once after an idle period, else batched with what follows. */
   #scheduleUpdate(): void {
     const waitMs = this.#viewers > 0 ? CHANGE_MS : UNWATCHED_MS;
     this.#schedule(this.#changedAt + waitMs - this.#clock.now());
@@ -228,7 +228,7 @@ export class View implements Channel {
     });
   }
 
-  /** Reads what is new, and tells the viewers. */
+  /** Reads the changes and sends them to the viewers. */
   #change(): void {
     if (this.#agent.cluster.isStopped) return;
     const at = this.#clock.wallMs();
@@ -314,7 +314,7 @@ export class View implements Channel {
     const { agreement } = this.#inquiries;
     if (!agreement || this.#inquiries.isOutdated) return {};
     const { at, asked, answered, differ, behind } = agreement;
-    // Those that only have not heard the latest news yet agree, too.
+    // Members that lack only the latest updates count as agreeing.
     const agree = answered - differ;
     const ids = behind.map((name) => this.#columns.idOf(name)).filter((id) => id >= 0);
     return { agreement: { at, asked, answered, agree, behind: ids.slice(0, NAMED_MAX) } };

@@ -108,7 +108,7 @@ export class Fleet {
     };
   }
 
-  /** Stops a node without telling the others. */
+  /** Stops a node without notifying the others. */
   async kill(node: FleetNode): Promise<void> {
     this.#running.delete(node.name);
     await node.cluster.stop();

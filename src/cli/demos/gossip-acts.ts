@@ -119,7 +119,7 @@ export async function join(
   terminal.at(elapsed(), terminal.color.green(`all ${size} members know all ${size}`));
 }
 
-/** Waits until the news of the joins has been sent, so that the rumor spreads alone. */
+/** Waits until the join updates have been sent, so that the rumor spreads alone. */
 export async function waitUntilQuiet({ fleet, terminal, signal, config }: Show): Promise<void> {
   const limitMs = performance.now() + 12_000;
   let before = -1;

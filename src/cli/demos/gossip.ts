@@ -36,9 +36,9 @@ interface GossipOptions {
 }
 
 /**
- * How often two members compare everything. This is more often than in memberlist's profiles (30 s), so that
- * the few pieces of news that gossip misses arrive during the demonstration. But the work grows with the
- * square of the members, so it must not dominate.
+ * How often two members compare everything. This is more often than in memberlist's profiles (30 s), so that the few
+ * updates that gossip misses arrive during the demonstration. But the work grows with the square of the members, so it
+ * must not dominate.
  */
 function pushPullIntervalMs(members: number): number {
   return Math.max(2500, 12 * members);

@@ -16,8 +16,8 @@ interface MembershipOptions {
 /** How often failed members are tried again, ms. So the divided cluster becomes one again within seconds. */
 const REJOIN_INTERVAL_MS = 1000;
 /**
- * In a cluster of eight, memberlist sends each piece of news only 4 times per member, and sometimes one
- * member misses it. Comparing everything this often, instead of every 30 s, keeps the demonstration short.
+ * In a cluster of eight, memberlist sends each update only 4 times per member, and sometimes one member misses it.
+ * Comparing everything this often, instead of every 30 s, keeps the demonstration short.
  */
 const PUSH_PULL_INTERVAL_MS = 2000;
 

@@ -19,7 +19,7 @@ export type Pace = Pick<
   | 'fastSuspicionMs'
 >;
 
-/** With the fast profile, news of members reaches all in two hops. Each takes up to this long, ms. */
+/** With the fast profile, a membership update reaches all members in two hops. Each takes up to this long, ms. */
 const HOP_MS = 40;
 /** A probe on the ring fails after this many timeouts. */
 const RING_TIMEOUTS = 2.5;
@@ -41,7 +41,7 @@ export class Theory {
     this.#loss = loss;
   }
 
-  /** True for the fast profile: neighbours on a ring watch each other, and failures are told at once. */
+  /** True for the fast profile: neighbours on a ring watch each other, and failures are announced at once. */
   get #isFast(): boolean {
     return this.#pace.ringIntervalMs > 0;
   }
@@ -69,7 +69,7 @@ export class Theory {
     return (2 * (Math.log(Math.max(1, this.n - 1)) + EULER)) / this.beta;
   }
 
-  /** How often a member sends one piece of news. */
+  /** How often a member sends one update. */
   get transmitLimit(): number {
     return transmitLimit(this.#pace.retransmitMult, this.n);
   }
@@ -83,10 +83,9 @@ export class Theory {
   }
 
   /**
-   * Time until all members know each other when all start at once, ms. Each of n pieces of news needs ln n +
-   * 0.58 transmissions per member until the last one has it (coupon collector). A member sends `fanout`
-   * packets with many pieces of news per interval. The fast profile tells each join at once, so only the last
-   * one is still on its way.
+   * Time until all members know each other when all start at once, ms. Each of n updates needs ln n + 0.58
+   * transmissions per member until the last one has it (coupon collector). A member sends `fanout` packets with many
+   * updates per interval. The fast profile announces each join at once, so only the last one is still on its way.
    */
   joinMs(nameBytes: number): number {
     if (this.#isFast) return this.membershipMs();
@@ -102,11 +101,11 @@ export class Theory {
   }
 
   /**
-   * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next
-   * beat, on average half an interval after the crash, and then probes. Without it: In each period n - 1
-   * members probe one of n - 1 members. So the crashed one is probed after one period on average, and a probe
-   * needs a period to fail. (SWIM §2.2 counts e / (e - 1) periods from the start of the period of the crash.)
-   * The wait is exponential: in a third of all runs it is more than a period longer.
+   * Expected time from a crash to the first suspicion, ms. With the fast profile a neighbour misses the next heartbeat,
+   * on average half an interval after the crash, and then probes. Without it: In each period n - 1 members probe one of
+   * n - 1 members. So the crashed one is probed after one period on average, and a probe needs a period to fail. (SWIM
+   * §2.2 counts e / (e - 1) periods from the start of the period of the crash.) The wait is exponential: in a third of
+   * all runs it is more than a period longer.
    */
   firstSuspicionMs(): number {
     const { ringIntervalMs, ringTimeoutMs } = this.#pace;

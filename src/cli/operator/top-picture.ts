@@ -59,8 +59,7 @@ export function drawTop(picture: TopPicture, columns: number, rows: number): str
 }
 
 /**
- * Draws a square for each member, ordered by name. If there is not enough room, a square stands for several
- * members.
+ * Draws a square for each member, ordered by name. If there is not enough space, a square stands for several members.
  */
 function fieldLines(members: TopPicture['members'], columns: number, rows: number): string[] {
   const paint = paints();

@@ -51,7 +51,7 @@ hearsay watch web --passing --format json | while read -r instance; do ./update.
     });
 }
 
-/** Everything whose change is told. What a check says may change with each run. */
+/** The fields whose changes are printed. A check's output may change with each run. */
 function shownOf(instance: ConsulInstance | undefined): string | undefined {
   return instance && JSON.stringify([instance.Node, instance.Service, instance.Checks.map(({ Status }) => Status)]);
 }

@@ -11,7 +11,7 @@ import type { RollCall } from './roll-call.ts';
 import type { ClusterStats } from './stats.ts';
 import type { SuspicionReport } from './suspicion-report.ts';
 
-/** The commands of a Cluster to its host, with their arguments and answers. */
+/** The commands that a Cluster sends to its runtime, with their arguments and results. */
 export interface RuntimeCommands {
   /** Exchanges state with every address of every seed. Returns how many exchanges worked. */
   join: { args: [seeds: readonly string[]]; answer: number };
@@ -32,10 +32,10 @@ export interface RuntimeCommands {
   suspicions: { args: []; answer: readonly SuspicionReport[] };
   /** Names of the members that failed at least this many ms ago. */
   failed: { args: [olderThanMs: number]; answer: readonly string[] };
-  /** Tells all members that these failed members have left. Returns how many of them had failed. */
+  /** Announces that these failed members have left. Returns how many of them had failed. */
   giveUp: { args: [names: readonly string[]]; answer: number };
   /**
-   * Answers when the host has taken all earlier commands and its event loop has moved on. A worker reads its
+   * Answers when the runtime has processed all earlier commands and its event loop has moved on. A worker reads its
    * message port until that is empty, so an immediate answer would let a burst keep it from its sockets.
    */
   barrier: { args: []; answer: undefined };
@@ -56,7 +56,7 @@ export interface RuntimeCommands {
 }
 export type RuntimeCommandName = keyof RuntimeCommands;
 
-/** What the host reports after its start. */
+/** What the runtime reports after its start. */
 export interface RuntimeHello {
   readonly name: string;
   readonly backend: { readonly name: 'native' | 'js'; readonly reason: string };
@@ -65,7 +65,7 @@ export interface RuntimeHello {
   readonly joined: number;
 }
 
-/** What the host reports without being asked. */
+/** Receives the runtime's unsolicited reports. */
 export interface RuntimeSink<Event = GossipEvent> {
   /** Call `taken` when the program has got all these events. At most two calls wait for that. */
   events(events: readonly Event[], taken: () => void): void;
@@ -82,7 +82,7 @@ export interface RuntimeSink<Event = GossipEvent> {
   arenas(arenas: SharedArenas): void;
 }
 
-/** The connection of a Cluster to its host, on this thread or another. */
+/** The channel between a Cluster and its runtime, which runs on this thread or another. */
 export interface Bridge {
   readonly hello: RuntimeHello;
   call<K extends RuntimeCommandName>(
@@ -97,7 +97,7 @@ export interface Bridge {
   member(name: string): MemberInfo | undefined;
   /** Shared memory with the members; undefined when they are not shared. */
   readonly arenas: SharedArenas | undefined;
-  /** Ends the thread or the timers of the link. Call it after the answer to 'stop'. */
+  /** Ends the thread or the timers of the bridge. Call it after the answer to 'stop'. */
   close(): Promise<void>;
 }
 

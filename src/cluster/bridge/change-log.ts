@@ -7,7 +7,7 @@ import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
 
 /** Most changes in a run. The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
-/** Room for a run of usual members. More is freed after use. */
+/** Buffer size that is kept, in words: enough for a run of typical members. Any excess is freed after use. */
 const WORDS_KEPT = 64 * RUN_CHANGES;
 
 /** A run of events about members, as copies of rows. In this form they cross to the program's thread. */

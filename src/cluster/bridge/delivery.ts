@@ -43,7 +43,7 @@ export interface Delivery {
   readonly delivered: number;
   /** Members that did not answer. */
   readonly silent: number;
-  /** Members that cannot tell whether they have it: members of memberlist and Serf, and of older versions. */
+  /** Members that cannot acknowledge the message: members of memberlist and Serf, and of older versions. */
   readonly unconfirmed: number;
   /** Names of silent members, at most 16. */
   readonly silentNames: readonly string[];

@@ -11,7 +11,7 @@ interface Timeline {
   hasUpdate: boolean;
   status: MemberEventName | undefined;
   work: 'stall' | 'resume' | undefined;
-  /** A 'revised' counts only while nothing else is to be told. */
+  /** A 'revised' is delivered only if the member has no other pending event. */
   isRevised: boolean;
   last: MemberInfo;
 }
@@ -25,7 +25,7 @@ interface Timeline {
  * Each event is merged when it is added. To merge a hundred thousand at once would stop the thread.
  */
 export class MergedEvents {
-  /** Stories by the name of the member; other events by number. In the order in which they will be taken. */
+  /** Timelines by member name, other events by number, in delivery order. */
   readonly #entries = new Map<string | number, Timeline | Exclude<GossipEvent, MemberEvent>>();
   /** It stays between two calls, because a new one would begin with all deleted entries. */
   #order: MapIterator<[string | number, Timeline | Exclude<GossipEvent, MemberEvent>]> | undefined;

@@ -10,9 +10,8 @@ export const RECEIPTS_BYTES = 8;
 const PROMPT_FROM_BYTES = 16_384;
 
 /**
- * Tells the engine's thread that the program has taken batches of events. The program counts them in shared
- * memory. It also sends a message only when the engine waits for that, because waking a thread costs more
- * than several events.
+ * Notifies the engine's thread that the program has taken batches of events. The program counts them in shared memory.
+ * It also sends a message only when the engine waits for that, because waking a thread costs more than several events.
  */
 export class Receipts {
   readonly #shared: Int32Array;
@@ -44,7 +43,7 @@ export class Receipts {
     } while (this.#hasUncollected);
   }
 
-  /** For the program's thread: it has taken the next batch. Returns true when the engine has to be told. */
+  /** Called on the program's thread when it has taken the next batch. Returns true when the engine must be woken. */
   give(): boolean {
     Atomics.add(this.#shared, TAKEN, 1);
     return Atomics.exchange(this.#shared, AWAITED, 0) === 1;

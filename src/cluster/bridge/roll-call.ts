@@ -1,10 +1,7 @@
 import type { Distances } from '../../layers/coordinates/coordinates.ts';
 import type { Clock } from '../../util/clock.ts';
 
-/**
- * This many members are asked at a time, with a pause in between. This gives 2,000 per second, as for other
- * questions.
- */
+/** Members queried per step. With the pause between steps this gives 2,000 per second, as for other requests. */
 const MEMBERS_PER_STEP = 20;
 const STEP_MS = 10;
 /** A packet may be lost. */

@@ -1,4 +1,4 @@
-/** Room for the two runs of usual members that can be on their way. */
+/** Bytes of shared memory: enough for the two runs of typical members that can be in flight. */
 export const SHARED_RUNS_BYTES = 256 * 1024;
 /** Word 0 counts the unread runs. Each run follows its length. */
 const UNREAD = 0;
@@ -16,7 +16,7 @@ export class SharedRuns {
     this.#words = new Int32Array(memory);
   }
 
-  /** For the engine's thread. Returns the position of the run; undefined when there is no room. */
+  /** For the engine's thread. Returns the position of the run; undefined when there is no space. */
   write(run: Int32Array): number | undefined {
     const words = this.#words;
     const at = Atomics.load(words, UNREAD) === 0 ? FIRST : this.#end;

@@ -77,10 +77,7 @@ export class StallWatch {
   }
 }
 
-/**
- * Answers from the application's thread. Returns true when the engine's thread must be told that it runs
- * again.
- */
+/** Answers from the application's thread. Returns true when the engine's thread must be notified that it runs again. */
 export function answerStallWatch(shared: Int32Array): boolean {
   Atomics.add(shared, ANSWERS, 1);
   return Atomics.exchange(shared, OVERDUE, 0) === 1;

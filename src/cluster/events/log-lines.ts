@@ -25,7 +25,7 @@ export function logMember(logger: Logger, cluster: string, event: MemberEventNam
   logger[level]({ cluster, event, member: name, address, ...(failure && { failure }) }, message);
 }
 
-/** Another process claims the name of a member. When it is our own name, the host has warned already. */
+/** Another process claims the name of a member. When it is our own name, the runtime has already warned. */
 export function logConflict(logger: Logger, cluster: string, { member, other }: Conflict): void {
   if (!member.isSelf) logger.warn({ cluster, member: member.name, other }, 'name conflict');
 }

@@ -108,8 +108,8 @@ const KINDS_BACK = Object.fromEntries(Object.entries(KINDS).map(([kind, name]) =
 type Overview = OperatorShards & { overview(): Promise<ShardsStatus[]> };
 
 /**
- * Questions of operators to a cluster. The engines answer most of them, so a busy program does not matter;
- * suspicionAt(), mapNames() and the drains need the application thread of the member that is asked.
+ * Diagnostic requests for operators. The engines answer most of them, so a busy program does not matter; suspicionAt(),
+ * mapNames() and the drains need the application thread of the member that is asked.
  */
 export class ClusterAdmin {
   readonly #call: Bridge['call'];
@@ -145,16 +145,14 @@ export class ClusterAdmin {
     return (await callLayer(this.#layers, 'reports', 'news')).map((update) => this.#dated(update));
   }
 
-  /**
-   * Sends a test rumor through the cluster. Programs do not receive it. spread() tells which members have it.
-   */
+  /** Sends a test rumor through the cluster. Programs do not receive it. spread() reports which members have it. */
   async rumor(): Promise<News> {
     return this.#dated(await callLayer(this.#layers, 'reports', 'rumor'));
   }
 
   /**
-   * When did the members receive this update? `news` comes from news() or rumor(). Asks all members that run
-   * hearsay, or `ask` random ones. No clocks are compared: each member tells how long ago it was.
+   * Reports when the members received an update from news() or rumor(). Queries all members that run hearsay, or `ask`
+   * random ones. No clocks are compared: each member reports the elapsed time.
    */
   async spread(update: News, options: AskOptions = {}): Promise<Spread> {
     const kind = KINDS_BACK[update?.kind];

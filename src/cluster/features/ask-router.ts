@@ -13,7 +13,7 @@ export class AskRouter {
   readonly #links: MemberCalls;
   readonly #clock: Clock;
   readonly #askLayer: (request: AskRequest) => Promise<AskResult>;
-  /** Questions that wait for the layer, the oldest first. */
+  /** Requests that wait for the layer, the oldest first. */
   readonly #waiting = new Set<() => void>();
   #open = 0;
 

@@ -27,11 +27,11 @@ export interface CombineOptions<C extends Combine = Combine> extends TopicOption
   readonly timeoutMs?: number;
 }
 
-/** Who has answered a question to all. */
+/** Counts of the members that answered a request to all. */
 export interface Turnout {
   readonly answered: number;
   readonly silent: number;
-  /** Members that take no questions, or whose answer could not be used. */
+  /** Members that accept no requests, or whose answer could not be used. */
   readonly unable: number;
   /** Names of silent members, at most 16. */
   readonly silentNames: readonly string[];
@@ -55,7 +55,7 @@ export interface Combined {
   readonly first: Turnout & { readonly answers: ReadonlyMap<string, Uint8Array> };
 }
 
-/** Checks the options of a question to all. Throws ERR_ARGUMENT_INVALID. */
+/** Checks the options of a request to all. Throws ERR_ARGUMENT_INVALID. */
 export function combineArguments(request: unknown, options: CombineOptions): TreeAskRequest {
   const {
     combine,

@@ -23,9 +23,7 @@ interface RequestTarget extends ClusterNode {
 /** A map that leaves may use. */
 type Lend = (name: string) => Promise<ClusterMap | undefined>;
 
-/**
- * Answers the questions of leaves that are attached to this member: about maps and services, or to members.
- */
+/** Handles requests from the leaves attached to this member: for maps, for services, or to other members. */
 export class LeafRequestHandler {
   readonly #cluster: RequestTarget;
   readonly #lend: Lend;
@@ -37,7 +35,7 @@ export class LeafRequestHandler {
     this.#services = new LeafServices((session) => callLayer(cluster, 'leaves', 'gone', session));
   }
 
-  /** Answers a question, which comes as an event of the layer `leaves`. */
+  /** Answers a request, which comes as an event of the layer `leaves`. */
   async answer({ id: requestId, body }: RequestEvent): Promise<void> {
     const answer: LeafAnswer = await this.#answerTo(requestId, body).then(
       (data) => ({ requestId, outcome: OUTCOME.done, data }),

@@ -8,7 +8,7 @@ import type { LeafRequest, LeafService } from '../leaf/request.ts';
 
 /** Most services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
-/** All leaves together must leave room for the services of this member's own program. */
+/** All leaves together must leave space for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;
 /** Only the agent announces other names, for programs that were written for Consul. */
 const NAME = /^[a-z0-9](?:[\w.-]{0,61}[a-z0-9])?$/i;

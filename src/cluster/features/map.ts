@@ -22,7 +22,7 @@ import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
 
 const BUFFER_DEFAULT = 1024;
-/** An exchange is given up after this time, ms. Normally the conversation itself ends earlier. */
+/** Timeout of an exchange, ms. Normally the exchange ends by itself earlier. */
 const EXCHANGE_TIMEOUT_MS = 60_000;
 /** How long restore() waits for the comparison with other members, ms. */
 const VERIFY_MS = 5000;

@@ -2,7 +2,7 @@ import type { Registration } from '../../registry/registration.ts';
 import type { SuspicionReport } from '../bridge/suspicion-report.ts';
 import { isRecord } from '../input/checks.ts';
 
-/** What ClusterAdmin asks the application thread of another member. Question and answer are JSON. */
+/** What ClusterAdmin asks the application thread of another member. Request and answer are JSON. */
 export type OperatorRequest =
   | { readonly what: 'maps' | 'drainShards' }
   | { readonly what: 'suspicion'; readonly name: string }
@@ -23,7 +23,7 @@ export interface OperatorShards {
 /** Names of maps in one answer, so that it stays within the size of an answer. */
 const NAMES_MAX = 200;
 
-/** The question is from the network. undefined: it is none that this version knows. */
+/** The request is untrusted network input. Returns undefined when this version does not know it. */
 export async function answerOperator(
   port: OperatorPort,
   shards: OperatorShards,

@@ -74,7 +74,7 @@ export function openRegistry(
   return registry;
 }
 
-/** Tells a new registry of the zones that are lost already. */
+/** Notifies a new registry of the zones that are already lost. */
 async function noteLostZones(cluster: RegistryNode, registry: Registry): Promise<void> {
   // A cluster that has stopped meanwhile does not answer.
   const lines = await callLayer(cluster, 'zones', 'lines').catch(() => []);

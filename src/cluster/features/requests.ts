@@ -26,19 +26,19 @@ import { type MemberCalls, prefixed } from './member-calls.ts';
 /** Most characters of an error that are sent to the asking member. */
 const ERROR_CHARACTERS = 1000;
 const ASK_TIMEOUT_MS = 5000;
-/** Longest question to all members. It has to fit into a packet. */
+/** Longest request to all members. It has to fit into a packet. */
 const ASKED_ALL_BYTES_MAX = 1000;
 /** Time for a member to describe the problem of its service, ms. */
 const EXPLAIN_TIMEOUT_MS = 5000;
 
-/** A question of another member's program, or our own. */
+/** A request from ask(), sent by another member's program or by our own. */
 export interface Question {
   /** Name of the member that asks. */
   readonly from: string;
   readonly data: Uint8Array;
 }
 
-/** Answers a question. If it throws, the asking member finds the message under `errors`. */
+/** Answers a request. If it throws, the asking member finds the message under `errors`. */
 export type QuestionHandler = (question: Question) => Answer | Promise<Answer>;
 type Answer = Uint8Array | string | number;
 
@@ -49,7 +49,7 @@ interface Reply {
   readonly data: Uint8Array;
 }
 
-/** The result of a question to several members. Each member is in exactly one of the four groups. */
+/** The result of a request to several members. Each member is in exactly one of the four groups. */
 export interface Answers {
   /** Answers by the members' names. */
   readonly answers: ReadonlyMap<string, Uint8Array>;
@@ -61,22 +61,22 @@ export interface Answers {
   readonly unable: readonly string[];
 }
 
-/** The layers that carry questions. `topics` carries those to all members that have a topic. */
+/** The layers that carry requests. `topics` carries those to all members that have a topic. */
 export type RequestLayer = 'messages' | 'broadcast' | 'topics';
 
-/** Questions and answers between programs, on the application's thread. */
+/** Requests and answers between programs, on the application's thread. */
 export class Requests {
   readonly #layers: LayerCaller;
   readonly #router: AskRouter;
-  /** By topic. Questions without a topic go to the handler of ''. */
+  /** By topic. Requests without a topic go to the handler of ''. */
   readonly #handlers = new Map<string, QuestionHandler>();
   /** Describes the problem of an instance that runs on this node. */
   explainer: ((instance: string) => string) | undefined;
   /** Saves the keys after another member has changed them. */
   keySaver: (() => Promise<void>) | undefined;
-  /** Answers the JSON of an operator's question. undefined: it does not know the question. */
+  /** Answers the JSON of an operator's request. undefined: it does not know the request. */
   operator: ((request: unknown) => Promise<unknown>) | undefined;
-  /** Number of questions that the handler has not answered yet. */
+  /** Number of requests that the handler has not answered yet. */
   #open = 0;
 
   constructor(layers: LayerCaller, links: MemberCalls, clock: Clock) {
@@ -84,7 +84,7 @@ export class Requests {
     this.#router = new AskRouter(links, clock, (request) => callLayer(layers, 'messages', 'ask', request));
   }
 
-  /** Answers a question that has come on a link. */
+  /** Answers a request that has come on a link. */
   readonly handler: Handler = (from, body, reply) => {
     const isOfProgram = body[0] === REQUEST_KIND.program || body[0] === REQUEST_KIND.topic;
     if (!isOfProgram || body.length > 1 + REQUEST_BYTES_MAX) reply(undefined);
@@ -158,7 +158,7 @@ export class Requests {
     throw new HearsayError('ERR_TIMEOUT', `${member} did not answer within ${EXPLAIN_TIMEOUT_MS} ms`);
   }
 
-  /** Asks members a question of ClusterAdmin. undefined is the answer of a member that does not know it. */
+  /** Sends a ClusterAdmin request to members. undefined is the answer of a member that does not know it. */
   async askOperator(to: readonly string[], body: object, timeoutMs: number): Promise<Map<string, unknown>> {
     const request = { to, requestKind: REQUEST_KIND.operator, data: bytesOf(JSON.stringify(body)), timeoutMs };
     const { answers } = await callLayer(this.#layers, 'messages', 'ask', request);
@@ -207,8 +207,8 @@ export class Requests {
     const frame = hasTopic ? parseFrame(asked) : { topic: '', data: asked };
     const handler = frame && this.#handlers.get(frame.topic);
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
-    // The engine forgets questions for which nobody waits any more. With a handler that never answers, this
-    // object would keep them all.
+    // The engine forgets requests for which nobody waits any more. With a handler that never answers, this object would
+    // keep them all.
     if (this.#open >= REQUESTS_OPEN_MAX) return failed(`${REQUESTS_OPEN_MAX} questions wait for this member's program`);
     this.#open++;
     try {

@@ -11,7 +11,7 @@ const RELAYED = 3;
 const REACTIONS_MAX = 64;
 /** Serf's gossip interval on a LAN, ms. */
 const ROUND_MS = 200;
-/** Pauses after each question whether the pool lists this node, ms. */
+/** Delays between the checks whether the pool lists this node, ms. */
 const ASK_PAUSES_MS = [20, 40, 80, 160, 320, 640, 1280];
 
 export const REFUSED =

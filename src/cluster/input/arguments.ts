@@ -30,7 +30,7 @@ export function topicArgument(topic: unknown): string {
   throw invalidArgument(invalidValue('topic', topic, `a text of 1 to ${TOPIC_BYTES_MAX} bytes`));
 }
 
-/** The bytes of a message or question, preceded by its topic if it has one. */
+/** The bytes of a message or request, preceded by its topic if it has one. */
 export function framedArgument(field: string, data: unknown, topic: unknown): Uint8Array {
   const bytes = dataArgument(field, data);
   return topic === undefined ? bytes : encodeFrame(topicArgument(topic), bytes);

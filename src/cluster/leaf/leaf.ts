@@ -207,7 +207,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return cores;
   }
 
-  /** Asks members a question, through a core member: see Cluster.ask(). */
+  /** Sends a request to members through a core member: see Cluster.ask(). */
   async ask(
     members: readonly string[],
     data: Uint8Array | string,
@@ -243,13 +243,13 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return new LeafRegistry(this.#askCore, this.#offers);
   }
 
-  /** Tells the core members that the leaf goes, then stops. `await using` does the same. */
+  /** Notifies the core members that the leaf is leaving, then stops. `await using` does the same. */
   async leave(): Promise<void> {
     this.#engine.leave();
     await this.stop();
   }
 
-  /** Stops at once and tells nobody. Safe to call twice. */
+  /** Stops at once without notifying the core members. Safe to call twice. */
   stop(): Promise<void> {
     this.#stopping ??= this.#shutDown();
     return this.#stopping;

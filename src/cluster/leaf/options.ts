@@ -33,7 +33,7 @@ export interface LeafOptions {
   readonly logger?: Logger;
 }
 
-/** Tells whether options are those of a leaf. Programs in JavaScript may pass anything. */
+/** True when the options are those of a leaf. JavaScript callers may pass anything. */
 export function isLeaf(options: object | null): options is LeafOptions {
   return (options as LeafOptions | null)?.role !== undefined;
 }

@@ -34,8 +34,8 @@ export interface Member {
   /** Only the member itself increments it. */
   readonly incarnation: number;
   /**
-   * When its process called Cluster.start(), ms since 1970 by the clock of its machine. It tells a
-   * restarted process from its predecessor. Absent for members of memberlist, Serf and older releases.
+   * When its process called Cluster.start(), ms since 1970 by the clock of its machine. It distinguishes a restarted
+   * process from its predecessor. Absent for members of memberlist, Serf and older releases.
    */
   readonly startedAt?: number;
   /** Metadata that the member has set, at most 512 bytes. */
@@ -84,9 +84,7 @@ function withTags(this: Member): object {
   return { ...this };
 }
 
-/**
- * Makes console.log() show the tags, not "[Getter]". Unlike a value, a getter needs no room in the member.
- */
+/** Makes console.log() show the tags, not "[Getter]". Unlike a value, a getter needs no memory per member. */
 const INSPECT: PropertyDescriptor = { get: () => withTags };
 
 /** Converts a row of the engine to a public Member. A MemberRow is converted only once. */

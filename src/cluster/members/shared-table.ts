@@ -34,7 +34,7 @@ export class SharedTableReader {
   #arenas!: SharedArenas;
   #copier!: RowCopier;
   readonly #cache: RowCache;
-  /** Set for an engine on this thread, whose arenas are followed without being told. */
+  /** Set for an engine on this thread, whose current arenas can be read without a notification. */
   #kernels: EngineKernels | undefined;
   #members: readonly MemberInfo[] = [];
   #changeCount: number | undefined;

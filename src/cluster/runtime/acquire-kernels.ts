@@ -10,11 +10,14 @@ import type { RuntimeSettings } from '../options.ts';
 const ofThread = new Map<string, Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles'>>();
 
 /**
- * Initial room in shared memory: about 200 KiB. Readers have to be told whenever it grows, so most clusters
- * should never need to grow.
+ * Initial capacity of a shared table, in members: about 200 KiB. Readers must be notified whenever it grows, so most
+ * clusters should never outgrow it.
  */
 const SHARED_MEMBERS = 1024;
-/** Initial room of a table that only its own thread reads. A process may have hundreds. */
+/**
+ * Initial capacity of a table that only its own thread reads, in members. Small, because a process may have hundreds of
+ * tables.
+ */
 const INLINE_MEMBERS = 64;
 
 /**

@@ -6,9 +6,7 @@ import { invalidValue } from '../input/describe.ts';
 import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, LOCAL_PORTS, parseHostPort } from '../input/resolve.ts';
 import type { RuntimeSettings } from '../options.ts';
 
-/**
- * Chooses where a node listens, which address it tells the others, and its name, when the program does not.
- */
+/** Chooses a node's bind address, advertised address and name, when the program does not. */
 
 /**
  * Addresses to try in this order. Without `bind`, the processes of a machine use the ports from 7946 on. So a
@@ -48,8 +46,8 @@ export function withName(settings: RuntimeSettings, self: Address): RuntimeSetti
 }
 
 /**
- * The address that this node tells the others: the option `advertise`, else the bound address. When bound to
- * all addresses: `routed`, from which it sends to its seeds, else a guess.
+ * The address that this node advertises: the option `advertise`, else the bound address. When bound to all addresses:
+ * `routed`, from which it sends to its seeds, else a guess.
  */
 export function advertisedAddress(advertise: HostPort | undefined, bound: Address, routed?: Uint8Array): Address {
   if (!advertise) return { ip: isWildcard(bound.ip) ? (routed ?? guessedIp(bound.ip)) : bound.ip, port: bound.port };
@@ -90,7 +88,7 @@ function guessedIp(boundIp: Uint8Array): Uint8Array {
   return ip ?? (boundIp.length === 4 ? Uint8Array.of(127, 0, 0, 1) : (parseIp('::1') as Uint8Array));
 }
 
-/** True when `address` is that of this node, which listens on `bound` and tells the others `advertised`. */
+/** True when `address` is that of this node, which listens on `bound` and advertises `advertised`. */
 export function isSelf(address: Address, bound: Address, advertised: Address): boolean {
   if (sameEndpoint(address, advertised) || sameEndpoint(address, bound)) return true;
   return address.port === bound.port && isWildcard(bound.ip) && isOwnIp(address.ip);

@@ -26,10 +26,7 @@ import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts
 const PING_TIMEOUT_MS = 5000;
 /** Most name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed again. */
 export const CONFLICT_CHECKS_MAX = 3;
-/**
- * Pauses between the questions whether the others see this node, ms: the first one, which doubles each time,
- * and the last.
- */
+/** First and last delay between the checks whether other members see this node, ms. The delay doubles each time. */
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
 
@@ -116,8 +113,8 @@ export class CommandRunner {
   }
 
   /**
-   * True when two living processes have the name of a conflict. Otherwise the member has restarted at another
-   * address, and we have heard of its new life before the end of the old one, or the other way round.
+   * True when two living processes have the name of a conflict. Otherwise the member has restarted at another address,
+   * and we have heard of its new process before the end of the old one, or the other way round.
    */
   async isConflictReal({ member, other }: ConflictEvent): Promise<boolean> {
     const { clock, engine } = this.#driver;

@@ -25,7 +25,7 @@ const STOPWATCH: Stopwatch = {
   },
 };
 
-/** The settings of the engine, with what only its host has: its address, secrets, clocks and layers. */
+/** The settings of the engine, with what only the runtime has: its address, secrets, clocks and layers. */
 export function engineConfig(
   settings: RuntimeSettings,
   hooks: RuntimeHooks,

@@ -5,7 +5,7 @@ import type { RuntimeEvent } from '../bridge/change-log.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { NodeRuntime } from './runtime.ts';
 
-/** A host on the caller's thread. It needs no messages between threads, but a busy event loop delays it. */
+/** A runtime on the caller's thread. It needs no messages between threads, but a busy event loop delays it. */
 class InlineBridge implements Bridge {
   readonly hello: RuntimeHello;
   readonly arenas = undefined;
@@ -41,8 +41,8 @@ class InlineBridge implements Bridge {
 }
 
 /**
- * Starts a host on this thread. Resolves when it is bound and the first join was tried. When `signal` aborts
- * before that, it closes the host and rejects.
+ * Starts a runtime on this thread. Resolves when it is bound and the first join was tried. When `signal` aborts before
+ * that, it closes the runtime and rejects.
  */
 export async function startInline(
   settings: RuntimeSettings,
@@ -53,7 +53,7 @@ export async function startInline(
 ): Promise<Bridge> {
   // It may have aborted while this file was loaded.
   signal?.throwIfAborted();
-  // A host on this thread makes no runs of changes.
+  // A runtime on this thread makes no runs of changes.
   const runtime = new NodeRuntime(settings, hooks, false, sink as RuntimeSink<RuntimeEvent>);
   const abort = (): void => void runtime.stop();
   signal?.addEventListener('abort', abort, { once: true });

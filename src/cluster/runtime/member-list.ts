@@ -23,9 +23,8 @@ const NO_BYTES = new Uint8Array(0);
 type SealSettings = Pick<RuntimeSettings, 'keys' | 'label' | 'protocolVersion' | 'verifyIncoming' | 'verifyOutgoing'>;
 
 /**
- * Reads the member list of one node without joining its cluster. The question is a push/pull without any
- * members, so the cluster does not learn about the caller. Rejects with ERR_JOIN_FAILED when the node sends
- * no list.
+ * Reads the member list of one node without joining its cluster. The request is a push/pull without any members, so the
+ * cluster does not learn about the caller. Rejects with ERR_JOIN_FAILED when the node sends no list.
  */
 export async function membersOf(
   seed: string,

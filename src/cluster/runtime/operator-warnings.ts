@@ -73,7 +73,7 @@ export class OperatorWarnings {
   /** Number of temporary socket errors. */
   faults = 0;
 
-  /** `self` is the address that this node tells the others. */
+  /** `self` is this node's advertised address. */
   constructor(sink: Pick<RuntimeSink, 'log'>, settings: RuntimeSettings, self: Address) {
     this.#self = self;
     this.#sink = sink;

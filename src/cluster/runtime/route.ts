@@ -10,7 +10,7 @@ const RESOLVE_MS = 3000;
 export interface Route {
   /** Our address on that way; undefined when no seed of another machine has a route. */
   readonly ip: Uint8Array | undefined;
-  /** True when the seed in question has only IPv6 addresses, or only those have a route. */
+  /** True when the chosen seed has only IPv6 addresses, or only those have a route. */
   readonly needsV6: boolean;
 }
 

@@ -193,7 +193,7 @@ export class NodeRuntime {
     await this.#jobs.close();
   }
 
-  /** From now on tells the others when the application's thread is stalled. `ask` asks it for an answer. */
+  /** From now on, announces stalls of the application's thread to the other members. `ask` pings that thread. */
   watchApplication(memory: SharedArrayBuffer, ask: () => void): StallWatch | undefined {
     const { stallAfterMs } = this.#settings;
     if (stallAfterMs === 0) return undefined;

@@ -6,7 +6,7 @@ import { PacedBridge } from '../bridge/paced-bridge.ts';
 import type { ResolvedOptions } from '../input/resolve-options.ts';
 import { WorkerBridge } from './worker-bridge.ts';
 
-/** Starts the host of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
+/** Starts the runtime of a Cluster, on its own thread or on this one. Only the latter loads the engine here. */
 export async function startRuntime(
   { settings, hooks, thread, requireJoin }: ResolvedOptions,
   sink: RuntimeSink,

@@ -41,7 +41,7 @@ export interface WorkerInput {
   readonly runs: SharedArrayBuffer;
 }
 
-/** A host in its own thread. */
+/** The bridge to a runtime in a worker thread. */
 export class WorkerBridge implements Bridge {
   readonly hello: RuntimeHello;
   arenas: SharedArenas;
@@ -199,7 +199,7 @@ async function terminate(worker: Worker): Promise<void> {
   clearTimeout(timer);
 }
 
-/** Returns the handler of reports. They may arrive before the link exists (events of the first join). */
+/** Returns the handler of reports. They may arrive before the bridge exists (events of the first join). */
 function reportsTo(
   sink: RuntimeSink,
   worker: Worker,

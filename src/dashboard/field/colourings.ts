@@ -44,7 +44,7 @@ function shade(
   return { classes, shades: shades.map((one, i) => ({ ...one, count: counts[i] as number })) };
 }
 
-/** All that are alive are one calm surface: their colour says nothing else. */
+/** Live members form one uniform surface: their colour encodes nothing else. */
 export function shadeStates(members: Members): Shaded {
   return shade(members, [{ colour: 'alive', text: 'alive' }], () => 0);
 }

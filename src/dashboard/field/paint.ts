@@ -119,10 +119,7 @@ function cut(
   }
 }
 
-/**
- * Members that are not alive take room from the others: larger, drawn last, with a rim in the colour of the
- * page.
- */
+/** Members that are not alive take space from the others: larger, drawn last, with a rim in the colour of the page. */
 export function paintMarks(
   context: CanvasRenderingContext2D,
   layout: FieldLayout,

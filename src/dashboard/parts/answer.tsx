@@ -6,10 +6,10 @@ import { ask } from '../state/agent.ts';
 
 const RETRY_MS = 5000;
 
-/** What the agent answered last, and why it did not answer the last question. */
+/** What the agent answered last, and why it did not answer the last request. */
 export interface Answer<T> {
   readonly value: T | undefined;
-  /** '' when the last question was answered. */
+  /** '' when the last request was answered. */
   readonly trouble: string;
   /** Asks now, and not only when its time has come. */
   again(): void;

@@ -37,7 +37,7 @@ export async function ask<T>(path: string, init: RequestInit = {}): Promise<T> {
   const response = await fetch(`v1/hearsay/${path}`, { ...init, headers });
   if (response.ok) return (await response.json()) as T;
   const words = (await response.text()).trim().slice(0, 400) || `It answered ${response.status}.`;
-  // An answer to an older question says nothing about the token that was entered since.
+  // An answer to an older request says nothing about the token that was entered since.
   if (response.status === 401 && token === sessionStorage.getItem(SAVED)) wantsToken.value = words;
   throw new Refusal(response.status, words);
 }

@@ -10,7 +10,7 @@ interface ArrivalsProps {
   readonly moment: number;
 }
 
-/** Few members have room for their names: when each one heard, on one axis. */
+/** For small clusters, where the names fit: when each member received the update, on one axis. */
 export function Arrivals({ picture: { members }, wave, moment }: ArrivalsProps) {
   const classes = wave && classesAt(wave, moment);
   const ids = orderMembers(members).groups.flatMap((group) => group.ids);

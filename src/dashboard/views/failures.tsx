@@ -14,7 +14,7 @@ import { Timeline } from './timeline.tsx';
 const HOUR = 3_600_000;
 const ROWS_MAX = 24;
 
-/** The story that was shown first. It stays when others fail while one reads it. */
+/** The timeline that was shown first. It stays selected when other members fail while the user reads it. */
 const first = signal('');
 
 const OUTCOMES = {
@@ -24,7 +24,7 @@ const OUTCOMES = {
   left: { shape: 'left', text: 'left' },
 } as const;
 
-/** "Why was it declared dead?": the suspicions of the last hour, and the story of one. */
+/** "Why was it declared dead?": the suspicions of the last hour, and the timeline of one. */
 export function FailuresView({ picture }: { readonly picture: Picture }) {
   // Asked once: what happens later comes with the changes.
   const asked = useAnswer<readonly Suspicion[]>('suspicions', () => 0, picture.run);

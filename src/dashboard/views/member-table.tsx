@@ -9,7 +9,7 @@ import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { age, short } from '../text.ts';
 
-/** Up to so many members there is room for words, and for the last hour of each. */
+/** Up to so many members there is space for words, and for the last hour of each. */
 export const FEW = 40;
 const ROW_HEIGHT = 36;
 /** Members of which an agent hears this soon after its start were there before, ms. */

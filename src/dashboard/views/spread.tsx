@@ -22,7 +22,7 @@ const NONE: Readonly<Record<keyof typeof KIND_TITLES, string>> = {
   broadcast: 'No program has sent a broadcast since this member started.',
   failed: 'Nobody has failed since this member started.',
 };
-/** The wave plays so many times slower than life, so that one can see it. */
+/** The wave plays this many times slower than real time, so that it is visible. */
 const SLOWER = 2.5;
 /** Until all answers are there. */
 const POLL_MS = 500;
@@ -32,7 +32,7 @@ const spreadKind = signal<keyof typeof KIND_TITLES>('rumor');
 const moment = signal(Number.POSITIVE_INFINITY);
 const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
 
-/** When did each member hear the news? */
+/** Shows when each member received the update. */
 export function SpreadView({ picture }: { readonly picture: Picture }) {
   const { members } = picture;
   const { alive } = members.counts();
@@ -41,7 +41,7 @@ export function SpreadView({ picture }: { readonly picture: Picture }) {
   );
   const spread = answer.value ?? undefined;
   const wave = useMemo(() => spread && waveOf(spread, members.count), [spread, members.count]);
-  /** A rumor was sent: when the news before it began (0: there was none). -1: no rumor is awaited. */
+  /** A rumor was sent: when the previous update began (0: there was none). -1: no rumor is awaited. */
   const before = useSignal(-1);
   const refusal = useSignal('');
 

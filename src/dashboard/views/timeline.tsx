@@ -14,7 +14,7 @@ const SAME_MS = 60_000;
 const HIGH = 120;
 const LANE = 28;
 const WITNESSES_MAX = 8;
-/** What is over sooner is told in milliseconds: the fast profile. */
+/** Shorter timelines, as with the fast profile, are shown in milliseconds. */
 const FAST_MS = 2000;
 
 interface TimelineProps {

@@ -5,7 +5,7 @@ export const NOT_YET = 0;
 export const NOT_ASKED = 6;
 const CLASSES = 5;
 
-/** How one piece of news reached the members, ready to be drawn. */
+/** How one update reached the members, ready to be drawn. */
 export interface Wave {
   /** When each member heard of it, by id, ms after the first; -1: it has not said. */
   readonly after: Float32Array;

@@ -34,7 +34,7 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
   const slotOf = new Uint32Array(names.capacity + 1);
   for (let slot = 0; slot < count; slot++) slotOf[words[(slot * ROW.stride + ROW.nameId) >>> 2] as number] = slot + 1;
   for (const [i, { table, queue }] of group.entries()) {
-    // Nobody has to be told any more that this member is alive.
+    // This member's alive message no longer needs to be gossiped.
     queue.invalidate(words[(i * ROW.stride + ROW.nameId) >>> 2] as number);
     install({ table, names, rows, order, slotOf }, i);
   }

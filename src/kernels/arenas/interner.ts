@@ -5,7 +5,7 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 export interface InternerArenaOptions {
   /** Most byte strings at the same time. */
   readonly capacity: number;
-  /** Room for their bytes. Each string takes the smallest of BLOCK_SIZES that holds it. */
+  /** Heap size for the strings, bytes. Each string takes the smallest of BLOCK_SIZES that holds it. */
   readonly heapBytes: number;
   /**
    * Seed of the hash function. With random seeds an attacker cannot prepare names that collide. Default 0.

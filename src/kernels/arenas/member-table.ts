@@ -154,7 +154,7 @@ export function grownMemberTableArena(old: Arena, options: GrownMemberTableArena
 }
 
 /**
- * Tells readers on other threads that the table and its interners have moved to other arenas, and that their
+ * Signals to readers on other threads that the table and its interners have moved to other arenas, and that their
  * copies no longer change. `before` and `after` are views of the old and the new arena of the table.
  */
 export function bumpArenaEpoch(before: Uint32Array, after: Uint32Array): void {

@@ -42,8 +42,8 @@ export class BlockHeap {
   }
 
   /**
-   * Returns the relative offset of a zeroed block for `length` bytes. Returns -1 when there is no room or
-   * when the length is above BLOCK_BYTES_MAX.
+   * Returns the relative offset of a zeroed block for `length` bytes. Returns -1 when there is no space or when the
+   * length is above BLOCK_BYTES_MAX.
    */
   alloc(length: number): number {
     if (length > BLOCK_BYTES_MAX) return -1;

@@ -263,9 +263,7 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
     return true;
   }
 
-  /**
-   * Makes room for this many entries at once, because an eviction is cheap only in a lane that is in order.
-   */
+  /** Frees space for this many entries at once, because an eviction is cheap only in a sorted lane. */
   #evictFor(entries: number): void {
     const keep = this.capacity - Math.min(entries, this.capacity);
     if ((this.u32[LIVE] as number) <= keep) return;

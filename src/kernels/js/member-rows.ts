@@ -118,7 +118,7 @@ export class MemberRows {
     return slot;
   }
 
-  /** The row gets another member, or another life of its member. */
+  /** The row gets another member, or another process of its member. */
   nextGeneration(slot: number): void {
     const at = this.at(slot) + ROW.generation;
     const generation = (((this.u8[at + 1] as number) << 8) | (this.u8[at] as number)) + 1;
@@ -200,7 +200,7 @@ export class MemberRows {
     if (kind !== CHANGE_KIND.confirm && kind !== CHANGE_KIND.conflict) this.markChanged();
   }
 
-  /** Tells readers on other threads that something has changed. */
+  /** Signals a change to readers on other threads. */
   markChanged(): void {
     this.u32[CHANGE_COUNT] = (this.u32[CHANGE_COUNT] as number) + 1;
   }

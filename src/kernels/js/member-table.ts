@@ -159,15 +159,15 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if (!rows.isUsed(slot) || rows.word(TABLE.selfSlot) === slot + 1) return 0;
     const incarnation = rows.u32[(rows.at(slot) + ROW.incarnation) >>> 2] as number;
     const began = rows.begin();
-    // No rebroadcast: the member itself tells everybody it talks to.
+    // No rebroadcast: the member itself sends this to every peer that it contacts.
     const changed = this.#updateExt(slot, ext >>> 0, incarnation, NO_RECORD, 0);
     rows.end(began);
     return changed ? 1 : 0;
   }
 
   /**
-   * Writes the message that passes on change `index` of the list, and returns its length. Returns 0 when
-   * `room` may not be enough, or when the record of an accusation is gone.
+   * Writes the message that passes on change `index` of the list, and returns its length. Returns 0 when `capacity` may
+   * not be enough, or when the record of an accusation is gone.
    */
   encodeUpdate(codec: PacketCodec, index: number, out: Uint8Array, at: number, capacity: number): number {
     const { names, profiles } = this;
@@ -231,7 +231,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const nameOffset = codec.u32[(at + RECORD.nameOffset) >>> 2] as number;
     const nameLength = codec.u32[(at + RECORD.nameLength) >>> 2] as number;
     if (nameLength === 0 || nameLength > NAME_BYTES_MAX || nameOffset + nameLength > u8.length) return NEED.none;
-    // A record has at most one effect, so room for one change is enough.
+    // A record has at most one effect, so space for one change is enough.
     if (rows.isOutFull()) return NEED.out;
     const nameId = this.names.lookupAt(u8, nameOffset, nameLength);
     const slot = rows.slotOf(nameId);
@@ -248,8 +248,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
   }
 
   /**
-   * True when the member of the draft can talk to us. memberlist refuses every list that contains a member
-   * that cannot.
+   * True when the draft's member has a compatible protocol version. memberlist refuses every list that contains an
+   * incompatible member.
    */
   #isCompatibleWithUs(): boolean {
     const rows = this.#rows;

@@ -61,7 +61,7 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
       if (code !== REJECT.none) {
         this.takeBack(firstRecord, firstScratch);
         this.skippedParts = firstSkipped;
-        // Earlier datagrams have used the room that this one needs. The next call has all of it.
+        // Earlier datagrams have used the space that this one needs. The next call has all of it.
         if (code === REJECT.oversized && (firstRecord > 0 || firstScratch > this.scratchOffset)) break;
       }
       u32[(at + PACKET.result) >>> 2] = -code;

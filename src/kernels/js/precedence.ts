@@ -23,7 +23,7 @@ export const PRECEDENCE = {
 } as const;
 export type Precedence = (typeof PRECEDENCE)[keyof typeof PRECEDENCE];
 
-/** Circumstances that change a verdict. */
+/** Circumstances that change the precedence decision. */
 export const UPDATE_FLAG = {
   /** The update is about the local member. */
   self: 1,
@@ -42,9 +42,9 @@ export const UPDATE_FLAG = {
 } as const;
 
 /**
- * The incarnation with which an update is compared. If it is more than LEAP_MAX above the known one, it is
- * reduced to that distance, so that the member can still refute it. A node that did not hear such a lie has
- * to hear the refutation twice.
+ * The incarnation with which an update is compared. If it is more than LEAP_MAX above the known one, it is reduced to
+ * that distance, so that the member can still refute it. A node that missed such a forged update must receive the
+ * refutation twice.
  */
 export function countedIncarnation(knownIncarnation: number, newIncarnation: number): number {
   // Math.min() would return a double, which makes the following code slower.
@@ -61,7 +61,7 @@ export function isStaleUpdate(knownIncarnation: number, newIncarnation: number):
 
 /**
  * Decides about the update that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
- * knownIncarnation). `news` consists of NEWS bits. Both arrive in the same message; the sender of the update
+ * knownIncarnation). `update` consists of UPDATE_FLAG bits. Both arrive in the same message; the sender of the update
  * decides which of them it becomes.
  */
 export function supersedes(
@@ -132,9 +132,8 @@ export function extSupersedes(
 }
 
 /**
- * True when other members know a different extension word of us at our own incarnation, and it is not older
- * than ours. It then comes from an earlier life of this node. Our own word would never replace it, so we have
- * to refute it.
+ * True when other members know a different extension word of us at our own incarnation, and it is not older than ours.
+ * It then comes from a previous process of this node. Our own word would never replace it, so we have to refute it.
  */
 export function extContradicts(ownExt: number, claimedExt: number): boolean {
   if (ownExt === 0 || claimedExt === 0 || claimedExt === ownExt) return false;
@@ -142,16 +141,14 @@ export function extContradicts(ownExt: number, claimedExt: number): boolean {
 }
 
 /**
- * The same for layers. They never change during one life of a member, so different ones come from an earlier
- * life.
+ * The same for layers. They never change during one process of a member, so different ones come from a previous
+ * process.
  */
 export function layersContradict(ownExt: number, ownLayers: number, claimedLayers: number): boolean {
   return ownExt !== 0 && claimedLayers !== 0 && claimedLayers !== ownLayers;
 }
 
-/**
- * True when two starts belong to different lives of a member. 0 is an unknown start, which proves nothing.
- */
+/** True when two starts belong to different processes of a member. 0 is an unknown start, which proves nothing. */
 export function areDifferentBoots(startMs: number, otherMs: number): boolean {
   return startMs !== 0 && otherMs !== 0 && startMs !== otherMs;
 }

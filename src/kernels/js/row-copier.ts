@@ -85,7 +85,7 @@ export class RowCopier {
     return words;
   }
 
-  /** Copies rows into `out`, which has room for them. Returns the index behind the copies. */
+  /** Copies rows into `out`, which has space for them. Returns the index behind the copies. */
   copy(type: number, slots: ArrayLike<number>, out: Int32Array, start: number): number {
     const { table } = this;
     const [names, profiles] = [this.#names, this.#profiles];

@@ -4,7 +4,7 @@ import type { TreeMessage } from './message.ts';
 
 /** New messages that are handled in one ms of the engine's clock: a few ms of work. */
 const MESSAGES_PER_TURN = 16;
-/** Messages that wait. Their senders retransmit those that find no room. */
+/** Most queued messages. Senders retransmit those that do not fit. */
 export const BACKLOG_MAX = 4096;
 
 /**
@@ -25,7 +25,7 @@ export class Backlog {
     return this.#waiting.size > 0 ? this.#turnMs + 1 : Number.POSITIVE_INFINITY;
   }
 
-  /** Handles a message now or later. Returns false when there is no room for it. */
+  /** Handles a message now or later. Returns false when there is no space for it. */
   add(nowMs: number, from: MemberRef, message: TreeMessage): boolean {
     if (this.#waiting.size >= BACKLOG_MAX) return false;
     if (this.#waiting.size === 0 && this.#mayHandle(nowMs)) this.#handle(from, message);

@@ -13,7 +13,10 @@ const ENTRY_BYTES = 10;
 /** Senders with the latest messages. */
 const SENDERS_MAX = 25;
 export const DIGEST_BYTES_MAX = SENDERS_MAX * ENTRY_BYTES;
-/** Older messages are not told of. Members remember them for longer, so nobody asks for one that it had. */
+/**
+ * Oldest message that a digest lists, ms. Members remember messages for longer, so nobody requests one that it already
+ * had.
+ */
 const AGE_MS_MAX = 5000;
 const AGE_UNIT_MS = 100;
 /** Messages that a member requests at a time. */
@@ -21,7 +24,7 @@ export const WANTED_MAX = 32;
 
 interface Known {
   readonly startMs: number;
-  /** undefined for a message that is no question. */
+  /** undefined unless the message is a request. */
   readonly request: unknown;
 }
 
@@ -58,11 +61,11 @@ export function encodeDigest(nowMs: number, messages: ReadonlyMap<string, Known>
 const TRANSFER_MS = 2000;
 
 /**
- * Tells messages that are late from those that are lost. On a slow link others have a part seconds before we
- * do, and requesting it would load the link with a second copy.
+ * Distinguishes late messages from lost ones. On a slow link others have a part seconds before we do, and requesting it
+ * would load the link with a second copy.
  */
 export class Transfers {
-  /** The last message that arrived on a stream, by the life of its sender. The latest comes last. */
+  /** The last message that arrived on a stream, by its sender's boot id. The latest comes last. */
   readonly #last = new BoundedMap<number, { readonly count: number; readonly atMs: number }>(SENDERS_MAX);
 
   note(nowMs: number, id: string): void {

@@ -28,7 +28,7 @@ export class GapRepair {
   readonly #ordered: OrderedReceiver;
   readonly #relays: ReadonlyMap<string, Relay>;
   readonly #transfers: Transfers;
-  /** By the life of the sender. */
+  /** By the sender's boot id. */
   readonly #repairs = new Map<number, Repair>();
   dueMs = Number.POSITIVE_INFINITY;
 
@@ -62,7 +62,7 @@ export class GapRepair {
     return Math.max(ROUND_MS, this.#port.view.answerMs() ?? 0);
   }
 
-  /** Works backwards, because only a message tells how old the one before it is. */
+  /** Works backwards, because only a message carries the age of its predecessor. */
   #request(nowMs: number, bootId: number, { last, before, count, agoMs, skip }: Gap, repair: Repair): void {
     const missing: string[] = [];
     for (let i = 0; i < Math.min((before - last) >>> 0, ORDERED_MAX) && missing.length < WANTED_MAX; i++) {

@@ -1,6 +1,6 @@
 /**
- * The id of a message: 8 characters of 8 bits. The first four are random and the same for all messages of one
- * life of the sender, the others count. So members can say in a few bytes which messages they have.
+ * The id of a message: 8 characters of 8 bits. The first four are the sender's random boot id, the others a counter. So
+ * members can say in a few bytes which messages they have.
  */
 export const ID_BYTES = 8;
 

@@ -83,7 +83,7 @@ export class Broadcast implements Layer {
   readonly #relays = new Map<string, Relay>();
   /** Those with something left to do. */
   readonly #active = new Set<Relay>();
-  /** All others, in the order in which they became so. They go first when there is no room. */
+  /** The other relays, in the order in which they became idle. They are evicted first. */
   readonly #idle = new Set<Relay>();
   readonly #receiver: Receiver;
   readonly #outgoing: Outgoing;
@@ -96,7 +96,7 @@ export class Broadcast implements Layer {
   #forgetMs = Number.POSITIVE_INFINITY;
   #nowMs = 0;
   #bytes = 0;
-  /** Questions of our program that have no result yet. */
+  /** Requests of our program that have no result yet. */
   #requests = 0;
   /** Bytes that others have asked for in the second that began at #askedFromMs. */
   #askedBytes = 0;
@@ -188,7 +188,10 @@ export class Broadcast implements Layer {
     });
   }
 
-  /** Sends a message that starts here. It always has room: the windows of Outgoing bound their number. */
+  /**
+   * Sends a message that originates here. It is never refused: the windows of Outgoing bound the number of such
+   * messages.
+   */
   #begin(own: OwnMessage): Relay {
     const message: TreeMessage = {
       kind: KIND.message,
@@ -240,7 +243,7 @@ export class Broadcast implements Layer {
     this.#wakeAt(this.#receiver.dueMs);
   }
 
-  /** Passes another member's message on, then to the program, and then tells that member the outcome. */
+  /** Forwards another member's message, delivers it to the program, and then reports the outcome to that member. */
   #accept(from: MemberRef, message: TreeMessage): void {
     const known = this.#relays.get(message.id);
     if (known === undefined && !this.#ensureCapacity(message.data.length)) {
@@ -267,9 +270,7 @@ export class Broadcast implements Layer {
     return this.dueMs === undefined ? undefined : encodeDigest(nowMs, this.#relays);
   }
 
-  /**
-   * The lists of members differ at times, so a message may miss somebody. The next answered probe tells it.
-   */
+  /** Member lists differ at times, so a message may miss a member. The next probe ack reveals the gap to it. */
   acked(nowMs: number, member: MemberRef, _: number, digest: Uint8Array): void {
     for (const id of missingFrom(nowMs, digest, this.#relays))
       if (!this.#transfers.mayBeUnderWay(nowMs, id)) this.#port.send(member, encodeShort(KIND.want, id, ALONE));
@@ -339,7 +340,7 @@ export class Broadcast implements Layer {
       this.#active.delete(relay);
       this.#idle.add(relay);
     } else {
-      // A member that was done may be asked to tell more members.
+      // A member that was done may be asked to forward to more members.
       this.#idle.delete(relay);
       this.#active.add(relay);
       this.#wakeAt(relay.dueMs);
@@ -351,7 +352,7 @@ export class Broadcast implements Layer {
     if (ms < (this.dueMs ?? Number.POSITIVE_INFINITY)) this.dueMs = ms;
   }
 
-  /** Somebody has asked for this many bytes. A short question must not be a cheap way to load the network. */
+  /** Somebody has asked for this many bytes. A short request must not be a cheap way to load the network. */
   #maySendLong(bytes: number): boolean {
     if (this.#nowMs - this.#askedFromMs >= SECOND_MS) {
       this.#askedFromMs = this.#nowMs;

@@ -21,9 +21,9 @@ export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as co
 
 /** A message with more data than this goes by stream, bytes. */
 export const PACKET_BYTES_MAX = 1200;
-/** How long the sender waits for a report, ms. What is left of it tells a receiver how old the message is. */
+/** How long the sender waits for a report, ms. A receiver derives the message's age from the remainder. */
 export const REPORT_MS = 8000;
-/** Silent members that a message tells of, so that the receiver need not find out itself. */
+/** Most silent members that a message lists, so that the receiver need not detect them itself. */
 export const AVOIDED_MAX = 8;
 /** Bytes of these names. */
 const NAMES_BYTES_MAX = 1024;
@@ -35,9 +35,9 @@ const ATTEMPT_SHIFT = 4;
 /** Of a message, behind the header: flags, wait, time, count. */
 const FIELDS_BYTES = 6;
 
-/** The sender wants a report about all members that the receiver tells. */
+/** The sender wants a report about all members that the receiver forwards to. */
 const FLAG_REPORT = 1;
-/** The data is a question: see question.ts. */
+/** The data is a request: see request.ts. */
 const FLAG_REQUEST = 2;
 /** The data is a part of a longer message: see part.ts. */
 const FLAG_PART = 4;

@@ -48,7 +48,7 @@ interface Waiting extends Place {
  * arrive in time, it is left out.
  */
 export class OrderedReceiver {
-  /** Count of the last message that was passed on, by the life of its sender. */
+  /** Counter of the last delivered message, by the sender's boot id. */
   readonly #last = new BoundedMap<number, number>(SENDERS_MAX);
   /** The oldest first. */
   readonly #waiting = new Set<Waiting>();
@@ -57,7 +57,7 @@ export class OrderedReceiver {
   readonly #isAroundJoin: (sentMs: number) => boolean;
   #bytes = 0;
 
-  /** `isAroundJoin` tells whether a sender may not have known this member at a time. */
+  /** `isAroundJoin` returns whether a sender may not yet have known this member at the given time. */
   constructor(isAroundJoin: (sentMs: number) => boolean = () => false) {
     this.#isAroundJoin = isAroundJoin;
   }
@@ -70,7 +70,7 @@ export class OrderedReceiver {
     return this.#waiting.size > 0;
   }
 
-  /** By the life of the sender. What a sender has sent before its first message to us is no gap. */
+  /** By the sender's boot id. Messages from before a sender's first message to us are not a gap. */
   gaps(): Map<number, Gap> {
     const gaps = new Map<number, Gap>();
     for (const one of this.#waiting) {

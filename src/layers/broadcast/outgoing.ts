@@ -81,14 +81,14 @@ export class Outgoing {
     const data = encodeRequest(request);
     const timeMs = Math.min(timeoutMs, REPORT_MS);
     this.#byPacket.push(() => {
-      // Questions have random ids, because digests describe the ids of messages as a range without gaps.
+      // Requests have random ids, because digests describe the ids of messages as a range without gaps.
       const id = idOf(this.#port.random(), this.#port.random());
       this.#begin({ id, data, wantsReport: true, isRequest: true, timeMs }, finished);
       return true;
     });
   }
 
-  /** Sends what the windows have room for. */
+  /** Sends as much as the windows allow. */
   proceed(nowMs: number): void {
     for (let left = STARTS_PER_TURN; left > 0; left--) {
       const hasPacket = this.#byPacket.size > 0 && this.#packetWindow.hasCapacity(nowMs);

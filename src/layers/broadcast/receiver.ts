@@ -13,7 +13,7 @@ import type { Relay } from './relay.ts';
 import { ASKED, type TreeRequest } from './request.ts';
 import { DELIVERED, silentTally, UNCONFIRMED } from './tally.ts';
 
-/** What the program says to a question that came as an event. */
+/** The program's answer to a request that it received as an event. */
 export interface TreeAnswerRequest {
   readonly id: number;
   readonly outcome: number;
@@ -22,7 +22,7 @@ export interface TreeAnswerRequest {
 
 /** The queue of events between the engine and the program. It drops messages when it is full. */
 export interface ProgramQueue {
-  /** Keeps room for the event with this payload. Returns false when there is none. */
+  /** Reserves space for the event with this payload. Returns false when there is none. */
   reserve(payload: Uint8Array): boolean;
   /** The event does not come. */
   cancel(payload: Uint8Array): void;
@@ -39,7 +39,7 @@ export class Receiver {
   readonly #queue: ProgramQueue | undefined;
   readonly #assembly: Assembly;
   readonly #ordered: OrderedReceiver;
-  /** Questions that the program has, by their numbers. */
+  /** Requests that the program has, by their numbers. */
   readonly #requests = new Map<number, Relay>();
   /** Who wants to know when a message is whole, by its id. */
   readonly #awaited = new Map<string, Relay>();
@@ -65,7 +65,7 @@ export class Receiver {
     this.#ordered.tick(nowMs);
   }
 
-  /** A new message, after all others were told. */
+  /** Handles a new message, after it was forwarded. */
   receive(nowMs: number, relay: Relay, message: TreeMessage): void {
     const { request } = relay;
     if (request !== undefined) this.#ask(nowMs, relay, request, message.origin);
@@ -88,7 +88,7 @@ export class Receiver {
     if (relay.request?.requestKind === ASKED.message) this.#awaited.delete(textOf(relay.request.text));
   }
 
-  /** Tells the program how far a message is. */
+  /** Reports a message's progress to the program. */
   reportProgress(nowMs: number, origin: string, done: number, size: number): void {
     if (done < size && nowMs - this.#progressMs < PROGRESS_MS) return;
     this.#progressMs = nowMs;
@@ -163,7 +163,7 @@ export class Receiver {
     }
   }
 
-  /** This member's own answer to a question. */
+  /** This member's own answer to a request. */
   #conclude(relay: Relay, data: Uint8Array): void {
     const answer = combinedOf(relay.request as TreeRequest, this.#port.self.name, data);
     relay.answered(answer === undefined ? UNCONFIRMED : { ...DELIVERED, answer });

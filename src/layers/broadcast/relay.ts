@@ -28,7 +28,7 @@ const ATTEMPTS_MIN = 4;
  * ask for it, and then again after twice the time.
  */
 const REPORT_WAIT_FACTOR = 1;
-/** After so many questions without an answer it is replaced. */
+/** A child is replaced after this many unanswered requests. */
 const REQUESTS_MAX = 2;
 /** How much of the wait of the sender counts as ours. */
 const BELIEF = 0.75;
@@ -38,7 +38,7 @@ const SLOW_WAITS = 3;
 /** Messages that are sent in one turn. The rest follows in the next one. */
 const SENDS_PER_TURN = 64;
 
-/** Those whom we tell must report so much sooner than we, in waits for an ack. */
+/** Children must report this much earlier than we do, in ack timeouts. */
 const EARLIER_WAITS = 2;
 /**
  * A timer is late after this part of the wait for an ack. The answer gets as much more time, up to this, ms.
@@ -82,13 +82,13 @@ export class Relay {
   readonly #parts: RelayParts;
   readonly #position: number;
   #message: TreeMessage;
-  /** All members of our interval of this level have a task, or were told. */
+  /** All members of our interval of this level have a task, or were sent the message. */
   #level = ALONE;
   readonly #tasks: Task[] = [];
   readonly #askers: Asker[] = [];
-  /** If the message is a question. */
+  /** Set when the message is a request. */
   readonly request: TreeRequest | undefined;
-  /** Under which our program knows the question. */
+  /** The number by which our program knows the request. */
   number = 0;
   /** Our own part of the result; undefined until our program has the message, or has answered it. */
   #own: Tally | undefined;
@@ -156,7 +156,7 @@ export class Relay {
   }
 
   /**
-   * Gives the whole message to one other member, which tells all. So the sender of a long message sends each
+   * Gives the whole message to one other member, which forwards it to all. So the sender of a long message sends each
    * part once, and the members share the rest of the work.
    */
   handOver(nowMs: number): void {
@@ -164,7 +164,7 @@ export class Relay {
     this.tick(nowMs);
   }
 
-  /** Tells all of our interval of `message.level` who were not told yet. */
+  /** Forwards the message to the members of our interval of `message.level` that have not been sent it yet. */
   cover(nowMs: number, message: TreeMessage): void {
     const { avoided, level, waitMs, wantsReport } = message;
     this.#endMs = Math.max(this.#endMs, nowMs + message.timeMs);
@@ -186,7 +186,7 @@ export class Relay {
     this.tick(nowMs);
   }
 
-  /** Calls `tell` when the result for our interval of this level is complete. */
+  /** Calls `report` when the result for our interval of this level is complete. */
   ask(level: number, report: (tally: Tally) => void, from?: MemberRef): void {
     const asker = { from, level, report, isReported: false };
     this.#askers.push(asker);
@@ -220,7 +220,7 @@ export class Relay {
     if (!task.isDone) this.#finish(task, tally);
   }
 
-  /** Our own program has the message, or has answered the question. */
+  /** Our own program has the message, or has answered the request. */
   answered(tally: Tally): void {
     this.#own ??= tally;
     for (const asker of this.#askers) this.#answer(asker);
@@ -325,7 +325,7 @@ export class Relay {
       this.#send(nowMs, task, member, interval.level);
       return;
     }
-    // Nobody there can tell the others, so we do.
+    // No member of that interval can forward the message, so send it to each one directly.
     this.#add(nowMs, this.#singles(places, interval, task.from), task.isWrittenOff);
     this.#finish(task, NOBODY);
   }
@@ -368,15 +368,15 @@ export class Relay {
     asked.isStreaming = true;
     const done = (problem: string | undefined): void => {
       asked.isStreaming = false;
-      // If its ack is lost, a question is cheaper than the message.
+      // If its ack is lost, a request is cheaper than the message.
       if (problem === undefined) asked.isWorking = true;
     };
     port.send(to, body, { isReliable: true, isDense: true, done });
   }
 
   /**
-   * What the sender says about silent members counts for this message only. Otherwise one member that lies
-   * could make us avoid all others, for the messages of everybody.
+   * The sender's list of silent members applies to this message only. Otherwise one malicious member could make us
+   * avoid all others, for everybody's messages.
    */
   #isSilent(nowMs: number, position: number): boolean {
     return this.#parts.silence.has(nowMs, position) || this.#message.avoided.includes(position);
@@ -390,7 +390,7 @@ export class Relay {
     return [...passedOn, ...own].slice(-AVOIDED_MAX);
   }
 
-  /** Members without this layer get what fits in a packet. They answer no questions. */
+  /** Members without this layer get what fits in a packet. They answer no requests. */
   #sendPlain(to: MemberRef): void {
     const { origin, data, isRequest, isPart } = this.#message;
     if (!isRequest && !isPart && data.length <= PLAIN_BYTES_MAX)

@@ -3,12 +3,12 @@ import { ByteWriter } from '../../util/byte-writer.ts';
 import type { Combination } from './combine.ts';
 
 /**
- * What a question over the tree is about: for the program; which members do you see; have you got all parts
- * of a message? The engine's thread answers the last two.
+ * The kinds of request over the tree: one for the program, the member list, or whether all parts of a message have
+ * arrived. The engine's thread answers the last two.
  */
 export const ASKED = { program: 0, members: 1, message: 2 } as const;
 
-/** The data of a message that is a question: kind of combination u8 | limit u16 | about u8 | the question. */
+/** The data of a message that is a request: kind of combination u8 | limit u16 | about u8 | the request. */
 export interface TreeRequest extends Combination {
   /** Of ASKED. */
   readonly requestKind: number;

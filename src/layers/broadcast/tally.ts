@@ -4,10 +4,10 @@ import { type Combination, combine } from './combine.ts';
 export const NAMES_MAX = 16;
 const NO_ANSWER = new Uint8Array(0);
 
-/** How many members have a message, or have answered a question. */
+/** How many members have a message, or have answered a request. */
 export interface Tally {
   readonly delivered: number;
-  /** Members that cannot acknowledge, or that do not answer questions. */
+  /** Members that cannot acknowledge, or that do not answer requests. */
   readonly unconfirmed: number;
   readonly silent: number;
   /** Names of some of the silent members. */

@@ -10,7 +10,7 @@ export interface Asked {
   requests: number;
   /** It has the message, and will report. */
   isWorking: boolean;
-  /** Questions since its last answer. */
+  /** Requests since its last answer. */
   unanswered: number;
   /** A stream with the message is open. TCP retransmits, so a second stream would only compete with it. */
   isStreaming: boolean;
@@ -22,8 +22,8 @@ export interface Task {
   /** The level of the interval that was divided to get this task. */
   readonly from: number;
   /**
-   * The only member that must get the message. If undefined, one member of the interval gets it and tells the
-   * others there.
+   * The only member that must get the message. If undefined, one member of the interval gets it and forwards it to the
+   * rest.
    */
   readonly single: MemberRef | undefined;
   /** Members that have got the message for this, the present one last. */

@@ -10,7 +10,7 @@ const PACKETS_PER_MS = 16;
 const PACKETS_MAX = 8192;
 /** A message counts as at least this many packets, so a small cluster has 64 messages in flight. */
 const MESSAGE_PACKETS_MIN = 8;
-/** A question leaves the window after this time, ms: by then it waits for programs, not for the network. */
+/** A request leaves the window after this time, ms: by then it waits for programs, not for the network. */
 const REQUEST_MS = 500;
 
 /** Ends a message's stay in a window. `isClean`: no member was silent. */
@@ -24,7 +24,7 @@ interface InFlight {
 /** Flow control for this member's messages that travel in packets. */
 export class PacketWindow {
   readonly #open = new Set<InFlight>();
-  /** The questions among them, the oldest first. */
+  /** The requests among them, the oldest first. */
   readonly #requests = new Set<InFlight>();
   #packets = 0;
   /** Of the last message that had no other one in front of it. */
@@ -35,7 +35,7 @@ export class PacketWindow {
     return this.#open.size;
   }
 
-  /** When there is more room, if no report comes before. */
+  /** When the window opens further, unless a report arrives earlier. */
   get dueMs(): number {
     const [oldest] = this.#requests;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + REQUEST_MS;

@@ -6,24 +6,24 @@ import { outcomeOf } from '../messages/answers.ts';
 import { Asker, OUTCOME } from '../messages/requests.ts';
 import { CORE, words } from './message.ts';
 
-/** A question is given up after this time, ms. */
+/** Timeout of a request, ms. */
 const TIMEOUT_MS = 4000;
-/** Most open questions, and most questions of others that are remembered. */
+/** Most open requests, and most requests of others that are remembered. */
 const CALLS_MAX = 4096;
-/** Longer questions go by stream. */
+/** Longer requests go by stream. */
 const PACKET_BYTES_MAX = 1200;
 
 type Done = (answer: Uint8Array | undefined) => void;
 
-/** Answers a question of another core member. undefined: no answer. */
+/** Answers a request of another core member. undefined: no answer. */
 export type CallHandler = (nowMs: number, subject: number, fields: ByteReader, done: Done) => void;
 
-/** Questions between core members. Each is handled once, however often it arrives. */
+/** Requests between core members. Each is handled once, however often it arrives. */
 export class Calls {
   readonly #port: LayerPort;
   readonly #handle: CallHandler;
   readonly #asker: Asker;
-  /** The answers to questions of others, the oldest first. undefined: not answered yet. */
+  /** The answers to requests of others, the oldest first. undefined: not answered yet. */
   readonly #handled = new BoundedMap<string, Uint8Array | undefined>(CALLS_MAX);
   #last: number | undefined;
 

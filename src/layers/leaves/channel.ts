@@ -100,7 +100,7 @@ export class Channel {
     this.#proceed(nowMs, frame);
   }
 
-  /** The other side has sent a part of a frame. Returns false when it makes no sense or there is no room. */
+  /** The other side has sent a part of a frame. Returns false when it makes no sense or there is no space. */
   onPart(nowMs: number, message: LeafMessage): boolean {
     const number = message.word(0);
     const place = message.word(1);

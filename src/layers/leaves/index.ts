@@ -26,7 +26,7 @@ import {
 
 /** Other core members that a leaf knows, in case its own ones fail. */
 const PLACES_MAX = 24;
-/** Questions of leaves that the program has not answered yet. */
+/** Requests of leaves that the program has not answered yet. */
 const REQUESTS_MAX = 1024;
 const FIND_TIMEOUT = 'ERR_TIMEOUT find: the member that stores the location of this leaf has not replied in time';
 
@@ -41,14 +41,14 @@ export interface LeafMail {
   readonly data: Uint8Array;
 }
 
-/** Arguments of the command `answer`: what the program says to a question of a leaf. */
+/** Arguments of the command `answer`: the program's answer to a leaf's request. */
 export interface LeafAnswer {
   readonly requestId: number;
   readonly outcome: number;
   readonly data: Uint8Array;
 }
 
-/** Answer of the command `asker`: the leaf that has asked a question. */
+/** Result of the command `asker`: the leaf that sent a request. */
 export interface Asker {
   readonly session: number;
   readonly name: string;
@@ -66,10 +66,10 @@ export interface LeavesCommands {
 }
 
 /**
- * The side of a core member for leaves: nodes that hold no list of members (docs/leaves.md). A leaf attaches
- * to two core members, which pass broadcasts on to it and do for it what needs the list. Its commands are
- * `send`, `find`, `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A question
- * of a leaf for the program comes as an event: its number (f64), then the question.
+ * The side of a core member for leaves: nodes that hold no list of members (docs/leaves.md). A leaf attaches to two
+ * core members, which pass broadcasts on to it and do for it what needs the list. Its commands are `send`, `find`,
+ * `count`, `answer`, `asker`, and `gone`, which answers when a session has ended. A request of a leaf for the program
+ * comes as an event: its number (f64), then the request.
  */
 export const leaves: LayerKind<LeavesOptions | undefined> = {
   id: LEAVES_LAYER,
@@ -85,7 +85,7 @@ class Leaves implements Layer {
   readonly #directory: Directory;
   readonly #calls: Calls;
   readonly #mail: MailRouter;
-  /** The questions that the program has, by their numbers, the oldest first. */
+  /** The requests that the program has, by their numbers, the oldest first. */
   readonly #requests = new BoundedMap<number, { readonly leaf: AttachedLeaf; readonly requestId: number }>(
     REQUESTS_MAX,
   );
@@ -194,7 +194,7 @@ class Leaves implements Layer {
     });
   }
 
-  /** Passes a question on to the program. */
+  /** Passes a request on to the program. */
   #ask(leaf: AttachedLeaf, requestId: number, text: Uint8Array): void {
     // The oldest request is evicted, and counted.
     if (this.#requests.size >= REQUESTS_MAX) this.#port.refuse();

@@ -48,20 +48,20 @@ export const REFUSED = { full: 0, nameTaken: 1 } as const;
 export const HEARTBEAT = {
   /** "Send me all broadcasts." Only one of the core members does this. */
   eager: 1,
-  /** "Tell me the ids of the latest broadcasts." */
+  /** Requests the ids of the latest broadcasts. */
   ids: 2,
-  /** "Tell me other core members." */
+  /** Requests other core members. */
   places: 4,
 } as const;
 
-/** Ids on a pulse. They fit into one packet. The next pulse tells the following ones. */
+/** Most ids per pulse, so that it fits into one packet. The next pulse carries the following ones. */
 export const PULSE_IDS_MAX = 128;
 
 const HEADER_BYTES = 9;
 
 export interface LeafMessage {
   readonly kind: number;
-  /** A session, a cookie or the life of a leaf. */
+  /** A session, a cookie or a leaf's boot id. */
   readonly number: number;
   word(index: number): number;
   /** Everything behind so many words. */
@@ -92,8 +92,8 @@ export function parseLeafMessage(body: Uint8Array): LeafMessage | undefined {
 }
 
 /**
- * Frames travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of
- * a question or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
+ * Frames travel in parts and arrive (Channel). Their first byte is one of these, the next four the number of a request
+ * or 0. The fields follow: texts with their length in front (u16), and bytes up to the end.
  */
 export const FRAME = {
   /** A leaf's broadcast: id (two words) | data. */
@@ -102,7 +102,7 @@ export const FRAME = {
   send: 1,
   /** "Where is the leaf with this name?" */
   find: 2,
-  /** A question to the program of the core member: length u32 | JSON | bytes. */
+  /** A request to the program of the core member: length u32 | JSON | bytes. */
   ask: 3,
   /** Ids (two words each) of broadcasts that the leaf lacks. No answer. */
   want: 4,
@@ -117,7 +117,7 @@ export const FRAME = {
 } as const;
 const FRAME_HEADER_BYTES = 5;
 
-/** What became of a leaf's question. */
+/** The outcome of a leaf's request. */
 export const OUTCOME = { done: 0, failed: 1 } as const;
 
 export interface Frame {
@@ -151,9 +151,9 @@ export function textField(text: string): Uint8Array {
 
 /** What core members say to each other. The numbers are above those of Leaf. */
 export const CORE = {
-  /** Question u32 | subject u8 | fields. */
+  /** Request u32 | subject u8 | fields. */
   ask: 32,
-  /** Question u32 | the answer. */
+  /** Request u32 | the answer. */
   answer: 33,
   /** 1 or 0 u8 | names: "These leaves are attached to me", or no longer. */
   notice: 34,

@@ -11,15 +11,15 @@ export class RetransmitTimeout {
   #doubtfulMs = 0;
 
   /**
-   * An answer has come this long after the first question. When the question was repeated, the first one may
-   * have been lost, so the time counts only if a second answer comes.
+   * Records a round-trip time, measured from the first transmission. After a retransmission the first one may have been
+   * lost, so the sample counts only if a second answer arrives.
    */
   note(ms: number, isRepeated: boolean): void {
     if (isRepeated) this.#doubtfulMs = ms;
     else this.#answerMs = Math.max(ms, FADING * this.#answerMs);
   }
 
-  /** A second answer has come: the question was repeated in vain. */
+  /** A second answer has arrived, so the retransmission was spurious. */
   noteSecond(): void {
     this.#answerMs = Math.max(this.#answerMs, this.#doubtfulMs);
     this.#doubtfulMs = 0;

@@ -14,7 +14,7 @@ export const REPLY_BYTES_MAX = 64 * 1024 * 1024;
 /** The caller's timeout starts with its last request. Sending to 10,000 members takes this long, ms. */
 const SENDING_MS = 5000;
 
-/** A question for the program. */
+/** A request for the program. */
 interface Open {
   readonly from: string;
   readonly id: number;
@@ -25,7 +25,7 @@ interface Open {
 }
 
 export interface AnswererPort {
-  /** Passes a question to the application's thread. Returns false when `from` is no living member. */
+  /** Passes a request to the application's thread. Returns false when `from` is no living member. */
   emit(from: string, id: number, requestKind: number, data: Uint8Array): boolean;
   send(nowMs: number, to: string, id: number, answer: Uint8Array): void;
   /** Does a step of a key change and returns the answer; undefined when the program gives it. */
@@ -33,7 +33,7 @@ export interface AnswererPort {
   refuse(): void;
 }
 
-/** Answers the questions of other members. Each question is answered once, however often it arrives. */
+/** Answers the requests of other members. Each request is answered once, however often it arrives. */
 export class Answerer {
   readonly #port: AnswererPort;
   readonly #open = new Map<string, Open>();

@@ -1,4 +1,4 @@
-/** An id is remembered at least this long, while there is room, ms. */
+/** An id is remembered at least this long, while there is space, ms. */
 const KEPT_MS = 90_000;
 /** Most ids in each of the two halves. */
 export const ENVELOPE_IDS_MAX = 131_072;
@@ -12,9 +12,8 @@ export class EnvelopeIds {
   #previous = new Set<number>();
   #beganMs = 0;
   /**
-   * All envelopes since this time are remembered; an older one may have arrived before. The first value is 0,
-   * the start of this process on the engine's clock: older envelopes were meant for an earlier life of this
-   * node.
+   * All envelopes since this time are remembered; an older one may have arrived before. The first value is 0, the start
+   * of this process on the engine's clock: older envelopes were meant for a previous process of this node.
    */
   sinceMs = 0;
 

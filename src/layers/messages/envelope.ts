@@ -10,7 +10,7 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
  */
 export interface Envelope {
   readonly kind: number;
-  /** A random integer below 2^53. An answer has the id of its question. */
+  /** A random integer below 2^53. An answer has the id of its request. */
   readonly id: number;
   /**
    * When it was sent, in ms of the sender's own clock. This clock starts at a random number whenever the

@@ -45,9 +45,9 @@ export interface MessagesCommands {
 }
 
 /**
- * Messages of programs to single members: those of send(), which an observer cannot repeat, and questions,
- * which each member answers. Its commands are `ask`, `answer`, `sendTopic`, `declaredDead` and `savesKeys`. A
- * question of another member comes as an event with its id (f64), its subject (u8) and the data.
+ * Messages of programs to single members: those of send(), which an observer cannot repeat, and requests, which each
+ * member answers. Its commands are `ask`, `answer`, `sendTopic`, `declaredDead` and `savesKeys`. A request of another
+ * member comes as an event with its id (f64), its subject (u8) and the data.
  */
 export const messages: LayerKind<KeyAccess | undefined> = {
   id: 3,
@@ -123,7 +123,7 @@ class Messages implements Layer {
       const asker = this.#port.find(envelope.from);
       if (asker) this.#contacts.onAsked(asker);
     } else if (envelope.kind === ENVELOPE.clockAnswer) this.#senders.onClockAnswer(nowMs, envelope);
-    // It has the id of a question that we have asked, so it is new.
+    // It has the id of a request that we sent, so it is not a replay.
     else if (envelope.kind === ENVELOPE.answer) this.#asker.onAnswer(envelope.id, envelope.from, envelope.data);
     else this.#senders.receive(nowMs, { envelope, by, isReliable });
   }
@@ -159,7 +159,7 @@ class Messages implements Layer {
     for (const part of this.#parts) if (part.dueMs !== undefined && nowMs >= part.dueMs) part.tick(nowMs);
   }
 
-  /** Opens an envelope. It is certain that no observer has repeated it; its sender may repeat a question. */
+  /** Opens an envelope that has passed the replay check. Its sender may still retransmit a request. */
   #open(nowMs: number, { envelope, by, isReliable }: Arrival, isNew: boolean): void {
     if (envelope.kind === ENVELOPE.request) this.#answerer.request(nowMs, envelope, isNew);
     else {

@@ -2,8 +2,8 @@ import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
 import { ByteWriter } from '../../util/byte-writer.ts';
 
 /**
- * The subject of a question. The engine's thread answers questions about keys, and confirms the notice
- * that the asker had declared this member dead. All but those about keys go to the application's thread.
+ * The subject of a request. The engine's thread answers requests about keys, and confirms the notice that the asker had
+ * declared this member dead. All but those about keys go to the application's thread.
  */
 export const REQUEST_KIND = { program: 0, keys: 1, services: 2, declaredDead: 3, operator: 4, topic: 5 } as const;
 
@@ -12,24 +12,24 @@ export const OUTCOME = {
   answer: 0,
   /** The data is the text of an error. */
   error: 1,
-  /** The member does not answer such questions; the data is the reason. */
+  /** The member does not answer such requests; the data is the reason. */
   unable: 2,
 } as const;
 
-/** Most bytes of a question's data, and of an answer's. */
+/** Most bytes of a request's data, and of an answer's. */
 export const REQUEST_BYTES_MAX = 65_536;
 /** Most calls of ask() at the same time. */
 export const ASKS_MAX = 64;
-/** Questions are sent in steps with pauses between them. Each step has at most this many packets. */
+/** Requests are sent in steps with pauses between them. Each step has at most this many packets. */
 export const REQUESTS_PER_STEP = 20;
 export const STEP_MS = 10;
-/** A question over a stream counts as this many packets. */
+/** A request over a stream counts as this many packets. */
 const STREAM_WEIGHT = 10;
-/** A question is repeated after this time until its answer comes, ms. */
+/** Retransmission interval of an unanswered request, ms. */
 const REPEAT_MS = 500;
 /**
- * Changes of members are looked at together after this time, ms. It also lets the answer of a member arrive
- * that leaves in reply to the question.
+ * Changes of members are looked at together after this time, ms. It also lets the answer of a member arrive that leaves
+ * in reply to the request.
  */
 const GONE_MS = 50;
 /** Longer data is sent over a stream. */
@@ -58,14 +58,14 @@ export interface MemberAnswer {
 
 interface Ask {
   readonly id: number;
-  /** The encoded question. */
+  /** The encoded request. */
   readonly data: Uint8Array;
-  /** Members whose answer is missing, each with the life that we asked; undefined while we do not know it. */
+  /** Members whose answer is missing, each with the process that we asked; undefined while we do not know it. */
   readonly waiting: Map<string, MemberRef | undefined>;
   readonly silent: string[];
   readonly answers: MemberAnswer[];
   readonly timeoutMs: number;
-  /** Known after the last question was sent. */
+  /** Known after the last request was sent. */
   endMs: number;
   readonly done: (result: AskResult) => void;
 }
@@ -79,7 +79,7 @@ interface OpenRequest {
 export interface AskerPort {
   randomId(): number;
   readonly members: Pick<LayerPort, 'find' | 'isGone'>;
-  /** Returns false when the member does not run this layer, and so accepts no questions. */
+  /** Returns false when the member does not run this layer, and so accepts no requests. */
   send(nowMs: number, to: string, id: number, data: Uint8Array): boolean;
 }
 
@@ -90,10 +90,10 @@ export class Asker {
   readonly #port: AskerPort;
   readonly #asksMax: number;
   readonly #asks = new Map<number, Ask>();
-  /** Questions that are not sent yet. */
+  /** Requests that are not sent yet. */
   #fresh: OpenRequest[] = [];
   #next = 0;
-  /** Sent questions that will be repeated, in the order of dueMs. */
+  /** Sent requests that will be repeated, in the order of dueMs. */
   #repeats: OpenRequest[] = [];
   /** When to look for members that are gone. */
   #goneDueMs: number | undefined;
@@ -153,7 +153,7 @@ export class Asker {
     if (ask.waiting.size === 0) this.#finish(ask);
   }
 
-  /** Sends the questions of one step, and ends calls that have taken too long. */
+  /** Sends the requests of one step, and ends calls that have taken too long. */
   tick(nowMs: number): void {
     if (this.#goneDueMs !== undefined && nowMs >= this.#goneDueMs) {
       this.#goneDueMs = undefined;
@@ -177,7 +177,7 @@ export class Asker {
     this.#plan(nowMs);
   }
 
-  /** Sends a question if it has no answer yet. Returns its weight in packets. */
+  /** Sends a request if it has no answer yet. Returns its weight in packets. */
   #send(nowMs: number, { ask, to }: OpenRequest): number {
     if (!ask.waiting.has(to) || !this.#asks.has(ask.id)) return 0;
     if (!this.#port.send(nowMs, to, ask.id, ask.data)) {

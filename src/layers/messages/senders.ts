@@ -10,9 +10,9 @@ const AHEAD_MAX_MS = 1000;
 export const HELD_MS = 10_000;
 export const HELD_ENVELOPES_MAX = 4096;
 export const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** Interval for repeating this question, ms. */
+/** Interval for repeating this request, ms. */
 const ASK_INTERVAL_MS = 200;
-/** Number of packets before the question is sent over a stream. */
+/** Number of packets before the request is sent over a stream. */
 const PACKETS = 3;
 /** Most senders whose clocks are remembered. A forgotten sender is asked again. */
 const SENDERS_MAX = 131_072;
@@ -30,11 +30,11 @@ interface Held extends Arrival {
 }
 
 interface Sender {
-  /** The difference between our clock and the sender's. undefined until the sender has told its clock. */
+  /** The difference between our clock and the sender's. undefined until the sender has reported its clock. */
   offsetMs: number | undefined;
   /** Envelopes that wait for the sender's clock. */
   held: Held[];
-  /** The id of our question for the clock. */
+  /** The id of our request for the clock. */
   requestId: number;
   tries: number;
   askedMs: number;
@@ -51,15 +51,14 @@ export interface SendersPort {
 }
 
 /**
- * Separates new envelopes from those that an observer has recorded and repeats. An envelope is accepted if it
- * was sent within the last minute and its id has not arrived before.
+ * Replay protection for envelopes. An envelope is accepted if it was sent within the last minute and its id has not
+ * arrived before.
  *
- * Clocks of machines are often wrong, and they may be set back. So the time in an envelope is that of a
- * special clock, which starts at a random number whenever the sender's process starts. The receiver asks the
- * sender for this clock: at the first envelope, and when an envelope seems to be old or to come from the
- * future. The envelope waits for the answer. So a restart of either side loses no envelopes, and envelopes
- * from or to an earlier life are refused. An observer cannot repeat the answer either, because it has the id
- * of one question.
+ * Clocks of machines are often wrong, and they may be set back. So the time in an envelope is that of a special clock,
+ * which starts at a random number whenever the sender's process starts. The receiver asks the sender for this clock: at
+ * the first envelope, and when an envelope seems to be old or to come from the future. The envelope waits for the
+ * answer. So a restart of either side loses no envelopes, and envelopes from or to a previous process are refused. An
+ * observer cannot replay the answer either, because it has the id of one request.
  */
 export class Senders {
   readonly #port: SendersPort;
@@ -82,7 +81,7 @@ export class Senders {
     else this.#hold(nowMs, sender ?? this.#add(from), { ...arrival, sinceMs: nowMs });
   }
 
-  /** A sender has answered the question for its clock. */
+  /** A sender has answered the request for its clock. */
   onClockAnswer(nowMs: number, { id, from, sentMs }: Envelope): void {
     const sender = this.#waiting.get(from);
     if (sender === undefined || sender.requestId !== id) return;
@@ -93,7 +92,7 @@ export class Senders {
     }
   }
 
-  /** Repeats questions without an answer, and drops envelopes that have waited too long. */
+  /** Repeats requests without an answer, and drops envelopes that have waited too long. */
   tick(nowMs: number): void {
     this.dueMs = undefined;
     for (const [name, sender] of this.#waiting) {

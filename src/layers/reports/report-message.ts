@@ -14,7 +14,7 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
  */
 export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 
-/** What a question is about. All but `members` ask: "When did you receive this update?" */
+/** What a request is about. All but `members` ask: "When did you receive this update?" */
 export const REPORT_SUBJECT = { members: 0, join: 1, update: 2, dead: 3, leave: 4, broadcast: 5, rumor: 6 } as const;
 
 const RUMOR_BYTES = 9;

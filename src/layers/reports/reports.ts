@@ -26,10 +26,10 @@ export const RUMORS_KEPT = 64;
 const SAME_UPDATE_MS = 60_000;
 /** The digest in an answer may be this old. */
 const DIGEST_AGE_MS = 1000;
-/** Stands for "never", where a message tells how long ago an update arrived. */
+/** Stands for "never", where a message reports how long ago an update arrived. */
 const NOT_HEARD = 0xffffffff;
 const MS_MAX = NOT_HEARD - 1;
-/** An answer cannot take longer, because its question was repeated earlier. */
+/** An answer cannot take longer, because its request was repeated earlier. */
 const TRIP_MS_MAX = 1000;
 
 export interface ReportRequest {
@@ -86,8 +86,8 @@ export interface ReportsCommands {
 }
 
 /**
- * Members tell each other what they know: which members live, and when they received an update. The
- * engine's thread answers, so it does not matter whether the program is busy.
+ * Answers queries about what this member knows: which members are alive, and when it received an update. It runs on the
+ * engine's thread, so a busy program does not delay it.
  */
 export const reports: LayerKind<undefined> = {
   id: 4,
@@ -145,7 +145,7 @@ class Reports implements Layer {
     else refuseCommand(name, answer);
   }
 
-  // Our questions to others
+  // Outgoing requests
 
   #agreement({ ask, timeoutMs }: ReportRequest, answer: (value: Agreement | Error) => void): void {
     this.#askAll(ask, timeoutMs, REPORT_SUBJECT.members, 0, '', (result) => answer(this.#compare(result)), answer);
@@ -219,8 +219,8 @@ class Reports implements Layer {
   }
 
   /**
-   * Sends a question. `asked` is what the Asker has stored: the subject (1 byte), the timeout (4 bytes), and
-   * then the data.
+   * Sends a request. `asked` is what the Asker has stored: the subject (1 byte), the timeout (4 bytes), and then the
+   * data.
    */
   #ask(nowMs: number, to: string, id: number, asked: Uint8Array): boolean {
     const member = this.#port.find(to);
@@ -238,7 +238,7 @@ class Reports implements Layer {
     return { kind: 'rumor', about: this.#port.self.name, id: String(id), agoMs: 0 };
   }
 
-  // Questions of others to us
+  // Incoming requests
 
   #answer(from: MemberRef, { id, sentMs, subject, agoMs, text }: ReportQuery): void {
     const values =

@@ -24,9 +24,9 @@ export interface TopicsCommands extends BroadcastCommands {
 }
 
 /**
- * Broadcasts, and questions to all members, that have a topic (docs/internals/wire.md §20). It runs the
- * protocol of the layer `broadcast` under its own id. The tree therefore routes around members without
- * topics, and they never see this traffic. The command `has` tells whether a member knows topics.
+ * Broadcasts, and requests to all members, that have a topic (docs/internals/wire.md §20). It runs the protocol of the
+ * layer `broadcast` under its own id. The tree therefore routes around members without topics, and they never see this
+ * traffic. The command `has` returns whether a member supports topics.
  */
 export const topics: LayerKind<ProgramQueue | undefined> = {
   id: 10,

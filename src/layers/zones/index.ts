@@ -163,7 +163,7 @@ class ZoneWatch implements Layer {
     this.#inquiry.onAnswer(from, reports);
   }
 
-  /** What we know about our lines, by the hash of the zone. */
+  /** The state of our zone links, by the hash of the zone's name. */
   #reports(nowMs: number): Map<number, ZoneLinkReport> {
     const reports = new Map<number, ZoneLinkReport>();
     for (const zone of this.#zones.others().slice(0, REPORTS_MAX)) {
@@ -177,7 +177,7 @@ class ZoneWatch implements Layer {
     if (zone !== this.#zones.own || this.#zones.relays(message.zone).length === 0) return;
     const link = this.#linkTo(nowMs, message.zone);
     const wasLost = link.isLost;
-    // A new relay may not know the present turn.
+    // A new relay may not know the current link epoch.
     if (link.acceptEpoch(nowMs, message.linkEpoch) || (this.#wasRelay && message.linkEpoch < link.linkEpoch))
       this.#notify(message.zone, link, wasLost);
   }
@@ -220,7 +220,7 @@ class ZoneWatch implements Layer {
     this.#notify(zone, link, wasLost);
   }
 
-  /** Tells the program and our zone about a new turn. */
+  /** Notifies the program and our zone of a new link epoch. */
   #notify(zone: string, { isLost, linkEpoch }: ZoneLink, wasLost: boolean): void {
     this.#port.gossip(encodeZoneState({ linkEpoch, zone }));
     if (isLost) this.#zones.lost.add(zone);

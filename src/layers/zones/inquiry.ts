@@ -4,8 +4,8 @@ import type { ZoneLinkReport } from './message.ts';
 type Reports = ReadonlyMap<number, ZoneLinkReport>;
 
 /**
- * What the relays of our zone say about their lines. Each of them carries a part of what crosses a line, so
- * all of them are asked.
+ * Collects the zone link reports of our zone's relays. Each relay carries only part of a link's traffic, so all are
+ * queried.
  */
 export class LinkInquiry {
   readonly #waiting: ((reports: Reports) => void)[] = [];
@@ -58,7 +58,7 @@ function merged(answers: readonly Reports[]): Reports {
   return all;
 }
 
-/** The relays tell each other what is new, so the lag is that of the one that knows most. */
+/** The relays forward updates to each other, so the lag is that of the most up-to-date one. */
 function both(a: ZoneLinkReport, b: ZoneLinkReport): ZoneLinkReport {
   const tripMs = Math.min(a.roundTripMs ?? Number.POSITIVE_INFINITY, b.roundTripMs ?? Number.POSITIVE_INFINITY);
   return {

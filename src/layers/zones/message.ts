@@ -15,10 +15,10 @@ export const ZONE_MESSAGE = { request: 0, answer: 1, state: 2, ask: 3, links: 4 
 
 const HEADER_BYTES = 13;
 const STATE_BYTES = 5;
-/** Most zones that a heartbeat tells of. */
+/** Most zones that a heartbeat lists. */
 export const HEARD_MAX = 64;
 
-/** What a relay says about its line to another zone. */
+/** A relay's report on its link to another zone. */
 export interface ZoneLinkReport {
   /** As in a ZoneState. So members that have just joined learn which zones are lost. */
   readonly linkEpoch: number;
@@ -51,7 +51,7 @@ export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 /** Relays send it to each other. */
 export interface Heartbeat {
   readonly kind: typeof ZONE_MESSAGE.request | typeof ZONE_MESSAGE.answer;
-  /** When the question was sent, on the clock of its sender, ms. */
+  /** When the request was sent, on the clock of its sender, ms. */
   readonly sentMs: number;
   /** Of the sender's list of members. */
   readonly digest: readonly [number, number];
@@ -59,7 +59,7 @@ export interface Heartbeat {
   readonly heard: readonly number[];
 }
 
-/** Tells the members of a zone whether another zone can be reached. */
+/** Notifies the members of a zone whether another zone is reachable. */
 export interface ZoneState {
   readonly kind: typeof ZONE_MESSAGE.state;
   /** Raised with each change. Odd: the zone cannot be reached. */
@@ -67,7 +67,7 @@ export interface ZoneState {
   readonly zone: string;
 }
 
-/** A relay tells a member of its zone about its lines. */
+/** A relay's reports on its zone links, sent to a member of its zone. */
 export interface LinkReports {
   readonly kind: typeof ZONE_MESSAGE.links;
   /** By the hash of the zone's name. */

@@ -11,7 +11,7 @@ const HURRIED_MS = 400;
 const EXCHANGE_SOON_MS = 5000;
 /** Pause between two exchanges with one zone, if the first one was not enough, ms. */
 const EXCHANGE_MS = 10_000;
-/** A liar can raise the turn by at most this much, so that it can still be corrected. */
+/** Largest accepted jump of the link epoch, so that a forged epoch can be superseded. */
 const LEAP_MAX = 16;
 
 /** Bytes in a second are an average of so many seconds. */
@@ -19,7 +19,7 @@ const RATE_S = 10;
 
 type Bytes = ReturnType<ZoneView['bytes']>;
 
-/** What a member knows about the line to another zone, or about the other relays of its own zone. */
+/** What a member knows about the link to another zone, or about the other relays of its own zone. */
 export class ZoneLink {
   /** The last round trip, ms; undefined before the first one. */
   roundTripMs: number | undefined;
@@ -116,7 +116,7 @@ export class ZoneLink {
     this.#hurriedUntilMs = nowMs + EXCHANGE_SOON_MS;
   }
 
-  /** Somebody in our zone tells us a turn. Returns false when it is not new. */
+  /** Applies a link epoch received from a member of our zone. Returns false when it is not new. */
   acceptEpoch(nowMs: number, linkEpoch: number): boolean {
     if (linkEpoch <= this.linkEpoch) return false;
     const isLeap = linkEpoch - this.linkEpoch > LEAP_MAX;
@@ -127,7 +127,7 @@ export class ZoneLink {
   setEpoch(nowMs: number, linkEpoch: number): void {
     if (!this.isLost) this.lostMs = nowMs;
     this.linkEpoch = linkEpoch;
-    // When a line is back there are probably many updates.
+    // A restored zone link probably has many updates to catch up on.
     this.exchangeSoon(nowMs);
   }
 }

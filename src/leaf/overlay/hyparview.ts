@@ -11,7 +11,7 @@ export type ViewMessage =
   | { readonly kind: 'walk'; readonly member: MemberRef; readonly steps: number }
   /** Be my neighbour. Urgent: even if you must part with another one. */
   | { readonly kind: 'ask'; readonly isUrgent: boolean }
-  /** `replaced` had to make room. It needs another neighbour. */
+  /** `replaced` was evicted, and needs another neighbour. */
   | { readonly kind: 'answer'; readonly isAccepted: boolean; readonly replaced?: MemberRef | undefined }
   /**
    * We are neighbours no more. `isLeaving`: the sender stops. `others` may be neighbours instead, and the
@@ -22,10 +22,10 @@ export type ViewMessage =
   | { readonly kind: 'shuffle'; readonly steps: number; readonly others: readonly Observation[] }
   /** As many members that the end of the walk knows. */
   | { readonly kind: 'exchange'; readonly others: readonly Observation[] }
-  /** A sign of life for neighbours. */
+  /** A heartbeat for neighbours. */
   | { readonly kind: 'beat' };
 
-/** Why a neighbour is none any more: one of the two made room for another member, or it stopped or failed. */
+/** Why a neighbour was lost: one side evicted the other for a new member, or it stopped or failed. */
 export type Loss = 'replaced' | 'left' | 'failed';
 
 export interface ViewPort {
@@ -59,7 +59,7 @@ export interface ViewSettings {
   /** The first pause between two shuffles. Each one is twice as long as the last, up to the longest. */
   readonly shuffleMs: number;
   readonly shuffleMsMax: number;
-  /** Pause between two signs of life. A neighbour has failed when it was silent for three. */
+  /** Heartbeat interval, ms. A neighbour has failed after three silent intervals. */
   readonly heartbeatMs: number;
   /** How long to wait for an answer. */
   readonly answerMs: number;
@@ -84,7 +84,7 @@ const SILENT_HEARTBEATS = 3;
 export const REPLACED_PER_SECOND = 10;
 /** Lists of members that we send to others in a second. */
 export const LISTS_PER_SECOND = 20;
-/** Open questions for neighbours, as a multiple of the neighbours. */
+/** Open requests for neighbours, as a multiple of the neighbours. */
 const ASKED_FACTOR = 2;
 /** After so many refusals we wait for the next shuffle. */
 const REFUSALS_MAX = 8;
@@ -179,8 +179,8 @@ export class HyParView {
   }
 
   /**
-   * Call it with the sender of each message: any message of a neighbour is a sign of life. Returns false when
-   * the sender uses our name, or that of a neighbour with another address. Then drop the message.
+   * Call it with the sender of each message: any message of a neighbour counts as a heartbeat. Returns false when the
+   * sender uses our name, or that of a neighbour with another address. Then drop the message.
    */
   heard(nowMs: number, { name, address }: MemberRef): boolean {
     if (name === this.#port.self.name) return false;
@@ -427,8 +427,8 @@ export class HyParView {
   }
 
   /**
-   * Adds a neighbour. Returns the one that had to make room for it. `lonely` has just lost a neighbour in the
-   * same way, so these two are told to take each other.
+   * Adds a neighbour. Returns the one that was evicted for it. `lonely` has just lost a neighbour in the same way, so
+   * these two are introduced to each other.
    */
   #add(nowMs: number, member: MemberRef, lonely?: MemberRef): MemberRef | undefined {
     if (this.#neighbourOf(member.name)) return undefined;

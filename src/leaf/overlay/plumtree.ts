@@ -174,7 +174,7 @@ export class Plumtree {
     if (link) {
       link.isEager = true;
       if (missing) {
-        // A requested payload does not tell how late it would have come by itself.
+        // A requested payload does not show how late it would have arrived unrequested.
         if (!missing.asked.includes(from.name)) this.#lateness.add(nowMs - missing.announcedMs);
         // A requested copy that is still on its way would make us prune its sender. Then we would lose both.
         if (missing.asked.length === 0) this.#shorten(link, payload.hops, missing);

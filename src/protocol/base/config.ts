@@ -71,8 +71,8 @@ export interface EngineConfig extends TuningValues {
    */
   readonly memberEvents: readonly MemberEventName[];
   /**
-   * When this process started, ms since 1970. It tells the others this life of the member from earlier ones.
-   * Default 0: it is not announced.
+   * When this process started, ms since 1970. It distinguishes this process from the member's previous ones. Default 0:
+   * it is not announced.
    */
   readonly startedMs: number;
   /** Report each answered probe as an event. Default false, because most programs do not need it. */
@@ -192,7 +192,7 @@ const INTEGERS = {
  */
 export function inOneShape(config: EngineConfig): EngineConfig {
   return {
-    // Each packet of a calm cluster needs these. So they come first, next to each other in memory.
+    // Each packet of an idle cluster needs these. So they come first, next to each other in memory.
     udpBufferBytes: config.udpBufferBytes,
     probeIntervalMs: config.probeIntervalMs,
     probeTimeoutMs: config.probeTimeoutMs,

@@ -14,8 +14,8 @@ export interface Waiting {
 }
 
 /**
- * Sequence numbers of pings, both our own and those on behalf of others (protocol §5.5). They come from one
- * counter with a random start. So an answer to a ping from an earlier life of this process is ignored.
+ * Sequence numbers of pings, both our own and those on behalf of others (protocol §5.5). They come from one counter
+ * with a random start. So an answer to a ping from a previous process of this node is ignored.
  */
 export class Sequences {
   /**

@@ -68,9 +68,7 @@ export interface EngineStats {
   /** Refused requests to probe for others: too many were running, or the target is no member. */
   relaysRefused: number;
   acksForwarded: number;
-  /**
-   * Questions without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO).
-   */
+  /** Requests without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO). */
   answersRefused: number;
   /**
    * Updates that were not passed on to other zones, because there were too many. They get them by an exchange
@@ -108,7 +106,7 @@ export interface EngineStats {
   refusedByCidr: number;
   /** Membership updates beyond membersMax. */
   refusedByMembersMax: number;
-  /** Newcomers that did not answer, and of whom only an unknown sender had told us. */
+  /** Newcomers that only an unknown sender had announced, and that did not answer. */
   newcomersRefused: number;
 
   gossipPackets: number;

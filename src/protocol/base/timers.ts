@@ -34,7 +34,7 @@ export const TIMER = {
   ringWalk: 16,
   /** Send urgent updates, or end the pause after them. */
   urgentNews: 17,
-  /** Tell a suspect of our suspicion; `subject` is the slot. */
+  /** Notify a suspect of our suspicion; `subject` is the slot. */
   remind: 18,
   /**
    * The successor on the ring should have sent a heartbeat by now; `subject` is 1 when this check was

@@ -94,11 +94,11 @@ export const TUNING = {
   ringTimeoutMs: { default: 60, min: 1, max: 3_600_000 },
   /** Time for a suspected member of the fast profile to answer, whatever the size of the cluster. */
   fastSuspicionMs: { default: 350, min: 1, max: 3_600_000 },
-  /** Tell all members of the fast profile about a failure at once, not by gossip alone. */
+  /** Notify all members of the fast profile of a failure at once, not by gossip alone. */
   urgentNews: { default: false },
   /**
-   * Tell others that this is hearsay. Without it every byte is memberlist's, and all features that only
-   * hearsay has are off.
+   * Announce that this node runs hearsay. Without it every byte is memberlist's, and all features that only hearsay has
+   * are off.
    */
   extensions: { default: true },
   /** Compress packets when that makes them shorter, and all streams. */

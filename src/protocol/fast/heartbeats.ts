@@ -163,7 +163,7 @@ export class Heartbeats {
     return Math.max(Math.ceil(ringTimeoutMs / 2), usualMs);
   }
 
-  /** True while the keeper waits for the heartbeats of our successor. It only tells us of late ones. */
+  /** True while the keeper waits for the heartbeats of our successor. It reports only late ones. */
   get isTaken(): boolean {
     return this.#isTaken && this.#keeper?.isListening === true;
   }

@@ -25,13 +25,11 @@ const ROUND_SHARE = 5;
  * in a second it is out of date before its end.
  */
 const JOIN_MS = 20;
-/**
- * Leaders pass a list on this much later. Then they can pass on what several members tell them together, ms.
- */
+/** Delay before a leader forwards a list, ms, so that it can batch the lists of several members. */
 const PAUSE_MS = 20;
 /** A leader begins a round at most this often, ms. Anybody can send it a list. */
 export const REPEAT_MS = 500;
-/** We tell at most so many members at the same time, and fewer when that would be more rows. */
+/** Most members that are sent a list concurrently; fewer when the lists have many rows. */
 const AT_ONCE = 8;
 const ROWS_AT_ONCE = 8192;
 
@@ -56,7 +54,7 @@ export class JoinLists {
   #quietMs = QUIET_MS;
   /** Slots of members of whom our slice has not heard. */
   readonly #forSlice = new Set<number>();
-  /** When our slice was last told. */
+  /** When our slice was last notified. */
   #notifiedMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
   /** When the next round was planned, when it should begin, and when it must. */
@@ -82,8 +80,8 @@ export class JoinLists {
   }
 
   /**
-   * A member has joined through us. Returns true when so many do that a round tells of them, and nothing else
-   * should.
+   * Records a join through this node. Returns true during a join burst: a batched round then announces the member, and
+   * nothing else should.
    */
   take(nowMs: number, slot: number): boolean {
     if (this.#isEnabled) this.#leaders.update();
@@ -131,7 +129,7 @@ export class JoinLists {
     this.#forSlice.clear();
     this.#notifiedMs = nowMs;
     for (const slot of batch) if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) batch.delete(slot);
-    // Those who have joined first are told first.
+    // The earliest joiners are notified first.
     this.#left = this.#leaders.audience(isOwn).reverse();
     const send = this.#senderOf(Uint32Array.from(batch));
     this.#beganMs = nowMs;

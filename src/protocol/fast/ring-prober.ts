@@ -199,7 +199,7 @@ export class RingProber {
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
-      // While a keeper takes the heartbeats, it tells us of silence.
+      // While a keeper receives the heartbeats, it reports missed ones.
       if (this.#heartbeats.isTaken) this.#heartbeats.forgetLateness();
       else this.#watchAt(dueMs, 0);
     } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
@@ -272,7 +272,7 @@ export class RingProber {
    */
   #forgetHeartbeats(): void {
     const { config, timers } = this.#context;
-    // The keeper would have told us when the successor is silent.
+    // The keeper would have reported a silent successor.
     if (this.#heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
     this.#heartbeats.forget();
     if (this.#heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);

@@ -47,7 +47,7 @@ export class TwoHop {
     this.#leaders = leaders;
   }
 
-  /** Queues an update for the leaders if it is our own, else for our slice. Returns false without room. */
+  /** Queues an update for the leaders if it is our own, else for our slice. Returns false when the batch is full. */
   add(isOwn: boolean, bytes: Uint8Array, start: number, end: number): boolean {
     return (isOwn ? this.#forLeaders : this.#forSlice).add(bytes, start, end);
   }

@@ -3,7 +3,7 @@ import type { Context } from '../table/context.ts';
 import { encodeHeartbeat } from './heartbeats.ts';
 import type { RingProber } from './ring-prober.ts';
 
-/** Tells the driver to whom to keep a watch connection: our successor, if it holds one (protocol §24.10). */
+/** Selects the target of the driver's watch connection: our successor, if it accepts one (protocol §24.10). */
 export class WatchTargets {
   readonly #context: Context;
   readonly #ring: RingProber;

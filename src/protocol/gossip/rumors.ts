@@ -33,8 +33,8 @@ export class Rumors {
   }
 
   start(): void {
-    // The id consists of four random bytes and a counter of four bytes. The counter makes it unique within
-    // one life of the process, the random start across several lives.
+    // The id consists of four random bytes and a counter of four bytes. The counter makes it unique within one process,
+    // the random start across restarts.
     this.#context.prng.fill(this.#id);
   }
 

@@ -17,7 +17,7 @@ class Ref implements MemberRef {
     this.#address = members.address(slot);
   }
 
-  /** False once the slot has another member, or another life of this one. */
+  /** False once the slot has another member, or another process of this one. */
   get isCurrent(): boolean {
     return this.#members.generation(this.slot) === this.#generation;
   }
@@ -28,10 +28,7 @@ class Ref implements MemberRef {
   }
 }
 
-/**
- * Keeps one object per life of a member for the layers, so that they can compare members and use them as
- * keys.
- */
+/** Keeps one object per process of a member for the layers, so that they can compare members and use them as keys. */
 export class MemberRefs {
   readonly #members: TableView;
   readonly #bySlot = new Map<number, Ref>();

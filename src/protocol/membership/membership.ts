@@ -98,10 +98,7 @@ export class Membership {
     return this.#suspicions.get(slot);
   }
 
-  /**
-   * A list with so many node states will be merged. Makes room for new members, and for the updates about
-   * them.
-   */
+  /** Reserves capacity before merging a list of `nodes` states: for the new members, and for the updates about them. */
   expect(nodes: number, source: number): void {
     const unknown = nodes - this.#context.members.count;
     reserveTable(this.#context, nodes);
@@ -191,9 +188,8 @@ export class Membership {
   }
 
   /**
-   * Tells all members that a failed member has left, so that nobody waits for it any longer. Returns false
-   * when we do not know it as dead. If the member is alive after all, it refutes this like every other
-   * message.
+   * Announces that a failed member has left, so that nobody waits for it any longer. Returns false when we do not know
+   * it as dead. If the member is alive after all, it refutes this like every other message.
    */
   giveUp(nowMs: number, slot: number): boolean {
     const { kernels, members } = this.#context;
@@ -223,15 +219,14 @@ export class Membership {
   }
 
   /**
-   * Tells all members that our earlier life is alive. This is needed because memberlist ignores a leave of a
-   * dead member.
+   * Announces that our previous process is alive. This is needed because memberlist ignores a leave of a dead member.
    */
   reviveEarlierBoot(nowMs: number, address: Address, incarnation: number): void {
     this.#goBeyond(nowMs, incarnation);
     this.#updates.announceSelf(URGENCY.none, 0, incarnation, address);
   }
 
-  /** Tells all members that our earlier life, which they know as alive at this incarnation, has left. */
+  /** Announces that our previous process, which the others know as alive at this incarnation, has left. */
   endEarlierBoot(nowMs: number, incarnation: number): void {
     const { members, self } = this.#context;
     this.#goBeyond(nowMs, incarnation);
@@ -239,7 +234,7 @@ export class Membership {
     this.#direct.sayGoodbye(nowMs, incarnation);
   }
 
-  /** Updates about our earlier life also come from us, so our own incarnation must not be lower. */
+  /** Updates about our previous process also come from us, so our own incarnation must not be lower. */
   #goBeyond(nowMs: number, incarnation: number): void {
     this.#isReturning = true;
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
@@ -404,7 +399,7 @@ export class Membership {
     const { scope } = this.#context;
     const isEntry = source === SOURCE.packets && scope.isRelay && !scope.has(slot);
     if (isRevival && isGone(prevStatus)) return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
-    // A suspicion that we have only heard of ends for many members at once. They must not all tell everybody.
+    // A second-hand suspicion expires at many members at once. They must not all notify everybody.
     const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
     if (isOwn || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
     if (kind === CHANGE_KIND.suspect) return URGENCY.none;
@@ -436,7 +431,7 @@ export class Membership {
         break;
       case CHANGE_KIND.suspect: {
         this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause);
-        // This member may not exist, or may be alive. So tell only the suspect and nobody else.
+        // This member may not exist, or may be alive, so notify only the suspect.
         if (unverified.isLikelyFake(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
         } else if (!cause.isWitnessed) this.#passOn(MESSAGE.suspect, record, change, urgency);
@@ -521,7 +516,7 @@ export class Membership {
       this.#direct.sendAlive(slot);
   }
 
-  /** Invented members make room for others. Returns false when none of them went. */
+  /** Evicts forged members to free capacity. Returns false when none was evicted. */
   #evict(nowMs: number): boolean {
     const { members, unverified } = this.#context;
     const before = members.count;

@@ -68,8 +68,8 @@ export class NameConflicts {
   }
 
   /**
-   * The incarnation that others know for our name. As in the member table, it is at most LEAP_MAX above ours,
-   * so that a lie cannot raise us to the largest incarnation.
+   * The incarnation that others know for our name. As in the member table, it is at most LEAP_MAX above ours, so that a
+   * forged update cannot raise us to the largest incarnation.
    */
   #incarnationIn(record: RecordView): number {
     const { members } = this.#context;

@@ -60,7 +60,7 @@ export class Suspicions {
     return this.#running[slot];
   }
 
-  /** With `isWitnessed` only the suspect is told, again and again. */
+  /** With `isWitnessed` only the suspect is notified, repeatedly. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, { isWitnessed, poll }: Cause): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;

@@ -9,7 +9,7 @@ import { type Outbox, SEND } from './outbox.ts';
 export const UPDATE_BYTES_MAX = 2304;
 /** All engines of a thread use it, each during one call. */
 const parts = new Uint8Array(UPDATE_BYTES_MAX);
-/** How many members we tell directly that we leave. */
+/** How many members receive our leave directly. */
 const GOODBYES = 16;
 
 /** Sends updates to a single member in its own packet, because it must not wait for gossip. */
@@ -24,7 +24,7 @@ export class DirectUpdates {
     this.#outbox = outbox;
   }
 
-  /** Tells a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
+  /** Notifies a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
   sendSuspect(slot: number, incarnation: number, from: Uint8Array): void {
     const node = this.#context.members.nameBytes(slot);
     this.#notify(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
@@ -54,18 +54,18 @@ export class DirectUpdates {
     return true;
   }
 
-  /** Tells a member what we have heard of it, so that it can refute. Call mayWarn() before. */
+  /** Sends a member the accusation against it, so that it can refute. Call mayWarn() first. */
   warn(slot: number): void {
     this.sendSuspect(slot, this.#context.members.incarnation(slot), this.#context.self.name);
   }
 
-  /** Tells a member that we are alive. */
+  /** Sends our alive message to a member. */
   sendAlive(slot: number): void {
     const { members, self } = this.#context;
     this.#notify(slot, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
   }
 
-  /** Tells a member what we know of another one. */
+  /** Sends a member our state of another one. */
   sendStateOf(slot: number, other: number): void {
     this.#notify(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));
   }
@@ -82,9 +82,9 @@ export class DirectUpdates {
   }
 
   /**
-   * Tells some members directly that we left, at the incarnation that they know. A member that misses this
-   * update finds out by probing, and then keeps us as dead: dead does not become left (protocol §9.4). In a
-   * small cluster this reaches everybody. In a large one it gives gossip a start.
+   * Sends our leave directly to some members, at the incarnation that they know. A member that misses this update finds
+   * out by probing, and then keeps us as dead: dead does not become left (protocol §9.4). In a small cluster this
+   * reaches everybody. In a large one it gives gossip a start.
    */
   sayGoodbye(nowMs: number, incarnation: number): void {
     const { kernels, members, scope, self } = this.#context;
@@ -109,7 +109,7 @@ export class DirectUpdates {
 }
 
 /**
- * Most packets in answer to one datagram. An honest datagram asks one question and gets an ack, or from a
- * relay a nack and a late ack.
+ * Most packets in answer to one datagram. An honest datagram carries one request and gets an ack, or from a relay a
+ * nack and a late ack.
  */
 export const ANSWERS_MAX = 3;

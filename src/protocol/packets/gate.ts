@@ -14,7 +14,7 @@ const VSN_BYTES = 6;
  */
 export const ANSWER_RATIO = 3;
 
-/** The sender of a question in a datagram. */
+/** The sender of a request in a datagram. */
 export interface Asker {
   /** Address for the answer. */
   readonly address: Address;
@@ -40,7 +40,7 @@ export class Gate {
   readonly #masksPorts: boolean;
   /** True when no message can be refused. Then filter() need not be called. */
   readonly isOpen: boolean;
-  /** Questions and answers that remain for the current datagram. */
+  /** Requests and answers that remain for the current datagram. */
   #requestsLeft = 0;
   #packetsLeft = 0;
   #bytesLeft = 0;
@@ -71,8 +71,8 @@ export class Gate {
   }
 
   /**
-   * True when the current datagram may ask one more question. Refusals are counted. Call this before asker()
-   * and isMember(), which search all members for an address.
+   * True when the current datagram may make one more request. Refusals are counted. Call this before asker() and
+   * isMember(), which search all members for an address.
    */
   mayAsk(): boolean {
     if (this.#requestsLeft === 0) {
@@ -95,10 +95,9 @@ export class Gate {
   }
 
   /**
-   * Returns who asked the question in this record, which came from `from`. `slot` is the claimed member, -1
-   * when we do not know it. The record may contain another
-   * address for the answer, because networks change the addresses of packets. We believe it when it has the
-   * same IP as the sender, or when it is the address of the claimed member.
+   * Returns the sender of the request in this record, which came from `from`. `slot` is the claimed member, -1 when we
+   * do not know it. The record may contain another address for the answer, because networks change the addresses of
+   * packets. We believe it when it has the same IP as the sender, or when it is the address of the claimed member.
    */
   asker(record: RecordView, from: Address, slot: number): Asker {
     const { members } = this.#context;
@@ -140,8 +139,8 @@ export class Gate {
   }
 
   /**
-   * We refuse an accusation and do not pass it on. But the accuser believes it, so the accused must hear of
-   * it and refute it. When the accused has done so before, the accuser has missed that, and we tell it.
+   * We refuse an accusation and do not pass it on. But the accuser believes it, so the accused must hear of it and
+   * refute it. When the accused has done so before, the accuser has missed that, and we resend it.
    */
   #correct(record: RecordView): void {
     const { members } = this.#context;

@@ -81,7 +81,7 @@ export class Outbox {
     return this.#messages.bytes;
   }
 
-  /** Makes room for a message of at most `length` bytes. */
+  /** Reserves space for a message of at most `length` bytes. */
   reserve(length: number): void {
     const buffer = this.#messages;
     if (this.top + length <= buffer.bytes.length) return;
@@ -171,7 +171,7 @@ export class Outbox {
   }
 
   #push(to: Address, start: number, length: number, flags: number): void {
-    // This message fills a packet alone and leaves no room for updates (an ack with a very large payload).
+    // This message fills a packet alone and leaves no space for updates (an ack with a very large payload).
     const isTooLong = length > this.#context.config.udpBufferBytes;
     const buffer = this.#messages;
     const at = this.#size++;

@@ -22,7 +22,7 @@ export class UpdateBatch {
     return this.#bytes;
   }
 
-  /** Adds the message bytes[start, end). Returns false when there is no more room. */
+  /** Adds the message bytes[start, end). Returns false when there is no more space. */
   add(bytes: Uint8Array, start: number, end: number): boolean {
     if (this.#bytes + end - start > WAITING_BYTES_MAX) return false;
     this.#bytes += end - start;

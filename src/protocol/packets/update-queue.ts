@@ -4,7 +4,7 @@ import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import { BLOCK_BYTES_MAX, finishedToken, queueCounter, setItem } from '../table/queue-fields.ts';
 
-/** Most broadcasts that can wait, and the average room for each. */
+/** Most queued broadcasts, and the average bytes reserved for each. */
 export const ENTRIES_MAX = 8192;
 const ENTRY_BYTES = 256;
 const GROWTH = 3;
@@ -72,7 +72,7 @@ export class UpdateQueue {
     this.#staged++;
   }
 
-  /** Makes room for the updates of many new members at once, so that the queue does not grow step by step. */
+  /** Reserves capacity for the updates of many new members at once, so that the queue does not grow step by step. */
   expect(members: number): void {
     this.#ensureCapacity(members, members * UPDATE_BYTES, members + this.#context.members.count);
   }

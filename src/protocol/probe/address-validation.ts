@@ -22,9 +22,9 @@ export const VALIDATION_PINGS = 2;
 const ROWS_PER_DATAGRAM = 64;
 
 /**
- * The sender of a datagram, with the last engine that found a member there, and the change count of its table
- * at that time. The transport uses one object for all datagrams of a sender, so this answers nearly all
- * questions. A look into a map costs ten times as much.
+ * The sender of a datagram, with the last engine that found a member there, and the change count of its table at that
+ * time. The transport uses one object for all datagrams of a sender, so this serves nearly all lookups. A Map lookup
+ * costs ten times as much.
  */
 interface Sender extends Address {
   memberOf?: number;
@@ -46,12 +46,11 @@ interface Candidate {
 }
 
 /**
- * Members of whom only an unknown sender has told us. Without keys, anybody can claim that there is a member
- * at some address. If we believed it, all members would send probes and gossip there. So such a newcomer gets
- * a ping, and a second one when it does not answer. We believe in it, and tell others, when it answers.
+ * Validates members that only an unknown sender has announced. Without keys, anybody can claim that there is a member
+ * at some address, and all members would then send probes and gossip there. So such a newcomer gets a ping, and a
+ * second one if it does not answer. It is accepted and gossiped only when it answers.
  *
- * An honest newcomer is seldom asked: the member through which it joins tells of it, and is no unknown
- * sender.
+ * An honest newcomer is rarely pinged: the member through which it joins announces it, and is a known sender.
  */
 export class AddressValidation {
   readonly #context: Context;
@@ -92,8 +91,8 @@ export class AddressValidation {
     for (let i = first, isUnverified = false; i < first + count; i++) {
       const record = this.#record.of(codec, i);
       if (record.kind !== MESSAGE.alive || record.isRefused || !this.#isUnvalidated(record)) continue;
-      // In a join burst, most senders are new as well, and a list will tell us of all. But no list tells of a
-      // member that is back at another address.
+      // In a join burst most senders are new as well, and a list will announce them all. But no list announces a member
+      // that is back at another address.
       const isListed = isBurst && members.find(record.name) < 0;
       isUnverified ||= isListed && sameEndpoint(record.address(config.address.port), from);
       // Only now search all members for the sender. A member that has just come back is in the table as dead.
@@ -142,7 +141,7 @@ export class AddressValidation {
     );
   }
 
-  /** Sends a ping. Returns false when there is no room, or the address was asked already. */
+  /** Sends a ping. Returns false when there is no space, or the address was asked already. */
   #ask(nowMs: number, record: RecordView): boolean {
     const { config, self, timers } = this.#context;
     const to = record.address(config.address.port);

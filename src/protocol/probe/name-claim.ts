@@ -19,11 +19,11 @@ const FAST_ANSWER_MS = 450;
 /** Time in which an urgent update reaches all members of a fast cluster, ms. */
 const FAST_SPREAD_MS = 150;
 /**
- * Some members may know a later incarnation of our earlier life than the member that reported it. They would
- * ignore updates with a lower one, so we add this number.
+ * Some members may know a later incarnation of our previous process than the member that reported it. They would ignore
+ * updates with a lower one, so we add this number.
  */
 const LATER_INCARNATIONS = 8;
-/** After this time we ask a living namesake again when we hear of it, ms. */
+/** Delay before the other live process in a name conflict is probed again when we hear of it, ms. */
 const ASK_AGAIN_MS = 30_000;
 
 /** The state of a claim. */
@@ -32,22 +32,21 @@ const STAGE = {
   settled: 0,
   /** We wait for an answer from the other address. */
   asking: 1,
-  /** Members know our earlier life as dead. We tell them that it is alive, so that it can leave. */
+  /** Members know our previous process as dead. We announce that it is alive, so that it can leave. */
   reviving: 2,
-  /** We have announced that the earlier life has left, and wait until the update has spread. */
+  /** We have announced that the previous process has left, and wait until the update has spread. */
   ending: 3,
   /** Another living process has our name. */
   taken: 4,
 } as const;
 
 /**
- * Takes our name back after a restart at another address (protocol §9.7). The other members still know our
- * earlier life as alive. To them we are an unknown sender that uses the name of a member, so they ignore us.
+ * Takes our name back after a restart at another address (protocol §9.7). The other members still know our previous
+ * process as alive. To them we are an unknown sender that uses the name of a member, so they ignore us.
  *
- * We ask at the old address whether somebody is there, directly and through other members. If somebody
- * answers, that process keeps the name. If nobody does, we tell all members that the earlier life has left,
- * wait until they know it, and announce ourselves. All these messages are memberlist's own, so its processes
- * understand them too.
+ * We probe the old address, directly and through other members. If somebody answers, that process keeps the name. If
+ * nobody does, we announce that the previous process has left, wait until that has spread, and announce ourselves. All
+ * these messages are memberlist's own, so its processes understand them too.
  */
 export class NameClaim implements Waiting {
   readonly #context: Context;
@@ -65,7 +64,7 @@ export class NameClaim implements Waiting {
   #incarnation = 0;
   #seqNo = 0;
   #token = 0;
-  /** True when the others know our earlier life as dead, not as alive. */
+  /** True when the others know our previous process as dead, not as alive. */
   #isDead = false;
   #attempts = 0;
   #answeredMs = Number.NEGATIVE_INFINITY;
@@ -136,7 +135,7 @@ export class NameClaim implements Waiting {
     // A member that we asked got no answer either. That alone proves nothing.
   }
 
-  /** Our own question came back to us, so the other address is also ours. */
+  /** Our own ping came back to us, so the other address is also ours. */
   onEcho(nowMs: number): void {
     if (this.#stage === STAGE.asking) this.#end(nowMs);
   }
@@ -219,7 +218,7 @@ export class NameClaim implements Waiting {
     this.#schedule(nowMs, this.#spreadMs());
   }
 
-  /** Tells all members that our earlier life has left. Then its name is free, for memberlist too. */
+  /** Announces that our previous process has left. Then its name is free, for memberlist too. */
   #announceEnd(nowMs: number): void {
     this.#stage = STAGE.ending;
     this.#membership.endEarlierBoot(nowMs, this.#incarnation);
@@ -246,8 +245,8 @@ export class NameClaim implements Waiting {
   }
 
   /**
-   * Time until an update has reached all members. If we announced ourselves earlier, some would still believe
-   * in our earlier life.
+   * Time until an update has reached all members. If we announced ourselves earlier, some would still believe in our
+   * previous process.
    */
   #spreadMs(): number {
     const { config, members } = this.#context;

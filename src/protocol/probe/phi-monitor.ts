@@ -46,10 +46,10 @@ class Watch implements Waiting {
 }
 
 /**
- * The alternative failure detector (protocol §23). With `phiThreshold` above 0 it replaces SWIM's probes. In
- * each period it pings up to nine members, which stay the same as long as the membership does. Their acks are
- * the heartbeats. A member whose phi exceeds the threshold is declared dead at once, without a suspicion,
- * because the threshold already contains the patience. Everything else is as in SWIM, refutations too.
+ * The alternative failure detector (protocol §23). With `phiThreshold` above 0 it replaces SWIM's probes. In each
+ * period it pings up to nine members, which stay the same as long as the membership does. Their acks are the
+ * heartbeats. A member whose phi exceeds the threshold is declared dead at once, without a suspicion, because the
+ * threshold already acts as the timeout. Everything else is as in SWIM, refutations too.
  */
 export class PhiMonitor {
   readonly #context: Context;

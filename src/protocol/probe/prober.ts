@@ -36,7 +36,7 @@ const STAGE = {
   indirect: 1,
 } as const;
 
-/** Sends a ping over a stream. `report` tells whether the right ack came, or the connection was refused. */
+/** Sends a ping over a stream. `report` receives whether the right ack came, or the connection was refused. */
 export type StreamPing = (
   nowMs: number,
   to: Address,
@@ -421,10 +421,7 @@ export class Prober {
     outbox.commit(end, members.address(probe.slot), piggyback | (this.#outbox.flagsOf(probe.slot) & SEND.extended));
   }
 
-  /**
-   * Tells a suspect in the ping that it is suspected, so that it can refute at once (Lifeguard, Buddy
-   * System).
-   */
+  /** Piggybacks the suspicion on the ping to a suspect, so that it can refute at once (Lifeguard, Buddy System). */
   #pingSuspect(probe: Probe): void {
     const { members, self } = this.#context;
     const { incarnation, slot } = probe;
@@ -494,7 +491,7 @@ export class Prober {
     if (probe.request !== 0) this.#context.emit({ type: 'done', request: probe.request, ok, detail });
   }
 
-  /** False when the slot has another member by now, or another life of this one. */
+  /** False when the slot has another member by now, or another process of this one. */
   #isSameMember(probe: Probe): boolean {
     return this.#context.members.generation(probe.slot) === probe.generation;
   }

@@ -41,7 +41,7 @@ const HASHED_ROWS = 16_384;
 const STEP_ROWS = { first: 2048, most: 8192 } as const;
 /** Rows with long names or metadata take ten times as long. Then each step is as short as this. */
 const LONG_STEP_ROWS = 1024;
-/** After this many turns of others, a conversation that did not go on has lost its stream. */
+/** An exchange that has made no progress during this many turns of other exchanges has lost its stream. */
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
@@ -71,7 +71,7 @@ interface Conversation {
   readonly salt: number;
 }
 
-/** The conversation that has used a digest last. Others wait for it for so many of their turns. */
+/** The exchange that has used a digest last. Others wait for it for so many of their turns. */
 interface DigestUse {
   readonly conversation: Conversation;
   turnsLeft: number;
@@ -175,10 +175,7 @@ export class DeltaSync {
     this.#distrusted.add(formatAddress(to));
   }
 
-  /**
-   * Prepares to tell several members of the join burst in these slots. It is written only once for all of
-   * them.
-   */
+  /** Encodes the join burst in these slots once, for all members that will receive it. */
   announcement(batch: Uint32Array): Announcement {
     return { key: this.#key.slice(), salt: this.#context.prng.next(), batch, openings: new Map() };
   }
@@ -192,7 +189,7 @@ export class DeltaSync {
       announcement.openings.set(version, yield* encodeSyncInTurns(this.#open(conversation, blocks)));
   }
 
-  /** The table must have been hashed for this conversation. */
+  /** The table must have been hashed for this exchange. */
   #open(conversation: Conversation, blocks: readonly Uint8Array[]): SyncMessage {
     const message = this.#message(1, conversation);
     if (blocks.length > 0) message.parts |= SYNC_PART.rows;
@@ -202,7 +199,7 @@ export class DeltaSync {
     return message;
   }
 
-  /** Handles a message of either side. `own` is the conversation when we opened it, else undefined. */
+  /** Handles a message of either side. `own` is the exchange when we opened it, else undefined. */
   *#receive(bytes: Uint8Array, own: Conversation | undefined): SlicedTask<ReplyStep> {
     const { config, kernels, stats, timers } = this.#context;
     const message = decodeSync(bytes, config.membersMax, kernels.sync.digest.nameCapacity);
@@ -216,7 +213,7 @@ export class DeltaSync {
     const { step } = message;
     // Every message may require reading the whole table, so each gets its own turn.
     yield;
-    // Steps 1 and 3 contain the key of the conversation, step 2 the key of the acceptor.
+    // Steps 1 and 3 contain the key of the exchange, step 2 the key of the acceptor.
     this.#adoptKey(message.key);
     const conversation = own ?? { with: -1, version: message.version, key: message.key, salt: message.salt };
     if (step === 1 && message.blocks.length > 0)
@@ -394,8 +391,8 @@ export class DeltaSync {
   }
 
   /**
-   * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table
-   * is compared in a later turn. Other conversations wait meanwhile, because they may have another key.
+   * Names keep their hashes until the key changes, so each turn calculates only some new ones. A large table is
+   * compared in a later turn. Other exchanges wait meanwhile, because they may have another key.
    */
   *#hashInTurns(conversation: Conversation): SlicedTask<void> {
     const { sync, table } = this.#context.kernels;

@@ -10,7 +10,7 @@ export class KeySet {
   readonly #places: Float64Array;
   size = 0;
 
-  /** Has room for `count` keys. */
+  /** `count` is the capacity, in keys. */
   constructor(salt: number, count: number) {
     this.#salt = salt;
     // The system provides a new page twice when it is read before it is written.

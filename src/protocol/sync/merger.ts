@@ -94,7 +94,7 @@ export class Merger {
   readonly #record = new RecordView();
   readonly #jobs: Job[] = [];
   #waitingBytes = 0;
-  /** True once a member has told us a state in which we are alive at our address. */
+  /** True once a member has sent us a state in which we are alive at our address. */
   isSeen = false;
 
   constructor(context: Context, membership: Membership, gate: Gate) {

@@ -11,9 +11,9 @@ export const MOVE_CHECKS_MAX = 3;
 const PINGS = 3;
 
 /**
- * Follows a member that has restarted at another address while we missed the end of its old life, usually
- * because we were moving too. Failure detection would take up to a minute: the others do not confirm a
- * suspicion of a life that is over for them.
+ * Follows a member that has restarted at another address while we missed the end of its old process, usually because we
+ * were moving too. Failure detection would take up to a minute: the others do not confirm a suspicion of a process that
+ * they know has ended.
  */
 export class Moves {
   readonly #context: Context;

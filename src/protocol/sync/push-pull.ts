@@ -184,8 +184,8 @@ export class PushPull {
     this.#forcedExchanges = count;
     this.#retriesLeft = count < REPAIR_EXCHANGES ? 0 : RETRIES;
     const spreadMs = delayMs + this.#context.prng.below(delayMs);
-    // Join bursts can follow each other. Do not postpone an exchange that is already planned, or it would
-    // never take place. Fewer exchanges are enough for whoever has just been told of a join burst, and later.
+    // Join bursts can follow each other. Do not postpone an exchange that is already planned, or it would never take
+    // place. A node that has just received the list of a join burst needs fewer exchanges, and later ones.
     const isDueSooner = count === REPAIR_EXCHANGES && this.#earlyToken !== 0 && this.#earlyAtMs <= nowMs + spreadMs;
     if (!isDueSooner) this.#exchangeIn(nowMs, spreadMs);
   }
@@ -195,7 +195,7 @@ export class PushPull {
     this.planRepairExchanges(nowMs, LIST_LOST_MS);
   }
 
-  /** Plans one exchange for the time after a join burst of which a list has told us. */
+  /** Schedules one exchange for after a join burst that a list has announced. */
   planAfterList(nowMs: number): void {
     // It must come before the regular one, which is skipped meanwhile.
     const delayMs = Math.min(this.#context.joinBurst.expectedMs - nowMs, this.#intervalMs() / 2);
@@ -218,7 +218,7 @@ export class PushPull {
   #exchangeWithAnyone(nowMs: number, report: ExchangeReport): void {
     const { joinBurst, kernels, prng, members, scope, unverified } = this.#context;
     const { table } = kernels;
-    // Now and then somebody asks a member of any zone. So updates cross even if all relays are liars.
+    // Occasionally pick a member of any zone, so that updates cross zones even if all relays are malicious.
     const isRemote = scope.isPart && prng.unit() * scope.memberCount < 1;
     const from = isRemote ? table : scope;
     if (!members.hasCompany || from.sample(nowMs, 1, PICK.alive | unverified.pick, 0, -1) === 0) return;
@@ -292,7 +292,7 @@ export class PushPull {
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
           else this.#exchanged(endMs, to, join);
-          // The list will tell everybody all that we have to say about ourselves.
+          // The list will already carry our own state to every member.
           if (
             problem === undefined &&
             isUnchanged &&

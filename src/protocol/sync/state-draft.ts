@@ -8,7 +8,7 @@ import type { UnverifiedMembers } from '../table/unverified-members.ts';
 /** Members per turn: 1 to 4 ms of work. */
 const SLOTS_PER_TURN = 2048;
 /**
- * Room for the type byte and header of a push/pull. They are written last, because they contain the number of
+ * Bytes reserved for the type byte and header of a push/pull. They are written last, because they contain the number of
  * members.
  */
 const HEADER_BYTES_MAX = 64;
@@ -114,8 +114,8 @@ export class StateDraft {
   }
 
   /**
-   * Makes room for `need` bytes, and for the remaining members if they have the same average length. Returns
-   * false when the message would be too large for a reader.
+   * Reserves space for `need` bytes, and for the remaining members if they have the same average length. Returns false
+   * when the message would be too large for a reader.
    */
   #grow(need: number, top: number): boolean {
     if (need > this.#bytesMax) return false;

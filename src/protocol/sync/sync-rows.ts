@@ -190,7 +190,7 @@ export class SyncRows {
         at,
         version === SYNC_VERSION.withStarts,
       );
-      // A block has room for any row, so this happens only with damaged memory.
+      // Any row fits into a block, so this happens only with corrupt memory.
       if (used === 0) break;
       at += used;
       stats.syncRowsSent += used;

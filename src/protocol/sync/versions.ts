@@ -4,13 +4,13 @@ import { SERF_VERSIONS } from '../../wire/serf.ts';
 const VSN_BYTES = 6;
 
 /**
- * The version check of push/pull (protocol §16). The member table skips single members that cannot talk to
- * us. The whole list is refused only when no living member in it can. Then it comes from another cluster, or
- * we have joined with wrong versions.
+ * The version check of push/pull (protocol §16). The member table skips individual incompatible members. The whole list
+ * is refused only when no living member in it is compatible. Then it comes from another cluster, or we have joined with
+ * wrong versions.
  */
 export class VersionCheck {
   readonly #own: Uint8Array;
-  /** True once a living member can talk to us. */
+  /** True once a live member is compatible with us. */
   isAccepted = false;
   #incompatible: string | undefined;
 
@@ -19,7 +19,7 @@ export class VersionCheck {
     this.#own = own;
   }
 
-  /** Adds a member with its version bytes. Returns false when it is alive and cannot talk to us. */
+  /** Adds a member with its version bytes. Returns false when it is alive and incompatible. */
   add(status: number, theirs: Uint8Array): boolean {
     if (status !== STATUS.alive) return true;
     if (theirs.length >= VSN_BYTES && understandEachOther(this.#own, theirs)) {

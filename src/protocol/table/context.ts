@@ -45,7 +45,7 @@ export interface Context {
   /** Sender of the last rejected packet or stream, by REJECT code. */
   readonly rejectedFrom: (Address | undefined)[];
   emit(event: GossipEvent): void;
-  /** Tells the layers, at the end of the turn, that something has happened to the member in a slot. */
+  /** Notifies the layers, at the end of the turn, of a change to the member in a slot. */
   noteMemberChange(slot: number, change: MemberEventName): void;
   noteMemberChanges(slots: Int32Array, change: MemberEventName): void;
 }

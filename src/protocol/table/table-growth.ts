@@ -10,19 +10,19 @@ import { COPIED_BYTES_MAX } from '../../util/bytes.ts';
 import type { Context } from './context.ts';
 
 /**
- * A large table or interner gets room for so many members at once, because the next copy would stop the
- * engine. Memory that is never written costs nothing. An interner gets one block of each size that
- * a member can use, for each member. So its heap never fills, however the lengths of metadata change.
+ * A large table or interner grows to this many members at once, because the next copy would stall the engine. Memory
+ * that is never written costs nothing. An interner gets one block of each size that a member can use, for each member.
+ * So its heap never fills, however the lengths of metadata change.
  */
 const LEAP = { members: 131_072, bytes: BLOCK_SIZES.slice(0, -1).reduce((sum, size) => sum + size, 0) } as const;
 /** From which size they count as large. */
 const LARGE = { rows: 32_768, ids: 16_384 } as const;
 
-/** Room in an interner for the name or the profile of a usual member, bytes. */
+/** Interner bytes for the name or the profile of a typical member. */
 const USUAL_BYTES = 64;
 
 /**
- * Makes room for the members of a long list at once. Doubling would copy everything several times, and other
+ * Reserves capacity for the members of a long list at once. Doubling would copy everything several times, and other
  * threads keep each outgrown arena until their next garbage collection.
  */
 export function reserveTable({ config, kernels, unverified }: Context, members: number): void {
@@ -83,7 +83,7 @@ function moveTable(
 }
 
 /**
- * Makes room for more ids, more bytes, or both. When half of the heap consists of freed blocks, packing is
+ * Grows an interner to hold more ids, more bytes, or both. When half of the heap consists of freed blocks, packing is
  * enough.
  */
 function grow(interner: Interner, membersMax: number): void {
@@ -102,7 +102,7 @@ function grow(interner: Interner, membersMax: number): void {
   );
 }
 
-/** Room in the table for each id of the names. It never shrinks. */
+/** The table's capacity for name ids. It never shrinks. */
 function nameCapacityOf({ names, table }: EngineKernels): number {
   return Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
 }

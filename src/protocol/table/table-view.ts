@@ -20,7 +20,7 @@ import { type NamePositions, positionsOf } from './name-positions.ts';
 import { Summary } from './summary.ts';
 import type { UnverifiedMembers } from './unverified-members.ts';
 
-/** There is always room for the addresses of this many members. */
+/** Minimum capacity for addresses, in members. */
 const ADDRESSES_MIN = 4096;
 
 /** So many IPs are looked up in the table each second. For more of them a map is made. */
@@ -103,9 +103,9 @@ export class TableView {
     return this.#row(slot, ROW.nameId) !== 0;
   }
   /**
-   * Tells apart the members, and the lives of a member, that use a slot one after the other; 0 for a free
-   * slot. Whoever keeps a slot beyond the present turn must keep this too. Interned ids do not serve: like
-   * slots, they are reused as soon as their member is removed.
+   * Distinguishes the members, and the processes of a member, that use a slot one after the other; 0 for a free slot.
+   * Whoever keeps a slot beyond the present turn must keep this too. Interned ids do not serve: like slots, they are
+   * reused as soon as their member is removed.
    */
   generation(slot: number): number {
     return this.isUsed(slot) ? (this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1 : 0;

@@ -4,9 +4,9 @@ import { HEADER, QUEUE, QUEUE_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/
 /** We become flooded when this many more probes of unverified members fail than succeed. */
 const FLOOD_FROM = 3;
 const SCORE_MAX = 8;
-/** There is always room for this many unverified members, if the table has room at all. */
+/** Minimum capacity for unverified members, as far as the table allows. */
 const CAPACITY_MIN = 1024;
-/** How many unverified members make room for others at a time, and how often, ms. It costs up to 10 ms. */
+/** How many unverified members are evicted at a time, and how often, ms. An eviction costs up to 10 ms. */
 const EVICTED = 64;
 const EVICTION_PAUSE_MS = 100;
 /**
@@ -15,14 +15,12 @@ const EVICTION_PAUSE_MS = 100;
 export const UNVERIFIED_PER_PERIOD = 16;
 
 /**
- * Unverified members are members that others told us of, and that we have never heard ourselves. In a new
- * cluster nearly all members are unverified members, and all of them answer. But anybody can tell us of a
- * hundred thousand members that do not exist. Then probes and gossip would go to them, and a real failure
- * would be found only after hours.
+ * Tracks unverified members: those that we know only from others. In a new cluster nearly all members are unverified,
+ * and all of them answer. But anybody can announce a hundred thousand members that do not exist. Probes and gossip
+ * would then go to them, and a real failure would be detected only after hours.
  *
- * So when unverified members do not answer, we become flooded. Then regular probes, gossip and exchanges of
- * state use only members that we have heard, and unverified members are probed separately. A member that
- * answers is no unverified member any more.
+ * So when unverified members do not answer, this node counts as flooded. Regular probes, gossip and push/pull then use
+ * only verified members, and unverified ones are probed separately. A member that answers becomes verified.
  */
 export class UnverifiedMembers {
   readonly #kernels: EngineKernels;
@@ -62,9 +60,7 @@ export class UnverifiedMembers {
     return this.#isFlooded ? Math.min(count, 2 * this.#heard) : count;
   }
 
-  /**
-   * The most members that we may know. While we are flooded, unverified members get a quarter of the room.
-   */
+  /** The most members that we may know. While we are flooded, unverified members get a quarter of the capacity. */
   membersMax(configured: number): number {
     if (!this.#isFlooded) return configured;
     return Math.min(configured, this.#heard + Math.max(CAPACITY_MIN, configured >> 2));
@@ -109,8 +105,8 @@ export class UnverifiedMembers {
   }
 
   /**
-   * True when unverified members may make room for others in a full table. Otherwise nobody could join until
-   * they are forgotten.
+   * True when unverified members may be evicted from a full table. Otherwise nobody could join until they are
+   * forgotten.
    */
   mayEvict(nowMs: number): boolean {
     return this.#isFlooded && nowMs - this.#evictedMs >= EVICTION_PAUSE_MS;

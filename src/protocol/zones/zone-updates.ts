@@ -17,8 +17,8 @@ const MESSAGES_AT_ONCE = 2000;
 const COPIES = 2;
 
 /**
- * Tells the other zones what happens in ours. Each relay does its part: the name of the member that the
- * update is about decides which relays send it, and to whom. A receiver treats it like an update of its own.
+ * Forwards our zone's updates to the other zones. The relays share the work: the name of the member that the update is
+ * about decides which relays send it, and to whom. A receiver treats it like an update of its own.
  */
 export class ZoneUpdates {
   readonly #context: Context;

@@ -32,10 +32,9 @@ interface Place {
 }
 
 /**
- * Divides the members into zones (protocol §27). A node deals with the members of its own zone and
- * with those that have none. The oldest living members of each zone are its relays: they tell the relays of
- * the other zones what happens at home. There is no election: each member reads the relays from its own
- * table.
+ * Divides the members into zones (protocol §27). A node deals with the members of its own zone and with those that have
+ * none. The oldest living members of each zone are its relays: they forward the local zone's updates to the relays of
+ * the other zones. There is no election: each member reads the relays from its own table.
  */
 export class Zones implements ZoneScope {
   readonly isPart = true;

@@ -25,7 +25,7 @@ interface Call {
   delivered?: number | undefined;
   /** Index of its 'call' entry. */
   index?: number;
-  /** The sender that each receiver was told, in the order of the entries. */
+  /** The sender reported to each receiver, in the order of the entries. */
   readonly receipts: Map<ProcessId, { readonly from: string; readonly index: number }>;
   readonly answers: Set<ProcessId>;
 }
@@ -38,14 +38,14 @@ export function checkHistory(history: readonly Entry[]): string[] {
 
 class HistoryReader {
   readonly #calls = new Map<CallId, Call>();
-  /** The highest version of each key that each life has stored. */
+  /** The highest version of each key that each process has stored. */
   readonly #stored = new Map<ProcessId, Map<string, number>>();
   /** The versions of each key that were written. */
   readonly #written = new Map<string, Set<number>>();
   /** One element for each addition to the counter since the last checkpoint, and its value at that one. */
   #counters: ProcessId[] = [];
   #count = 0;
-  /** The lives at the last checkpoint. */
+  /** The processes at the last checkpoint. */
   #present = new Set<ProcessId>();
   readonly #endedAt = new Map<ProcessId, number>();
   readonly #checkpointsAt: number[] = [];

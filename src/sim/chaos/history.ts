@@ -3,7 +3,7 @@
 /** One process of a member: `name#n`, where n counts the starts under that name. */
 export type ProcessId = string;
 
-/** One call of the workload: `life/n`. It is also the payload, so a receiver knows the true sender. */
+/** One call of the workload: `processId/n`. It is also the payload, so a receiver knows the true sender. */
 export type CallId = string;
 
 export type CallKind = 'ask' | 'broadcast' | 'send' | 'register' | 'rotate';
@@ -31,7 +31,7 @@ export type Report =
   | { readonly type: 'call'; readonly id: CallId; readonly kind: CallKind; readonly isOrdered: boolean }
   | { readonly type: 'resolved'; readonly id: CallId; readonly delivered?: number }
   | { readonly type: 'rejected'; readonly id: CallId; readonly code: string; readonly message: string }
-  /** A message or question has arrived, and the library says that `from` sent it. */
+  /** A message or request has arrived, and the library says that `from` sent it. */
   | { readonly type: 'received'; readonly id: CallId; readonly from: string }
   /** The library says that `member` answered; the answer itself says `by`. */
   | { readonly type: 'answered'; readonly id: CallId; readonly member: string; readonly by: ProcessId }
@@ -39,7 +39,7 @@ export type Report =
   | { readonly type: 'stored'; readonly key: string; readonly version: number; readonly isLocal: boolean }
   /** It is about to add 1 to the counter. */
   | { readonly type: 'counted' }
-  /** The registry offers an instance of an earlier life of a member that has just joined. */
+  /** The registry offers an instance of a previous process of a member that has just joined. */
   | { readonly type: 'ghost'; readonly instance: string }
   /** Its keys.rotate() has resolved. `isHealthy`: it was called in a healthy cluster. */
   | { readonly type: 'rotated'; readonly key: string; readonly isComplete: boolean; readonly isHealthy: boolean }
@@ -54,7 +54,7 @@ export type Entry = { readonly atMs: number } & (
   | ({ readonly processId: ProcessId } & (Report | { readonly type: 'started' | 'ended' }))
   /** The network is healthy, and the cluster has agreed or has run out of time. */
   | { readonly type: 'checkpoint'; readonly views: readonly View[] }
-  /** These calls were made in a healthy cluster, so each must have reached all of `lives`. */
+  /** These calls were made in a healthy cluster, so each must have reached all the listed processes. */
   | { readonly type: 'rollCall'; readonly calls: readonly CallId[]; readonly processIds: readonly ProcessId[] }
 );
 

@@ -4,7 +4,7 @@ import type { Member } from '../../cluster/members/member.ts';
 import { latin1, textOf } from '../../util/bytes.ts';
 import { type CallId, type CallKind, DELETED, type ProcessId, type Report, type View } from './history.ts';
 
-/** What a program can be told to do. */
+/** The operations that a program can be asked to run. */
 export type Operation =
   | { readonly kind: 'write'; readonly key: string; readonly version: number }
   | { readonly kind: 'count' }

@@ -154,8 +154,8 @@ export class ChaosRun {
   }
 
   /**
-   * Hosts that share CPUs can pause a process although no schedule says so. The returned function tells
-   * whether a member has been declared dead since this call, and the kernel confirms that it was starved.
+   * Hosts that share CPUs can pause a process although no schedule says so. The returned function reports whether a
+   * member has been declared dead since this call, and the kernel confirms that it was starved.
    */
   #watchStarvation(): () => boolean {
     const testbed = this.#testbed;

@@ -6,7 +6,7 @@ export interface Placement {
   readonly name: string;
   /** Names of the members at whose addresses it looks for the cluster. */
   readonly seeds: readonly string[];
-  /** True: it does not get the address of its previous life. */
+  /** True: it does not get the address of its previous process. */
   readonly isMoved?: boolean;
   /** True: it is reached through a mapped port, and its packets are masqueraded. Real networks only. */
   readonly isBehindNat?: boolean;

@@ -9,7 +9,7 @@ const PORTS = 1000;
 
 interface Key {
   version: number;
-  /** The only life that may write it until the next checkpoint, so that its versions have one order. */
+  /** The only process that may write it until the next checkpoint, so that its versions have one order. */
   writer: ProcessId | undefined;
 }
 
@@ -27,7 +27,7 @@ export class Workload {
     return items[this.#random.below(items.length)] as T;
   }
 
-  /** The next operation of `life`. `lives` are all running ones. */
+  /** The next operation of `processId`. `processIds` are all running processes. */
   next(processId: ProcessId, processIds: readonly ProcessId[]): Operation {
     const roll = this.#random.below(20);
     if (roll < 7) return this.#write(processId);
@@ -48,7 +48,7 @@ export class Workload {
     return { kind: 'rotate', id: this.#id(processId), key, isHealthy };
   }
 
-  /** Calls by which `life` reaches all others in each way. */
+  /** Calls by which `processId` reaches all others in each way. */
   rollCall(processId: ProcessId, processIds: readonly ProcessId[]): (Operation & { readonly id: CallId })[] {
     const to = processIds.filter((other) => other !== processId).map(nameOf);
     return [

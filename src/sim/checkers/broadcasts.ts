@@ -12,7 +12,7 @@ export class BroadcastChecker implements Checker {
   /** All that were heard: see keyOf(). */
   readonly #heard = new Set<string>();
 
-  /** The member that tells all, and the outcomes of its requests. */
+  /** The broadcasting member, and the outcomes of its requests. */
   #from: SimNode | undefined;
   readonly #outcomes = new Map<number, unknown>();
 
@@ -25,7 +25,7 @@ export class BroadcastChecker implements Checker {
     this.#heard.add(key);
   }
 
-  /** One member tells all others, who must hear it, and the sender must know it. */
+  /** One member broadcasts. All others must receive the message, and the sender must learn that. */
   reachAll(simulation: Simulation): void {
     const [from, ...others] = simulation.up;
     if (from === undefined) return;

@@ -44,8 +44,8 @@ export class CalmChecker implements Checker {
     let most = 0;
     if (members > 1) {
       for (const node of simulation.up) most += packetsIn(node, periods * periodMs);
-      // One member may have missed updates about another's process. It learns that with a ping, and tells it.
-      // To one or two others it may be new as well.
+      // One member may have missed updates about another's process. It learns that with a ping, and announces it. To
+      // one or two others it may be new as well.
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }

@@ -4,14 +4,14 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks two rules for incarnations (protocol §1, invariant 1; SWIM §4.2), at every node and for every
- * member. While a member is alive or suspected, its incarnation never goes back. A dead or left member comes
- * back only with a higher one, unless it was gone so long that the observer may have forgotten it (protocol
- * §14.3). A restarted process begins again, so the rules are valid for one life of a member.
+ * Checks two rules for incarnations (protocol §1, invariant 1; SWIM §4.2), at every node and for every member. While a
+ * member is alive or suspected, its incarnation never goes back. A dead or left member comes back only with a higher
+ * one, unless it was gone so long that the observer may have forgotten it (protocol §14.3). A restarted process begins
+ * again, so the rules are valid for one process of a member.
  */
 export class IncarnationChecker implements Checker {
   readonly name = 'incarnations';
-  /** The last incarnation and status that an observer reported, by "observer life/member life". */
+  /** The last incarnation and status that an observer reported, by "observer process/member process". */
   readonly #last = new Map<string, { incarnation: number; isGone: boolean; goneMs: number }>();
   readonly #nodeOf: (member: string) => SimNode | undefined;
 
@@ -24,7 +24,7 @@ export class IncarnationChecker implements Checker {
     if (!('member' in event) || event.type === 'probe' || event.type === 'conflict') return;
     const { name, incarnation, status } = event.member;
     const subject = this.#nodeOf(name);
-    // After a restart, updates of an earlier life may still arrive. Then there is nothing to compare with.
+    // After a restart, updates of a previous process may still arrive. Then there is nothing to compare with.
     if (!subject || subject.life !== 1) return;
     const key = `${node.name} ${node.life} ${name}`;
     const last = this.#last.get(key);

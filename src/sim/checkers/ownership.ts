@@ -5,8 +5,8 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 
 /**
- * Checks that only a member itself raises its incarnation (SWIM §4.2). So no table may contain a higher
- * incarnation than the member has reached in any of its lives. Checks all tables after each run.
+ * Checks that only a member itself raises its incarnation (SWIM §4.2). So no table may contain a higher incarnation
+ * than the member has reached in any of its processes. Checks all tables after each run.
  */
 export class OwnershipChecker implements Checker {
   readonly name = 'ownership';
@@ -15,7 +15,7 @@ export class OwnershipChecker implements Checker {
   static {
     OwnershipChecker.prototype.settle = OwnershipChecker.prototype.afterRun;
   }
-  /** The highest incarnation of each member in all its lives. */
+  /** The highest incarnation of each member in all its processes. */
   readonly #highest = new Map<string, number>();
 
   afterRun(simulation: Simulation): void {

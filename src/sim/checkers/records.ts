@@ -20,7 +20,7 @@ interface Written {
 export class RecordChecker {
   readonly name = 'records';
   readonly #written = new Map<string, Written[]>();
-  /** The latest stamp that each node has seen, by node and life. */
+  /** The latest stamp that each node has seen, by node and process. */
   readonly #latest = new Map<string, StateEntry>();
   readonly #wallMs: () => number;
 

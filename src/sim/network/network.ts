@@ -61,8 +61,8 @@ export interface Hop {
 export type Verdict = 'pass' | 'drop' | { readonly delayMs: number };
 
 /**
- * Returns a verdict, or undefined to ask the next rule. Use only `random` for random choices, so that a run
- * can be repeated.
+ * Returns a decision, or undefined to ask the next rule. Use only `random` for random choices, so that a run can be
+ * repeated.
  */
 export type Rule = (hop: Hop, random: Prng) => Verdict | undefined;
 
@@ -136,8 +136,8 @@ export class Network {
   }
 
   /**
-   * Time until a node has sent `bytes`, after everything that is already waiting; -1 when there is no room.
-   * Streams wait for room, packets do not.
+   * Time until a node has sent `bytes`, after everything that is already waiting; -1 when there is no space. Streams
+   * wait for space, packets do not.
    */
   #queue(from: string, bytes: number, nowMs: number, mayDrop: boolean): number {
     const { bandwidth, queueBytes } = this.options;

@@ -13,8 +13,8 @@ import type { SimNode } from './sim-node.ts';
 /** Smallest capacity of a table. */
 const MEMBERS_MIN = 16;
 /**
- * Initial room for names. A merge is interrupted when names need more room. With alternating backends this
- * would happen at different moments, because each backend has its own names.
+ * Initial capacity for names. A merge is interrupted when names need more space. With alternating backends this would
+ * happen at different moments, because each backend has its own names.
  */
 const NAMES_MIN = 1024;
 
@@ -64,8 +64,8 @@ export class EngineMaker {
   }
 
   /**
-   * Creates the engine for one life of a node. `index` is the number of the node, and selects the backend
-   * when backends alternate.
+   * Creates the engine for one process of a node. `index` is the number of the node, and selects the backend when
+   * backends alternate.
    */
   make(
     node: SimNode,
@@ -82,8 +82,8 @@ export class EngineMaker {
       startedMs: node.startedMs,
       ...this.#tuning,
       ...own,
-      // Coordinates change with each probe, which makes a calm cluster much slower to simulate. So they run
-      // only on request.
+      // Coordinates change with each probe, which makes an idle cluster much slower to simulate. So they run only on
+      // request.
       layers: [
         ...layersOf({ ...this.#tuning, ...own }, hasZone).filter(
           ({ kind }) => kind !== coordinates && !lacks.includes(kind.name),

@@ -4,7 +4,7 @@ import type { Flow } from '../time/flow.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** The simulation from the point of view of a node's program, in one life of the node. */
+/** The simulation from the point of view of a node's program, for one process of the node. */
 export interface NodeEnvironment {
   readonly clock: Clock;
   /** Calls the node's engine, then does what it asks for. */

@@ -23,7 +23,7 @@ import { resolveSeeds } from './sim-seeds.ts';
 /** Duration of a call that does not leave the process, ms. */
 const LOCAL_CALL_MS = 0.1;
 
-/** Creates the Cluster for the present life of a node. */
+/** Creates the Cluster for the current process of a node. */
 export function openCluster(node: SimNode, environment: NodeEnvironment, driveMaps: () => MapDriver): Cluster {
   const { keyring, label, extensions } = node.engine.config;
   return Cluster[ATTACH]({
@@ -40,9 +40,8 @@ export function openCluster(node: SimNode, environment: NodeEnvironment, driveMa
 }
 
 /**
- * Connects a Cluster with the engine of a simulated node, as ClusterHost does for a real one. It belongs to
- * one life of the node. After a crash it reports nothing and answers nothing, because the program is dead
- * too.
+ * Connects a Cluster with the engine of a simulated node, as NodeRuntime does for a real one. It belongs to one process
+ * of the node. After a crash it reports nothing and answers nothing, because the program is dead too.
  */
 export class SimBridge implements Bridge {
   readonly hello: RuntimeHello;
@@ -146,7 +145,7 @@ export class SimBridge implements Bridge {
     this.#wake();
   }
 
-  /** This life of the node is over. */
+  /** Ends the bridge when the node's process ends. */
   end(): void {
     this.#isOver = true;
   }

@@ -69,7 +69,7 @@ export class SimLeaf implements Station, Step {
     return result;
   }
 
-  /** Ends the leaf without telling anybody. */
+  /** Ends the leaf without notifying anybody. */
   crash(): void {
     this.isUp = false;
   }

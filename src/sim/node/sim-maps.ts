@@ -7,7 +7,7 @@ import type { Clock } from '../../util/clock.ts';
 import type { NodeEnvironment } from './node-environment.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** The maps of one life of a simulated node, and the results of sending their messages. */
+/** The maps of one process of a simulated node, and the results of sending their messages. */
 export class SimMaps {
   readonly driver: MapDriver;
   /** Callbacks for the results of sending, by the engine's request id. */

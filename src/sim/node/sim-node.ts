@@ -19,7 +19,7 @@ const WALL_EPOCH_MS = 1_700_000_000_000;
 
 const NOWHERE: Address = { ip: new Uint8Array(4), port: 0 };
 
-/** The parts of a simulated process. Each life has new ones. */
+/** The parts of a simulated process. Each restart creates new ones. */
 export interface Body {
   readonly driver: NodeDriver;
   readonly kernels: EngineKernels;
@@ -39,9 +39,9 @@ export class SimNode {
   address: Address = NOWHERE;
   /** False after a crash. */
   isUp = false;
-  /** Incremented with each start, to recognize steps of an earlier life. */
+  /** Incremented with each start, to recognize steps of a previous process. */
   life = 0;
-  /** When the present life began, by the node's wall clock. */
+  /** When the current process began, by the node's wall clock. */
   startedMs = 0;
   /** Until this time, everything that arrives has to wait. */
   pausedUntilMs = 0;
@@ -51,36 +51,36 @@ export class SimNode {
   dueMs = -1;
   /** Used by Agreement: the node knows the right number of alive members. */
   hasRightCount = false;
-  /** Looks for its seeds and for failed members in the present life. */
+  /** Looks for its seeds and for failed members in the current process. */
   rejoiner!: Rejoiner;
   /**
    * How far its wall clock is ahead of the right time, ms. It may be changed at any moment. Only replicated
    * maps read this clock.
    */
   clockErrorMs = 0;
-  /** Its replicated maps in the present life. */
+  /** Its replicated maps in the current process. */
   maps: (EventSink & { readonly driver: MapDriver }) | undefined;
-  /** Its Cluster in the present life, and the link between the two. */
+  /** Its Cluster in the current process, and the bridge between the two. */
   cluster: Cluster | undefined;
   link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
   /** The logger of its Cluster. Set it before cluster(). */
   logger: Logger | undefined;
   /** While the event loop of its program is blocked: what waits for it. */
   backlog: (() => void)[] | undefined;
-  /** Packets and streams of the present life. */
+  /** Packets and streams of the current process. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
   /** Its sides of the streams on which it may still send. */
   readonly streams = new Set<{ end(): void }>();
   /** Random choices of its driver. */
   readonly luck: Prng;
-  /** Events of the engine in the present life. */
+  /** Events of the engine in the current process. */
   events: GossipEvent[] = [];
   readonly #rate: number;
   readonly #history: number;
   readonly #make: () => Body;
   #bornMs = 0;
   #members: SharedTableReader | undefined;
-  // Parts of the present life. They are plain fields, because every packet of a simulation reads them.
+  // Parts of the current process. They are plain fields, because every packet of a simulation reads them.
   driver!: NodeDriver;
   engine!: GossipEngine;
   kernels!: EngineKernels;
@@ -94,10 +94,10 @@ export class SimNode {
     this.#make = make;
   }
 
-  /** Starts a life with a new engine. */
+  /** Starts a process with a new engine. */
   boot(nowMs: number): void {
     this.life++;
-    // A real process needs time to start, so two lives never begin in the same ms.
+    // A real process needs time to start, so two processes of a node never begin in the same ms.
     const wallMs = this.wallMs(nowMs);
     this.startedMs = wallMs === this.startedMs ? wallMs + 1 : wallMs;
     const { driver, kernels, backend, rejoiner } = this.#make();
@@ -116,13 +116,13 @@ export class SimNode {
     this.traffic = noTraffic();
   }
 
-  /** The member table of the present life, for its program. */
+  /** The member table of the current process, for its program. */
   get table(): SharedTableReader {
     this.#members ??= SharedTableReader.of(this.kernels);
     return this.#members;
   }
 
-  /** Ends the present life. */
+  /** Ends the current process. */
   end(): void {
     this.isUp = false;
     this.streams.clear();

@@ -2,10 +2,9 @@
 const CHILDREN = 4;
 
 /**
- * Future events, earliest first; events for the same time keep their order. Columns instead of an object per
- * event, because a minute of 10,000 nodes has millions of events. The events themselves stay in their places
- * while the heap moves numbers: moving objects costs more, because the garbage collector is told of each
- * move.
+ * Future events, earliest first; events for the same time keep their order. Columns instead of an object per event,
+ * because a minute of 10,000 nodes has millions of events. The events themselves stay in their places while the heap
+ * moves numbers: moving objects costs more, because the garbage collector must track each move.
  */
 export class EventHeap<T> {
   // In the order of the heap.

@@ -12,7 +12,7 @@ interface Wait {
   readonly fail: (error: unknown) => void;
 }
 
-/** A call for which a node's program waits. When this life of the node is over, nobody waits any more. */
+/** A call for which a node's program waits. When the node's process ends, nobody waits any more. */
 interface Call {
   readonly node: Process;
   readonly life: number;

@@ -11,13 +11,13 @@ export interface Process {
   readonly stepMs: number;
 }
 
-/** Something that happens to a node at a certain time, if the node is still in the same life. */
+/** Something that happens to a node at a certain time, if the node has not restarted. */
 export interface Step {
   readonly node: Process;
-  /** The life of the node to which the step belongs. A crash ends it. */
+  /** The process of the node to which the step belongs. A crash ends it. */
   readonly life: number;
   run(): void;
-  /** Called instead of running the step, when its life is over. */
+  /** Called instead of running the step, when its process has ended. */
   drop?(): void;
 }
 
@@ -56,8 +56,8 @@ export class Timeline {
   }
 
   /**
-   * Removes and returns the next step if it happens now, in the same life of the same node, and `is` returns
-   * true. The caller has to run it.
+   * Removes and returns the next step if it happens now, in the same process of the same node, and `is` returns true.
+   * The caller has to run it.
    */
   also<T extends Step>({ node, life }: Step, is: (step: Step) => step is T): T | undefined {
     const next = this.#heap.next;

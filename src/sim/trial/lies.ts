@@ -13,21 +13,21 @@ import {
   type NodeState,
 } from '../../wire/messages.ts';
 
-/** The address from which lies come. No node has it. */
+/** The source address of forged datagrams. No node has it. */
 export const LIAR: Address = { ip: Uint8Array.of(10, 255, 255, 255), port: 7946 };
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 const INCARNATION_MAX = 0xffffffff;
-/** Number of invented members in one lie. */
+/** Number of invented members in one forged datagram. */
 const MADE_UP = 12;
 const MESSAGE_BYTES_MAX = 2048;
 
 /**
- * What an unknown sender can claim about a member in a cluster without keys. With keys only a member that
- * lies can do so.
+ * What an unknown sender can claim about a member in a cluster without keys. With keys only a malicious member can do
+ * so.
  */
 const LIES = ['death', 'suspicion', 'departure', 'metadata', 'address', 'members'] as const;
 
-/** A datagram with a random lie about a member. `liar` is the name that the accuser gives. */
+/** A datagram with a random forged update about a member. `liar` is the name that the accuser gives. */
 export function drawLie(prng: Prng, victim: MemberInfo, liar = 'somebody'): Uint8Array {
   const pick = <T>(list: readonly T[]): T => list[prng.below(list.length)] as T;
   const node = bytesOf(victim.name);
@@ -54,8 +54,8 @@ export function drawLie(prng: Prng, victim: MemberInfo, liar = 'somebody'): Uint
 }
 
 /**
- * The list of members that a lying member sends over a stream. Half of the entries are true. Some lists also
- * have a member that does not exist.
+ * The list of members that a malicious member sends over a stream. Half of the entries are true. Some lists also have a
+ * member that does not exist.
  */
 export function drawFalseState(prng: Prng, victims: readonly MemberInfo[]): Uint8Array {
   const entries = victims.map((victim): NodeState => {

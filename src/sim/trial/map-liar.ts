@@ -4,12 +4,12 @@ import { KIND } from '../../state/store/record-table.ts';
 import { bytesOf, latin1 } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 
-/** How many writes beyond the real ones a lie about coverage claims. */
+/** How many writes beyond the real ones a forged coverage claims. */
 const BEYOND = [1, 3, 20, 1000, 2 ** 40];
 
 /**
- * Makes the map of one member lie about the writes of another: it claims that all have seen writes that do
- * not exist, or invents writes of the other member. The lie is sent to the others in the usual way.
+ * Makes the map of one member forge state about the writes of another: it claims that all have seen writes that do not
+ * exist, or invents writes of the other member. The forgery is sent to the others in the usual way.
  */
 export function injectLie(store: MapStore, victim: string, keys: readonly string[], prng: Prng): string | undefined {
   const pick = <T>(list: readonly T[]): T | undefined => list[prng.below(Math.max(1, list.length))];

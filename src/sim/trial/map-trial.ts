@@ -11,7 +11,7 @@ import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
 export interface MapTrialOptions extends TrialOptions {
-  /** True: n0 lies about the writes of the others. Default: with every third seed. */
+  /** True: n0 forges state about the writes of the others. Default: with every third seed. */
   readonly hasLiar?: boolean;
 }
 
@@ -68,7 +68,7 @@ export function runMapTrial(seed: number, options: MapTrialOptions = {}): TrialR
   const prng = new Prng(seed ^ 0x6d_61_70_73);
   const parameters = draw(prng);
   const { nodes, loss } = parameters;
-  // Lies have their own random numbers, so that trials without lies stay the same.
+  // Forgeries use their own random numbers, so that trials without them stay the same.
   const lies = (options.hasLiar ?? seed % 3 === 0) ? new Prng(seed ^ 0x6c_69_61_72) : undefined;
   const { trial, outcome } = play(
     { seed, history: 0, rejoinIntervalMs: 3000, network: { latency: LATENCY.lan, loss } },
@@ -143,7 +143,7 @@ class MapTrial implements Playable {
     this.#rest();
   }
 
-  /** Opens the map in a new life of a node. */
+  /** Opens the map in a new process of a node. */
   #open(name: string): void {
     this.#checker.watch(this.#simulation.node(name), this.map(name));
   }

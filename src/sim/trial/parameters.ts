@@ -54,7 +54,7 @@ const NODES_MAX = 20;
 const FAULTS_MAX = 8;
 /** One in this many trials runs the fast profile, unless its network needs `wan`. */
 const FAST_ONE_IN = 3;
-/** One in this many trials has a member that lies. */
+/** One in this many trials has a malicious member. */
 const LIAR_ONE_IN = 2;
 /** Length of the safety phase in periods. */
 export const SAFETY_PERIODS = 30;

@@ -72,7 +72,7 @@ class Trial implements Playable {
     this.#parameters = parameters;
     simulation.check(new BoundsChecker(), this.#tombstones, this.#calm, this.#suspicions, this.#broadcasts);
     this.#hasLies = parameters.faults.some(({ kind }) => kind === 'lies' || kind === 'liar');
-    // Lies cause incarnations that no member ever had, so these checks are not possible then.
+    // Forged updates cause incarnations that no member ever had, so these checks are not possible then.
     if (!this.#hasLies) simulation.check(IncarnationChecker.of(simulation), new OwnershipChecker());
   }
 
@@ -163,7 +163,7 @@ class Trial implements Playable {
 
   #rest(periodMs: number): void {
     const simulation = this.#simulation;
-    // An incarnation that lies have raised is followed one leap per exchange, and each leap is gossiped.
+    // An incarnation that forged updates have raised is followed one leap per exchange, and each leap is gossiped.
     const untilMs = simulation.nowMs + this.boundMs;
     while (this.#hasLies && simulation.nowMs < untilMs && isIncarnationAhead(simulation)) simulation.run(periodMs);
     for (let i = 0; i < SETTLE_PERIODS; i++) simulation.run(periodMs);

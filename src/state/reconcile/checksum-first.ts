@@ -15,7 +15,7 @@ import {
 import { GAPS_MAX } from './writer-log.ts';
 
 const FLAG = {
-  /** The sums are equal, and the conversation is over. */
+  /** The sums are equal, and the exchange is over. */
   equal: 1,
   /** Versions have been compared already. The remaining differences need the full comparison. */
   afterVersions: 2,

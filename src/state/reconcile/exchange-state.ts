@@ -26,7 +26,7 @@ export const LISTEN: Turn = { reply: undefined, isDone: false, refused: undefine
 /** This side has finished. */
 const SILENT: Turn = { reply: undefined, isDone: true, refused: undefined };
 
-/** What all conversations share: whose turn it is, how much fits into a message, and the statistics. */
+/** What all exchanges share: whose turn it is, how much fits into a message, and the statistics. */
 export class ExchangeState {
   readonly stats: ConversationStats = newStats();
   readonly budgetBytes: number;

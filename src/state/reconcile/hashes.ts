@@ -147,8 +147,8 @@ export class StateHash implements MessageHash {
 }
 
 /**
- * Short fingerprint of a range for the wire, u32. It mixes sum, count and the salt of the conversation (last
- * step of murmur3).
+ * Short fingerprint of a range for the wire, u32. It mixes sum, count and the salt of the exchange (last step of
+ * murmur3).
  */
 export function shortSum(count: number, low: number, high: number, salt: number): number {
   if (count === 0) return 0;
@@ -157,10 +157,7 @@ export function shortSum(count: number, low: number, high: number, salt: number)
   return mixed === 0 ? 1 : mixed;
 }
 
-/**
- * Short name of a record within a range for the wire, u32. It mixes the fingerprint and the salt of the
- * conversation.
- */
+/** Short name of a record within a range for the wire, u32. It mixes the fingerprint and the salt of the exchange. */
 export function shortId(low: number, high: number, salt: number): number {
   let mixed = low ^ salt;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);

@@ -113,7 +113,7 @@ export class PeelBackConversation implements Conversation {
     };
   }
 
-  /** Makes a message with the next most recent records, as many as fit into `room` bytes. */
+  /** Makes a message with the next most recent records, as many as fit into `capacity` bytes. */
   #encode(flags: number, capacity: number): Uint8Array {
     const { recent } = this.#store;
     const body = new MessageWriter();

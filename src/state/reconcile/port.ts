@@ -40,7 +40,7 @@ export interface StateEntry {
   readonly counter: number;
   /** Kind of the record, u8. Only the store knows its meaning (value, tombstone, ...). */
   readonly kind: number;
-  /** At most VALUE_BYTES_MAX bytes in a conversation. */
+  /** At most VALUE_BYTES_MAX bytes in an exchange. */
   readonly value: Uint8Array;
 }
 
@@ -50,11 +50,11 @@ export const WRITER_BYTES_MAX: number = MAP_LIMIT.writerBytes;
 export const VALUE_BYTES_MAX: number = MAP_LIMIT.valueBytes;
 
 /**
- * What is known of one writer. Sequences up to `max` are *covered*: for each of them, this store has accepted
- * the write, or one that replaces it. Tombstones up to `gc` may have been deleted. So a member that covers
- * less than `gc` cannot be brought up to date with later writes alone (chitchat's last_gc_version).
+ * What is known of one writer. Sequences up to `max` are *covered*: for each of them, this store has accepted the
+ * write, or one that replaces it. Tombstones up to `gc` may have been deleted. So a member that covers less than `gc`
+ * cannot be brought up to date with later writes alone (chitchat's last_gc_version).
  *
- * A writer may hear that others cover more of it than it has written, because a member lies or because it has
+ * A writer may hear that others cover more of it than it has written, because a member is malicious or because it has
  * lost its state. Then it continues above that number.
  */
 export interface WriterVersion {
@@ -97,14 +97,12 @@ export interface ApplyResult {
   /** Above one of the store's limits, or impossible (a clock too far ahead). */
   readonly refused: number;
   /**
-   * Indices of entries that have already ended here: the store covers the write (by max or ahead), but does
-   * not have its key any more. So its tombstone was deleted, here or where the coverage came from. These
-   * entries are refused, and the sender is told to discard its copies. This makes it safe to delete
-   * tombstones.
+   * Indices of entries that have already ended here: the store covers the write (by max or ahead), but does not have
+   * its key any more. So its tombstone was deleted, here or where the coverage came from. These entries are refused,
+   * and the sender is asked to discard its copies. This makes it safe to delete tombstones.
    *
-   * It works only if coverage is true. So a store claims to cover only what it has accepted, what
-   * conversations have reported (covers), and what its own rules have removed (expired values, records of a
-   * dead owner).
+   * It works only if coverage is true. So a store claims to cover only what it has accepted, what exchanges have
+   * reported (covers), and what its own rules have removed (expired values, records of a dead owner).
    */
   readonly obsolete: readonly number[];
 }
@@ -215,15 +213,15 @@ export interface Turn {
   /** Message for the other side; undefined when there is nothing more to send. */
   readonly reply: Uint8Array | undefined;
   /**
-   * True when this side has finished. If a conversation was interrupted before that, simply start a new one:
-   * accepted records are kept.
+   * True when this side has finished. If an exchange was interrupted before that, simply start a new one: accepted
+   * records are kept.
    */
   readonly isDone: boolean;
-  /** The message was refused. Nothing of it was applied, and the conversation is over. */
+  /** The message was refused. Nothing of it was applied, and the exchange is over. */
   readonly refused: Refused | undefined;
 }
 
-/** Statistics of one conversation, on this side. */
+/** Statistics of one exchange, on this side. */
 export interface ConversationStats {
   messagesSent: number;
   messagesReceived: number;
@@ -236,10 +234,9 @@ export interface ConversationStats {
 }
 
 /**
- * A comparison with one other store. The sides take turns. One side calls begin(). The other one calls
- * receive() and returns the reply, and then the messages of next(). This continues until there is no reply to
- * the last message of a turn. Between messages a conversation keeps no positions in the store, so the store
- * may change.
+ * A comparison with one other store. The sides take turns. One side calls begin(). The other one calls receive() and
+ * returns the reply, and then the messages of next(). This continues until there is no reply to the last message of a
+ * turn. Between messages an exchange keeps no positions in the store, so the store may change.
  */
 export interface Conversation {
   readonly stats: ConversationStats;
@@ -248,7 +245,7 @@ export interface Conversation {
    * should follow.
    */
   readonly needsFull: boolean;
-  /** The first message. Call this only on the side that opens the conversation. */
+  /** The first message. Call this only on the side that opens the exchange. */
   begin(nowMs: number): Uint8Array;
   receive(nowMs: number, message: Uint8Array): Turn;
   /**
@@ -274,8 +271,8 @@ export interface ConversationOptions {
    */
   readonly window?: number;
   /**
-   * Different for each conversation, u32. So if two short fingerprints are equal by accident, they differ in
-   * the next conversation.
+   * Different for each exchange, u32. So if two short fingerprints are equal by accident, they differ in the next
+   * exchange.
    */
   readonly salt: number;
 }

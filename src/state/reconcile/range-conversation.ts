@@ -42,18 +42,18 @@ export interface RangePlan {
   readonly leafItems: number;
   /** Ranges at this depth are always listed. */
   readonly leafDepth: number;
-  /** Words of a fingerprint and of an id: 1 (mixed with the salt of the conversation) or 2. */
+  /** Words of a fingerprint and of an id: 1 (mixed with the salt of the exchange) or 2. */
   readonly sumWords: 1 | 2;
   readonly idWords: 1 | 2;
 }
 
-/** Most bytes of versions in one message. The remaining writers come in a later conversation. */
+/** Most bytes of versions in one message. The remaining writers come in a later exchange. */
 const VERSIONS_BYTES_MAX = 2048;
 /** Most runs of a writer in one message. */
 const RUNS_MAX = 16;
 /**
- * Most open tasks. A few thousand are already many, because the tree is walked depth first. Tasks that do not
- * fit are found again in the next conversation.
+ * Most open tasks. A few thousand are already many, because the tree is walked depth first. Tasks that do not fit are
+ * found again in the next exchange.
  */
 const TASKS_MAX = 131_072;
 /**
@@ -66,8 +66,8 @@ const LISTED_MAX = 1024;
  */
 const VISITS_MAX = 32_768;
 /**
- * Most records that are sent in one conversation: this many times the size of the store, plus some. A side
- * that still asks for more is not honest.
+ * Most records that are sent in one exchange: this many times the size of the store, plus some. A side that still asks
+ * for more is not honest.
  */
 const SENT_MULT = 4;
 const SENT_EXTRA = 4096;
@@ -87,13 +87,13 @@ type Task =
   | { readonly kind: 'give'; readonly part: IdsPart };
 
 /**
- * Range-based set reconciliation (Meyer, SRDS 2023) over the hash space; Merkle trees are the special case
- * with fixed levels. Both sides compare the sums of ranges, split ranges that differ, and list small ones.
- * Then each side sends the records that the other one does not have. When both sides have different versions
- * of a key, both versions are listed, and the receiver's store decides.
+ * Range-based set reconciliation (Meyer, SRDS 2023) over the hash space; Merkle trees are the special case with fixed
+ * levels. Both sides compare the sums of ranges, split ranges that differ, and list small ones. Then each side sends
+ * the records that the other one does not have. When both sides have different versions of a key, both versions are
+ * listed, and the receiver's store decides.
  *
- * Between messages only a limited list of open ranges is kept, and the last one is handled first. So a store
- * may change during the comparison. After an interruption a new conversation costs only the sums again.
+ * Between messages only a limited list of open ranges is kept, and the last one is handled first. So a store may change
+ * during the comparison. After an interruption a new exchange costs only the sums again.
  */
 export class RangeConversation implements Conversation {
   readonly needsFull = false;
@@ -370,8 +370,8 @@ export class RangeConversation implements Conversation {
     if (this.#tasks.length > 0 || !draft.isEmpty || isWaitedFor) {
       return { reply: this.#say(draft), isDone: false, refused: undefined };
     }
-    // Nothing is left to send or to ask. The opener is told so. The acceptor only reports what the other side
-    // does not cover yet.
+    // Nothing is left to send or to ask. The opener is notified. The acceptor only reports what the other side does not
+    // cover yet.
     const roots = this.#roots();
     const isEqual = theirs.roots !== undefined && isSame(theirs.roots.records, roots.records);
     const isCovered = this.#isCovered(roots);

@@ -205,8 +205,7 @@ export class ScuttlebuttConversation implements Conversation {
   #answer(theirs: Message): Turn {
     const isLast = (theirs.flags & FLAG.last) !== 0;
     const isNothing = !this.#hasMore && (theirs.flags & FLAG.more) === 0;
-    // When there is nothing to send, the opener is told so. In all other cases a side that has finished sends
-    // nothing.
+    // When there is nothing to send, the opener is notified. In all other cases a side that has finished sends nothing.
     if (isLast || (isNothing && theirs.step > 0)) return this.#exchangeState.end();
     const digest: WriterVersion[] = [];
     let capacity = (this.#exchangeState.budgetBytes >> 1) - HEAD_BYTES;
@@ -294,10 +293,9 @@ export class ScuttlebuttConversation implements Conversation {
   }
 
   /**
-   * Adds records that have changed here since we found out what they lack, except those that came from them.
-   * Such a record may have replaced one that we had to send, and they must have one of the two before we say
-   * that they cover the write. When this does not fit into the message, nothing is said about coverage, and a
-   * later conversation does it.
+   * Adds records that have changed here since we found out what they lack, except those that came from them. Such a
+   * record may have replaced one that we had to send, and they must have one of the two before we say that they cover
+   * the write. When this does not fit into the message, nothing is said about coverage, and a later exchange does it.
    */
   #fillRecent(writer: EntryWriter, body: MessageWriter, capacity: number, sent: number): number {
     const since = this.#since ?? Number.POSITIVE_INFINITY;

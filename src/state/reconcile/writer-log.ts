@@ -119,8 +119,8 @@ export class WriterLog implements WriterLogView {
   }
 
   /**
-   * Removes a record that was deleted or replaced. Returns false when it is not here. Another record may have
-   * taken its name: a member that lies or has lost its memory uses one name twice.
+   * Removes a record that was deleted or replaced. Returns false when it is not here. Another record may have taken its
+   * name: a member that is malicious or has lost its state uses one name twice.
    */
   remove(writer: string, sequence: number, slot: number): boolean {
     const list = this.#find(writer);

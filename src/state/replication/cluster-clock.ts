@@ -54,15 +54,15 @@ interface Vote {
 }
 
 /**
- * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it
- * is theirs. A node cannot tell by itself whether a jump of its clock is a correction or a fault, so it keeps
- * its time until the others have answered. They are asked only when there is a reason for doubt.
+ * The time of a node's maps. It is the machine's clock as long as most members agree with that; otherwise it is theirs.
+ * A node cannot decide by itself whether a jump of its clock is a correction or a fault, so it keeps its time until the
+ * others have answered. They are asked only when there is a reason for doubt.
  */
 export class ClusterClock {
   readonly #port: ClusterClockPort;
   readonly #prng: Prng;
   readonly #peers = new Set<string>();
-  /** Live members that have answered a question, so their version has this protocol. */
+  /** Live members that have answered a request, so their version has this protocol. */
   readonly #answered = new Set<string>();
   /** The machine's clock minus the monotonic one, at the last reading. */
   #machineMs: number;
@@ -132,7 +132,7 @@ export class ClusterClock {
     return missing.length === 0;
   }
 
-  /** Returns the answer to a member's question; undefined when it cannot be read. */
+  /** Returns the answer to a member's request; undefined when it cannot be read. */
   answer(nowMs: number, request: Uint8Array): Uint8Array | undefined {
     const input = new MessageReader(request);
     const [askedMs, theirMs] = [input.varint(), input.varint()];

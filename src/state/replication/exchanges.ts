@@ -11,18 +11,18 @@ import { STRATEGIES } from '../reconcile/strategies.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';
 
-/** Most conversations that others may have open with one map. Further ones are asked to try again later. */
+/** Most exchanges that others may have open with one map. Further ones are asked to try again later. */
 const ACCEPTED_MAX = 8;
 /** Approximate bytes of messages per stream. */
 const BATCH_BYTES = 256 * 1024;
-/** A conversation without any activity ends after this time, ms. */
+/** An exchange without any activity ends after this time, ms. */
 const SILENCE_MS = 15_000;
-/** Finished conversations whose last packet is kept, in case it was lost. */
+/** Finished exchanges whose last packet is kept, in case it was lost. */
 const FINISHED_MAX = 64;
 
 /**
- * First byte of a message's head. `last`: the sender expects no answer. `over`: the conversation has ended,
- * which is said in case the other side still waits for an answer.
+ * First byte of a message's head. `last`: the sender expects no answer. `over`: the exchange has ended, which is said
+ * in case the other side still waits for an answer.
  */
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
 /** The upper three bits of that byte are the number of a packet. */
@@ -68,7 +68,7 @@ interface Exchange {
   /** Messages that are ready, and whether a stream is being written. */
   outbox: Uint8Array[];
   isStreamOpen: boolean;
-  /** Whether our last message ends the conversation, from our side and from theirs. */
+  /** Whether our last message ends the exchange, from our side and from theirs. */
   isLast: boolean;
   areTheyDone: boolean;
 }
@@ -90,16 +90,16 @@ export interface ExchangeOptions {
 }
 
 /**
- * Conversations of one map with other members. It sends the messages of a strategy (reconcile/port.ts) as
- * packets when a single one is enough, otherwise over streams, one batch at a time. Each call of work()
- * handles only one message, so a large state never blocks the event loop for long.
+ * Exchanges of one map with other members. It sends the messages of a strategy (reconcile/port.ts) as packets when a
+ * single one is enough, otherwise over streams, one batch at a time. Each call of work() handles only one message, so a
+ * large state never blocks the event loop for long.
  */
 export class Exchanges {
   readonly #options: ExchangeOptions;
   readonly #exchanges = new Map<string, Exchange>();
   readonly #tickets = new Map<number, Exchange>();
   readonly #ready: Exchange[] = [];
-  /** The last packet of finished conversations, by their keys. The oldest first. */
+  /** The last packet of finished exchanges, by their keys. The oldest first. */
   readonly #lastPackets = new BoundedMap<string, Uint8Array>(FINISHED_MAX);
   #lastTicket = 0;
   #accepted = 0;
@@ -120,7 +120,7 @@ export class Exchanges {
     return dueMs;
   }
 
-  /** When a conversation that we have opened with this member last made progress. */
+  /** When an exchange that we have opened with this member last made progress. */
   activeMs(peer: string): number {
     let ms = Number.NEGATIVE_INFINITY;
     for (const exchange of this.#exchanges.values())
@@ -128,7 +128,7 @@ export class Exchanges {
     return ms;
   }
 
-  /** Opens a conversation. */
+  /** Opens an exchange. */
   begin(
     nowMs: number,
     peer: string,
@@ -142,7 +142,7 @@ export class Exchanges {
     this.#reply(nowMs, exchange, exchange.conversation.begin(nowMs), mode === 'pull');
   }
 
-  /** Receives a message of a conversation. `isRepeated`: its sender has had no answer to it. */
+  /** Receives a message of an exchange. `isRepeated`: its sender has had no answer to it. */
   receive(nowMs: number, peer: string, body: Uint8Array, isRepeated = false): void {
     const input = new MessageReader(body);
     const id = input.u32();
@@ -206,9 +206,7 @@ export class Exchanges {
     return this.#ready.length > 0;
   }
 
-  /**
-   * Repeats unanswered packets. Ends conversations without activity, and those with members that are gone.
-   */
+  /** Repeats unanswered packets. Ends exchanges without activity, and those with members that are gone. */
   tick(nowMs: number, isLive: (peer: string) => boolean): void {
     for (const exchange of [...this.#exchanges.values()]) {
       if (!isLive(exchange.peer)) this.#end(nowMs, exchange, 'the other side has gone');
@@ -357,7 +355,7 @@ export class Exchanges {
     return head(exchange.id, flags | (exchange.isOpener ? FLAG.fromOpener : 0));
   }
 
-  /** Sends the last packet of a conversation. The other side asks for it again if it is lost. */
+  /** Sends the last packet of an exchange. The other side asks for it again if it is lost. */
   #endWith(nowMs: number, exchange: Exchange, packet: Uint8Array): void {
     this.#lastPackets.set(keyOf(exchange.peer, exchange.id, exchange.isOpener), packet);
     this.#options.send(exchange.peer, packet, false, 0, false);

@@ -57,7 +57,7 @@ export class ReplicaPeers {
     return did;
   }
 
-  /** A member has said that it does not have the map. Returns true when it counted as a sharer. */
+  /** A member has said that it does not have the map. Returns true when it counted as a replica peer. */
   exclude(nowMs: number, name: string): boolean {
     this.#unknownUntil.delete(name);
     this.#unknownUntil.set(name, nowMs + UNKNOWN_MS);

@@ -131,7 +131,7 @@ export class Replica {
   /** Those of the node, also without this map. */
   readonly #peers: ReadonlyMap<string, Peer>;
   readonly #replicaPeers: ReplicaPeers;
-  /** The number of sharers when it last doubled, or the lowest since. */
+  /** The number of replica peers when it last doubled, or the lowest since. */
   #peerCountBefore = 0;
   /** What is to be sent to other zones. */
   readonly #remoteZones = new Map<string, Rumors>();
@@ -198,8 +198,8 @@ export class Replica {
   spread(slot: number): void {
     const n = this.#replicaPeers.near.size + 1;
     const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
-    // The node that writes a record tells the other zones. Then it travels once over each line, and again if
-    // that is lost.
+    // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
+    // is lost.
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
     if (n < 2) return;
     const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
@@ -253,8 +253,8 @@ export class Replica {
   }
 
   /**
-   * Defers the messages of other members until release(). While a snapshot is being read, we would end the
-   * records of our earlier life that they send.
+   * Defers the messages of other members until release(). While a snapshot is being read, we would end the records of
+   * our previous process that they send.
    */
   hold(): void {
     this.#holds++;
@@ -504,7 +504,7 @@ export class Replica {
   /** One member folds for all, and only when all members understand a fold. */
   #foldCounters(nowMs: number): void {
     const { node, folds, wallMs } = this.store;
-    // After a short life, or with an old snapshot, we may lack parts that other members have.
+    // After a short uptime, or with an old snapshot, we may lack parts that other members have.
     const knownMs = nowMs - this.#history.sinceMs >= folds.keptMs ? wallMs : Math.min(wallMs, this.restoredMs);
     if (knownMs > 0 && this.#replicaPeers.names.every((name) => name > node))
       folds.fold(knownMs, () => this.#clock.haveAllAnswered(nowMs));

@@ -6,9 +6,9 @@ const FIRST_TIMEOUT_MS = 200;
 const NUMBERS = 7;
 
 /**
- * Makes the packets of one conversation reliable (docs/internals/wire.md §11). The side that waits repeats
- * its last packet, and the other side recognizes a repetition by the packet's number. The opening, streams
- * and all messages of older versions have the number 0.
+ * Makes the packets of one exchange reliable (docs/internals/wire.md §11). The side that waits repeats its last packet,
+ * and the other side recognizes a repetition by the packet's number. The opening, streams and all messages of older
+ * versions have the number 0.
  */
 export class Retransmission {
   /** When poll() has something. */

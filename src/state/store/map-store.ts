@@ -304,9 +304,9 @@ export class MapStore implements ReconcileStore {
   }
 
   /**
-   * Another member has a newer version of a record that only this node may write. It comes from an earlier
-   * life of this node, or it is forged. So this node writes its own version again, or a deletion when it has
-   * none. Returns false when there is nothing to defend.
+   * Another member has a newer version of a record that only this node may write. It comes from a previous process of
+   * this node, or it is forged. So this node writes its own version again, or a deletion when it has none. Returns
+   * false when there is nothing to defend.
    */
   #defend(entry: StateEntry, slot: number, held: StateEntry | undefined): boolean {
     const value = held?.kind === KIND.value ? decodeValue(held.value) : undefined;
@@ -541,7 +541,7 @@ export class MapStore implements ReconcileStore {
     this.#store(copyEntry(entry), key, slot, slot < 0 ? undefined : this.read(slot), false);
   }
 
-  /** Our own records from a snapshot belong to this life from now on. */
+  /** Our own records from a snapshot belong to this process from now on. */
   adopt(): void {
     for (const slot of [...this.group(SPACE.own, bytesOf(this.node))]) {
       const held = this.read(slot);

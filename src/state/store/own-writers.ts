@@ -1,7 +1,7 @@
 import type { WriterLogView } from '../reconcile/port.ts';
 import { SPACE, type Space, writerOf } from './record.ts';
 
-/** The writer names that a node uses in one life, with the last sequence of each. */
+/** The writer names that a node uses in one process, with the last sequence of each. */
 export class OwnWriters {
   readonly #node: string;
   readonly #log: WriterLogView;
@@ -20,9 +20,8 @@ export class OwnWriters {
     const written = this.#sequences.get(writer) ?? 0;
     const seen = this.#log.version(writer);
     if (Math.max(seen?.max ?? 0, seen?.ahead.at(-1) ?? 0) <= written) return { writer, sequence: written + 1 };
-    // Others have seen writes of ours that we do not know. Either one of them lies, or this machine was
-    // restored from an old state. They would mistake our next write for one of those. With a new name they
-    // cannot.
+    // Others have seen writes of ours that we do not know. Either one of them is malicious, or this machine was
+    // restored from an old state. They would mistake our next write for one of those. With a new name they cannot.
     this.#generation = Math.max(wallMs, this.#generation + 1);
     return this.next(space, wallMs);
   }
@@ -37,7 +36,7 @@ export class OwnWriters {
     return new Map(this.#sequences);
   }
 
-  /** True when this node has used this writer name in its present life. */
+  /** True when this node has used this writer name in its current process. */
   has(writer: string): boolean {
     return this.#sequences.has(writer);
   }

@@ -6,10 +6,10 @@ const PLACE_BITS = 14;
 const PLACES = 1 << PLACE_BITS;
 
 /**
- * Remembers when keys were deleted whose tombstones no longer exist. This is our proof when we tell a member
- * that its write has ended. Without proof, a member that lies about what others have seen could make us
- * delete their records. To keep it small, all keys with the same place in a hash table share one number. That
- * is enough, because it is only asked about writes that this node covers.
+ * Remembers when keys were deleted whose tombstones no longer exist. This is our proof when we notify a member that its
+ * write has ended. Without proof, a malicious member that misreports what others have seen could make us delete their
+ * records. To keep it small, all keys with the same place in a hash table share one number. That is enough, because it
+ * is only asked about writes that this node covers.
  */
 export class PurgedTombstones {
   #deletedMs = new Float64Array(0);

@@ -80,7 +80,7 @@ export class Restamper {
     for (const [slot, stamp] of wrong) if (store.table.has(slot)) store.rewrite(slot, stamp);
   }
 
-  /** True when we wrote this record, in this life or an earlier one, and may write it again. */
+  /** True when we wrote this record, in this process or an earlier one, and may write it again. */
   isOurs(entry: StateEntry): boolean {
     return nodeOf(entry.writer) === this.#store.node && this.#mayRewrite(entry);
   }

@@ -36,7 +36,7 @@ export interface Dormant extends Stamp {
 
 export interface StoreOptions {
   readonly node: string;
-  /** Larger than in all earlier lives of this node. */
+  /** Larger than in all previous processes of this node. */
   readonly generation: number;
   /** The machine's clock, ms since 1970. It may be wrong, and it may jump. */
   readonly wallMs: () => number;
