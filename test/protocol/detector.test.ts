@@ -5,8 +5,9 @@ import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
+import { encodeCompound } from '../../src/wire/compound.ts';
 import { EVIDENCE } from '../../src/wire/constants.ts';
-import { encodeDead } from '../../src/wire/messages.ts';
+import { encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
 
 function cluster(count, options = {}) {
   const sim = new Simulation({ seed: 5, history: 0, ...options });
@@ -178,4 +179,24 @@ it.each([1, 2, 3])('two sites 300 ms apart without a zone do not flap, and know 
   sim.network.clear();
   sim.run(10_000);
   for (const { engine } of sim.up) expect(engine.distantMember).toBeUndefined();
+});
+
+it('a suspicion that arrives among real deaths gets its own check', () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    const sim = cluster(60, { seed, tuning: { probeIntervalMs: 0, ringIntervalMs: 60_000 } });
+    const encoded = (encode, name) => {
+      const out = new Uint8Array(100);
+      return out.subarray(0, encode(out, 0, { incarnation: 1, node: bytesOf(name), from: bytesOf('n1') }));
+    };
+    const crashed = Array.from({ length: 25 }, (_, i) => `n${30 + i}`);
+    for (const name of crashed) sim.crash(name);
+    const packet = new Uint8Array(1400);
+    const end = encodeCompound(packet, 0, [
+      ...crashed.map((name) => encoded(encodeDead, name)),
+      encoded(encodeSuspect, 'n2'),
+    ]);
+    sim.act('n0', (engine, nowMs) => engine.handlePacket(nowMs, sim.node('n1').address, packet.subarray(0, end)));
+    sim.run(2000);
+    expect(sim.node('n0').engine.stats.memberEvents.dead).toBe(crashed.length);
+  }
 });

@@ -22,6 +22,9 @@ const DISPROVED_MS = 10_000;
 const ROUNDS = 3;
 const PINGS_PER_ROUND = 3;
 
+/** 'credible' is a dead message from a living member. */
+export type AccusationKind = 'suspect' | 'dead' | 'credible';
+
 /** An accusation that counts only if the accused does not answer us. */
 export interface Accusation {
   readonly slot: number;
@@ -91,8 +94,12 @@ export class AccusationChecks {
     this.#answerMs = nowMs;
   }
 
-  /** Adds an accusation. Call start() after the last one that came with it. */
-  add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], isCredible = false): void {
+  /**
+   * Adds an accusation. Call start() after the last one that came with it. A suspicion gets its own check:
+   * nobody has confirmed it, so real deaths in the same batch say nothing about it.
+   */
+  add(slot: number, incarnation: number, onSilence: Accusation['onSilence'], kind: AccusationKind = 'dead'): void {
+    const isCredible = kind === 'credible';
     const { members, stats } = this.#context;
     const known = this.#open.get(slot);
     if (known !== undefined && this.#stands(known)) {
@@ -102,15 +109,17 @@ export class AccusationChecks {
     else {
       const accusation = { slot, generation: members.generation(slot), incarnation, isCredible, onSilence };
       this.#open.set(slot, accusation);
-      this.#added.push(accusation);
+      if (kind === 'suspect') this.#waiting.push([accusation]);
+      else this.#added.push(accusation);
       stats.accusationsChecked++;
     }
   }
 
   start(nowMs: number): void {
-    if (this.#added.length === 0) return;
-    this.#waiting.push(this.#added);
-    this.#added = [];
+    if (this.#added.length > 0) {
+      this.#waiting.push(this.#added);
+      this.#added = [];
+    }
     this.#startWaiting(nowMs);
   }
 

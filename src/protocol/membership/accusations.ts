@@ -6,7 +6,7 @@ import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { nextAccused, RecordView } from '../table/record-view.ts';
 import type { Suspicion } from '../table/suspicion.ts';
-import type { AccusationChecks } from './accusation-checks.ts';
+import type { AccusationChecks, AccusationKind } from './accusation-checks.ts';
 
 /** All engines of a thread use these, each during one call. */
 const record = new RecordView();
@@ -51,8 +51,10 @@ export class Accusations {
       if (kind === MESSAGE.dead && record.isFrom(record.name)) {
         // A leave is no accusation. One from an unknown address may be forged, so the member hears of it.
         if (!isFromMember) this.#checks.add(slot, record.number, undefined);
-      } else if (this.#needsCheck(slot, isFromMember))
-        this.#check(slot, kind, record.from.slice(), ext & EVIDENCE.crashed, isFromMember && kind === MESSAGE.dead);
+      } else if (this.#needsCheck(slot, isFromMember)) {
+        const claim = kind === MESSAGE.suspect ? 'suspect' : isFromMember ? 'credible' : 'dead';
+        this.#check(slot, kind, record.from.slice(), claim, ext & EVIDENCE.crashed);
+      }
     }
     this.#checks.start(nowMs);
   }
@@ -67,10 +69,12 @@ export class Accusations {
       const slot = this.#accused();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        if (members.status(slot) === STATUS.alive) this.#check(slot, MESSAGE.suspect, self.name);
+        if (members.status(slot) === STATUS.alive)
+          this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
       } else if (status === STATUS.dead) {
         // Only a known sender can pass on the dead declaration of another zone.
-        if (sender >= 0 && scope.believes(MESSAGE.dead, slot, sender)) this.#check(slot, MESSAGE.dead, self.name);
+        if (sender >= 0 && scope.believes(MESSAGE.dead, slot, sender))
+          this.#check(slot, MESSAGE.dead, self.name, 'dead');
         else this.#checks.add(slot, number, undefined);
       }
     }
@@ -100,7 +104,7 @@ export class Accusations {
     return areBothFast(this.#context, slot) && this.#context.scope.isNear(slot);
   }
 
-  #check(slot: number, kind: number, from: Uint8Array, crashed = 0, isCredible = false): void {
+  #check(slot: number, kind: number, from: Uint8Array, claim: AccusationKind, crashed = 0): void {
     const incarnation = record.number;
     // On the ring a check lasts as long as a suspicion, and replaces it.
     const encode = kind === MESSAGE.dead || this.#isOnRing(slot) ? encodeDead : encodeSuspect;
@@ -110,6 +114,6 @@ export class Accusations {
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };
       this.#table.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));
     };
-    this.#checks.add(slot, incarnation, apply, isCredible);
+    this.#checks.add(slot, incarnation, apply, claim);
   }
 }
