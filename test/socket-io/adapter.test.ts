@@ -1,9 +1,9 @@
 // The adapter without Socket.IO itself, which `make interop` adds: batches, failures and warnings.
 import type { Cluster } from 'hearsay';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { encodeBatch, entryOf, parseBatch } from '../../src/socket-io/batch.ts';
 import { createAdapter } from '../../src/socket-io/index.ts';
-import { TIMEOUT_MS, startNode, startNodes } from '../helpers/clusters.ts';
+import { startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
 const emitOf = (...packet: unknown[]) => ({ type: 9, uid: 'u', nsp: '/', data: { packet } });
@@ -96,7 +96,12 @@ describe('the Socket.IO adapter', () => {
   });
 
   it('a server that has just started waits for the others, with the arguments as they were at the call', async () => {
-    const [one, two] = (await startNodes(['a', 'b'])).map(serve);
+    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    // Discovery gives up after 2 s, which a busy machine can exceed.
+    const ask = b.ask.bind(b) as (members: string[], data: string, options: object) => Promise<never>;
+    const patient: typeof ask = (members, data, options) => ask(members, data, { ...options, timeoutMs: TIMEOUT_MS });
+    vi.spyOn(b, 'ask').mockImplementationOnce(patient as never);
+    const [one, two] = [serve(a), serve(b)];
     const list = [Buffer.of(1)];
     const responses = new Promise((resolve) => two.adapter.serverSideEmit([list, (...all: unknown[]) => resolve(all)]));
     list.pop()?.fill(0);
