@@ -10,8 +10,9 @@ import { fileURLToPath } from 'node:url';
 import type { ClusterMap, MapChange } from 'hearsay';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startNode, startNodes } from '../helpers/clusters.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-const KILLS = 25;
+const KILLS = sweep(5, 25);
 let directory = '';
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'hearsay-map-'));
@@ -115,9 +116,7 @@ describe('a map', () => {
     });
   });
 
-  it(`a process killed in the middle of saving leaves the old or the new snapshot, ${KILLS} times`, {
-    timeout: 120_000,
-  }, async () => {
+  it(`a process killed in the middle of saving leaves the old or the new snapshot, ${KILLS} times`, SWEEP, async () => {
     const reader = (await startNode('reader')).map('m');
     const script = fileURLToPath(new URL('../helpers/snapshot-writer.mjs', import.meta.url));
     const file = join(directory, 'killed');

@@ -4,12 +4,13 @@ import { grownBroadcastQueueArena } from '../../src/kernels/arenas/broadcast-que
 import type { BroadcastQueue } from '../../src/kernels/contract.ts';
 import { QUEUE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, finishedTokens, makeQueue, word } from './broadcast-queue.driver.ts';
 import { ModelQueue } from './broadcast-queue.model.ts';
 import { apply, OpGenerator, randomSizes } from './broadcast-queue.ops.ts';
 
 /** Steps of the differential test. */
-const OPS = Number(process.env['HEARSAY_TWIN_OPS'] ?? 100_000);
+const OPS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(15_000, 100_000));
 const OPS_PER_LOG = 400;
 
 function sameBytes(a: BroadcastQueue, b: BroadcastQueue): boolean {
@@ -19,6 +20,7 @@ function sameBytes(a: BroadcastQueue, b: BroadcastQueue): boolean {
 describe('native and TypeScript broadcast queues', () => {
   test.runIf(ENGINES.includes('native'))(
     'both broadcast queues leave the same bytes after every step of generated logs',
+    SWEEP,
     () => {
       let steps = 0;
       for (let seed = 1; steps < OPS; seed++) {

@@ -8,9 +8,10 @@ import { type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
-const OPERATIONS = Number(process.env['HEARSAY_TWIN_OPS'] ?? 100_000);
+const OPERATIONS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(20_000, 100_000));
 const SEED = Number(process.env['HEARSAY_TWIN_SEED'] ?? 1);
 /** After this many operations a new pair of tables with other sizes is used. */
 const EPISODE = 2500;
@@ -279,16 +280,15 @@ function runEpisodes(
 
 if (ENGINES.length > 1) {
   describe('member table: native matches the twin', () => {
-    it(
-      `both member tables leave the same bytes after each of ${OPERATIONS} operations`,
-      () => {
-        const seen = runEpisodes((options) => ENGINES.map((engine) => new Rig(engine, options)), OPERATIONS);
-        // A log without refutations, or without a full name heap, would prove little.
-        expect([...seen.changes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
-        expect([...seen.needs].sort()).toEqual([0, 1, 2, 3, 4]);
-      },
-      60_000 + OPERATIONS,
-    );
+    it(`both member tables leave the same bytes after each of ${OPERATIONS} operations`, {
+      ...SWEEP,
+      timeout: 3_600_000 + OPERATIONS,
+    }, () => {
+      const seen = runEpisodes((options) => ENGINES.map((engine) => new Rig(engine, options)), OPERATIONS);
+      // A log without refutations, or without a full name heap, would prove little.
+      expect([...seen.changes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+      expect([...seen.needs].sort()).toEqual([0, 1, 2, 3, 4]);
+    });
   });
 }
 

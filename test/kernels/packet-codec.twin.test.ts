@@ -11,11 +11,12 @@ import { CODEC } from '../../src/kernels/layout.ts';
 import { NativePacketCodec } from '../../src/kernels/native/packet-codec.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { lzwBound } from '../../src/wire/lzw.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { deliver, deliverState, packetsRead, resultOf, unusedIsZero } from './packet-codec.fixtures.ts';
 import { DatagramGenerator } from './packet-codec.generator.ts';
 
 /** HEARSAY_TWIN_DATAGRAMS and HEARSAY_TWIN_SEED make longer or other runs. */
-const DATAGRAMS = Number(process.env['HEARSAY_TWIN_DATAGRAMS'] ?? 24_000);
+const DATAGRAMS = Number(process.env['HEARSAY_TWIN_DATAGRAMS'] ?? sweep(6000, 24_000));
 const SEED = Number(process.env['HEARSAY_TWIN_SEED'] ?? 20_260_728);
 
 /** From large to so small that records, scratch or both often run out. */
@@ -40,11 +41,11 @@ function pair(shape: PacketCodecOptions): [PacketCodec, PacketCodec] {
 }
 
 describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native, seed ${SEED}`, () => {
-  it('both skip the same structs, whole or damaged', () => {
+  it('both skip the same structs, whole or damaged', SWEEP, () => {
     const random = new DatagramGenerator(SEED);
     const [twin, native] = pair(SHAPES[0]);
     const counts = new Set();
-    for (let i = 0; i < 5000; i++) {
+    for (let i = 0; i < sweep(500, 5000); i++) {
       // Without its type byte, a plain message is a struct.
       const source = Buffer.concat(Array.from({ length: 6 }, () => random.datagram().subarray(1, 400)));
       const args = [source.subarray(0, source.length - random.below(20)), random.below(8), 20 + random.below(400)];
@@ -55,7 +56,7 @@ describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native
     expect([...counts]).toEqual(expect.arrayContaining([0, 1, 2]));
   });
 
-  it('both packet codecs leave the same bytes after the same datagrams', () => {
+  it('both packet codecs leave the same bytes after the same datagrams', SWEEP, () => {
     const random = new DatagramGenerator(SEED);
     const codecs = SHAPES.map(pair);
     const codes = new Set<number>();
@@ -89,7 +90,7 @@ describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native
     expect(accepted / DATAGRAMS).toBeGreaterThan(0.15);
   });
 
-  it('both packet codecs leave the same bytes after the same push/pull bodies', () => {
+  it('both packet codecs leave the same bytes after the same push/pull bodies', SWEEP, () => {
     const random = new DatagramGenerator(SEED + 1);
     const [twin, native] = pair({ packetCapacity: 0, recordCapacity: 60, inboxBytes: 1 << 18, scratchBytes: 64 });
     let accepted = 0;
@@ -110,7 +111,7 @@ describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native
     expect(accepted).toBeGreaterThan(DATAGRAMS / 200);
   });
 
-  it('both packet codecs compress and decompress to the same bytes', () => {
+  it('both packet codecs compress and decompress to the same bytes', SWEEP, () => {
     const random = new DatagramGenerator(SEED + 2);
     const [twin, native] = pair({ packetCapacity: 0, recordCapacity: 0, inboxBytes: 0, scratchBytes: 0 });
     for (let round = 0; round < Math.max(300, DATAGRAMS / 50); round++) {

@@ -15,6 +15,7 @@ import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 function cluster(n: number, options: SimulationOptions = {}): Simulation {
@@ -42,16 +43,17 @@ function estimate(sim: Simulation, name: string, cycles?: number): number {
 }
 
 describe('averaging', () => {
-  it.each([1, 2, 3, 10, 200])('averaging counts %i members', (n) => {
+  it.each([1, 2, 3, 10, sweep(50, 200)])('averaging counts %i members', SWEEP, (n) => {
     expect(estimate(cluster(n), 'n0')).toBeCloseTo(n, 1);
   });
 
-  it('averaging counts 300 members to a thousandth, and follows crashes and joins', () => {
-    const sim = cluster(300, { history: 100 });
-    expect(Math.abs(estimate(sim, 'n7') / 300 - 1)).toBeLessThan(0.001);
+  const members = sweep(100, 300);
+  it(`averaging counts ${members} members to a thousandth, and follows crashes and joins`, SWEEP, () => {
+    const sim = cluster(members, { history: 100 });
+    expect(Math.abs(estimate(sim, 'n7') / members - 1)).toBeLessThan(0.001);
     for (let i = 10; i < 50; i++) sim.crash(`n${i}`);
     sim.until(() => sim.isConverged(), 120_000);
-    expect(Math.abs(estimate(sim, 'n7') / 260 - 1)).toBeLessThan(0.001);
+    expect(Math.abs(estimate(sim, 'n7') / (members - 40) - 1)).toBeLessThan(0.001);
   });
 
   it('an averaging ends on all members and costs nothing afterwards', () => {
@@ -64,13 +66,13 @@ describe('averaging', () => {
     expect(sim.up.reduce((sum, { engine }) => sum + engine.stats.layerMessagesReceived, 0)).toBe(before);
   });
 
-  it('averaging is wrong by only a few per cent when packets are lost', () => {
-    const errors = [1, 2, 3, 4, 5].map((seed) => {
+  it('averaging is wrong by only a few per cent when packets are lost', SWEEP, () => {
+    const errors = seedsTo(sweep(3, 5)).map((seed) => {
       const sim = cluster(100, { seed, network: { loss: 0.01 } });
       return Math.abs(estimate(sim, 'n0') / 100 - 1);
     });
     expect(Math.max(...errors)).toBeLessThan(0.5);
-    expect(errors.toSorted((a, b) => a - b)[2]).toBeLessThan(0.15);
+    expect(errors.toSorted((a, b) => a - b)[errors.length >> 1]).toBeLessThan(0.15);
   });
 
   it('averaging counts only members that take part, and is refused without extensions', () => {

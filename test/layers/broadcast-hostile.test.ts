@@ -22,6 +22,7 @@ import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { TAGGED } from '../../src/wire/sender-tag.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const LAYER = 5;
 
@@ -180,7 +181,7 @@ describe('a malicious member', () => {
     expect(await copiesOf(true)).toBeLessThan(1.5 * copies);
   });
 
-  it('is refused and counted when its messages make no sense, and harms nobody', async () => {
+  it('is refused and counted when its messages make no sense, and harms nobody', SWEEP, async () => {
     const sim = together(20);
     const random = new Prng(7);
     const valid = [
@@ -193,7 +194,7 @@ describe('a malicious member', () => {
       encodeShort(KIND.want, idOf(2, 1), 12),
       encodeReport(idOf(2, 1), 2, { delivered: 1, unconfirmed: 2, silent: 3, names: ['n5'], answer: bytesOf('xy') }),
     ];
-    for (let i = 0; i < 20_000; i++) {
+    for (let i = 0; i < sweep(2000, 20_000); i++) {
       const body = (valid[random.below(valid.length)] as Uint8Array).slice();
       for (let n = random.below(4); n >= 0; n--) body[random.below(body.length)] = random.below(256);
       send(

@@ -5,6 +5,7 @@ import { encodeMixed, parseMixed } from '../../src/cluster/leaf/request.ts';
 import { FRAME, textField } from '../../src/layers/leaves/message.ts';
 import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /** Three members and two leaves. `arrivals` counts what each program has received. */
 async function world() {
@@ -56,16 +57,21 @@ const send: Call = ({ member }, [to], text) => member.send(to, text, { reliable:
 const sendFromLeaf: Call = ({ sim, tablet }, [to], text) =>
   request(sim, tablet, 'request', FRAME.send, [textField(to), bytesOf(text)]).then(() => 1);
 
-/** The costlier routes get fewer calls, but more than any of their tables of open requests holds. */
+/** More calls than any table of open requests holds. */
+const FEW_CALLS = 5000;
+/** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and MAIL_IDS_MAX. */
+const MANY_CALLS = 70_000;
+
+/** `count` is for the full form. The costlier routes get fewer calls. */
 const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
   ['ask() to one member', ['n1'], ask, 100_000],
   ['ask() to several members', ['n1', 'n2'], ask, 100_000],
-  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, 10_000],
+  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, MANY_CALLS],
   ['send() to a member', ['n1'], send, 100_000],
-  ['send() to a leaf', ['phone'], send, 10_000],
-  ['ask() from a leaf', ['n1', 'n2'], ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text), 5000],
-  ['send() from a leaf to a member', ['n1'], sendFromLeaf, 5000],
-  ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, 5000],
+  ['send() to a leaf', ['phone'], send, MANY_CALLS],
+  ['ask() from a leaf', ['n1', 'n2'], ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text), FEW_CALLS],
+  ['send() from a leaf to a member', ['n1'], sendFromLeaf, FEW_CALLS],
+  ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, FEW_CALLS],
 ];
 
 /** Each lasts until the returned function is called. */
@@ -78,7 +84,9 @@ const FAULTS: Record<string, (sim: Simulation, name: string) => () => void> = {
 /** Errors that leave open whether a message has arrived. */
 const UNKNOWN_OUTCOMES = ['ERR_TIMEOUT', 'ERR_STREAM_FAILED'];
 
-describe.each(ROUTES)('%s', (_, to, call, count) => {
+describe.each(ROUTES)('%s', (_, to, call, fullCount) => {
+  const count = sweep(FEW_CALLS, fullCount);
+
   async function expectEachOnce(rounds: number, concurrent: number): Promise<void> {
     const it = await world();
     let [sent, confirmed] = [0, 0];
@@ -94,7 +102,7 @@ describe.each(ROUTES)('%s', (_, to, call, count) => {
     ]);
   }
 
-  it(`confirms ${count} calls in a row, and each arrives once`, () => expectEachOnce(count, 1));
+  it(`confirms ${count} calls in a row, and each arrives once`, SWEEP, () => expectEachOnce(count, 1));
   it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
 
   it.each(Object.keys(FAULTS))('delivers nothing twice and reports no wrong outcome when a node %s', async (fault) => {

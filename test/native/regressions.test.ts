@@ -1,11 +1,12 @@
 // @module-tag slow
-// Runs every fuzz target of the kernels for a second, after the inputs that once found a bug
+// Runs fuzz targets of the kernels for a second, after the inputs that once found a bug
 // (native/test/regressions). The long run is `make fuzz-native`.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { KERNEL_ID } from '../../src/kernels/layout.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const sources = `${root}native/test`;
@@ -25,17 +26,20 @@ function fuzz(names: readonly string[]): Promise<string> {
   });
 }
 
+/** Each target takes seconds to compile with sanitizers. */
+const fuzzed = sweep(['lzw', 'packet_codec'], targets);
+
 describe.runIf(hasCompiler)('fuzz targets of the kernels', () => {
   let outputs: readonly string[] = [];
 
   // About 2 s per target, and 5 s more for the compiler if a source has changed. More than two at a time
   // would only wait for each other.
   beforeAll(async () => {
-    const half = Math.ceil(targets.length / 2);
-    outputs = await Promise.all([fuzz(targets.slice(0, half)), fuzz(targets.slice(half))]);
-  }, 180_000);
+    const half = Math.ceil(fuzzed.length / 2);
+    outputs = await Promise.all([fuzz(fuzzed.slice(0, half)), fuzz(fuzzed.slice(half))]);
+  }, 3_600_000);
 
-  test.each(targets)('fuzz target %s finds neither an old fault nor a new one', (name) => {
+  test.each(fuzzed)('fuzz target %s finds neither an old fault nor a new one', SWEEP, (name) => {
     const folder = `${sources}/regressions/${name}`;
     const known = existsSync(folder) ? readdirSync(folder).length : 0;
     const line = new RegExp(`^${name} +[\\d,]+ executions, ${known} regressions, nothing found$`, 'm');

@@ -11,6 +11,7 @@ import { bytesOf, fromHex } from '../../src/util/bytes.ts';
 import { RoundTrips } from '../../src/util/round-trips.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Group, type TestNode } from '../helpers/pair.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 function cluster(n: number, options: SimulationOptions = {}): Simulation {
   const sim = new Simulation({ seed: n, profile: 'fast', history: 100, ...options });
@@ -343,10 +344,11 @@ describe('the fast profile', () => {
     sim.until(() => sim.node('n0').engine.aliveCount === 1, 6000);
   });
 
-  it('a member that misses only the answers it waits for blames itself', () => {
+  it('a member that misses only the answers it waits for blames itself', SWEEP, () => {
     let accused = 0;
     let doubted = 0;
-    for (let seed = 0; seed < 6; seed++) {
+    const runs = sweep(2, 6);
+    for (let seed = 0; seed < runs; seed++) {
       const sim = cluster(60, { seed });
       // Drop streams too, otherwise its fallback pings would arrive.
       sim.rule(({ from, to }, random) => ((from === 'n4' || to === 'n4') && random.unit() < 0.8 ? 'drop' : undefined));
@@ -357,7 +359,7 @@ describe('the fast profile', () => {
     }
     // The others believe that it is dead and send it little. After some seconds without any packet it accuses
     // somebody, in about a third of the runs.
-    expect(doubted).toBeGreaterThan(24);
+    expect(doubted).toBeGreaterThan(4 * runs);
     expect(accused).toBeLessThan(doubted / 1.5);
   });
 

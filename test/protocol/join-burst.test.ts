@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { EXPECTED_MS } from '../../src/protocol/table/join-burst.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const JOINING = 300;
 
@@ -43,17 +44,21 @@ describe('many members that join through one', () => {
     expect(sum(sim, 'packetsSent') / sim.up.length).toBeLessThan(45);
   });
 
-  it.each([1, 5])('when their seed dies before it has told anybody, they find each other (%i)', (seed) => {
-    const { sim, newcomers } = cluster(60_000, seed);
-    joinAll(sim, newcomers, 2);
-    sim.run(30);
-    sim.crash('n0');
-    // Nobody waits to the end for the list. Members that run memberlist may need their next push/pull.
-    const ours = sim.up.filter(({ name }) => !name.startsWith('plain'));
-    const count = sim.up.length;
-    const isComplete = (): boolean => ours.every(({ engine }) => engine.aliveCount === count);
-    expect(sim.until(isComplete, EXPECTED_MS)).toBeLessThan(EXPECTED_MS);
-  });
+  it.each(sweep([1], [1, 5]))(
+    'when their seed dies before it has told anybody, they find each other (%i)',
+    SWEEP,
+    (seed) => {
+      const { sim, newcomers } = cluster(60_000, seed);
+      joinAll(sim, newcomers, 2);
+      sim.run(30);
+      sim.crash('n0');
+      // Nobody waits to the end for the list. Members that run memberlist may need their next push/pull.
+      const ours = sim.up.filter(({ name }) => !name.startsWith('plain'));
+      const count = sim.up.length;
+      const isComplete = (): boolean => ours.every(({ engine }) => engine.aliveCount === count);
+      expect(sim.until(isComplete, EXPECTED_MS)).toBeLessThan(EXPECTED_MS);
+    },
+  );
 
   it('a crowd that takes seconds is told once, and afterwards the ring watches the last of it', () => {
     const { sim, newcomers } = cluster(3_600_000);

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const seen: unknown[] = [];
 const servers = [createServer(serve), createServer(serve)];
@@ -114,7 +115,7 @@ afterAll(() => {
   for (const server of servers) server.close().closeAllConnections();
 });
 
-it('registry.fetch() and fetch() agree on 1,000 generated calls whose arguments are reused at once', async () => {
+it('registry.fetch() and fetch() agree on generated calls whose arguments are reused at once', SWEEP, async () => {
   const sim = new Simulation({ seed: 1 });
   sim.addNodes(1);
   const registry = sim.cluster('n0').registry();
@@ -128,5 +129,5 @@ it('registry.fetch() and fetch() agree on 1,000 generated calls whose arguments 
     const expected = await outcome(fetch, originOf(0), call);
     expect(await outcome(registry.fetch, 'http://web.service.hearsay', call)).toEqual(expected);
   });
-  await fc.assert(agree, { seed: 1, numRuns: 1000 });
+  await fc.assert(agree, { seed: 1, numRuns: sweep(200, 1000) });
 });

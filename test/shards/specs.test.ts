@@ -1,6 +1,7 @@
 // The behaviour that the suites of Pekko, Riak and ringpop ask of sharding, restated for hearsay. The comment
 // above a test names its counterpart.
 import { describe, expect, test } from 'vitest';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -139,8 +140,9 @@ describe('joins and leaves', () => {
 
 describe('crashes', () => {
   // ClusterShardingSpec, ClusterShardCoordinatorDowning2Spec
-  test.each([1, 2])(
+  test.each(sweep([1], [1, 2]))(
     'the shards of a crashed host answer again within 3 s, and no other moves (seed %i)',
+    SWEEP,
     async (seed) => {
       const world = await World.start(5, { seed, quorum: 3 });
       const [before, own] = [world.owners(), world.shardsOf('h2')];
@@ -244,7 +246,7 @@ describe('quorum and partitions', () => {
   });
 
   // SplitBrainResolverIntegrationSpec
-  test.each([1, 2])('with quorum 5, only the larger side of 5:4 serves (seed %i)', async (seed) => {
+  test.each(sweep([2], [1, 2]))('with quorum 5, only the larger side of 5:4 serves (seed %i)', SWEEP, async (seed) => {
     const world = await World.start(9, { seed, quorum: 5 });
     const minority = hosts(4);
     const own = world.shardsOf(...minority);

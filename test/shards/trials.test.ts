@@ -3,13 +3,11 @@ import { expect, test } from 'vitest';
 import { checkLedger } from '../../src/sim/chaos/shards/check-ledger.ts';
 import type { LedgerEntry } from '../../src/sim/chaos/shards/ledger.ts';
 import { runShardTrial } from '../../src/sim/trial/shard-trial.ts';
+import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
-test.each(Array.from({ length: 16 }, (_, i) => i + 1))(
-  'no acknowledged write is lost without cause (seed %i)',
-  async (seed) => {
-    expect((await runShardTrial(seed)).problem).toBeUndefined();
-  },
-);
+test.each(seedsTo(sweep(4, 16)))('no acknowledged write is lost without cause (seed %i)', SWEEP, async (seed) => {
+  expect((await runShardTrial(seed)).problem).toBeUndefined();
+});
 
 const wrote = (host: string, write: string): LedgerEntry[] => [
   { type: 'gain', host, id: 0, writes: [] },

@@ -1,17 +1,18 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
 import { runCutTrial } from '../../src/sim/index.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasServices: false, hasDeath: false } as const;
 
 it.each([
-  { members: 300, share: 1 / 10, cutMs: 15_000, hasDeath: true },
-  { members: 300, share: 1 / 3, cutMs: 1000, times: 2 },
+  { members: sweep(100, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
+  { members: sweep(100, 300), share: 1 / 3, cutMs: 1000, times: 2 },
   { members: 60, share: 1 / 3, cutMs: 15_000, profile: 'lan' },
   { members: 30, share: 1 / 3, cutMs: 3000, zones: 3, hasSeeds: true },
   { members: 3, share: 0, cutMs: 4000, times: 5, hasServices: true },
   { members: 9, share: 1 / 3, cutMs: 600_000, hasServices: true },
-])('the majority loses no member of its own to a cut, and all are one cluster soon after: %j', async (cut) => {
+])('the majority loses no member of its own to a cut, and all are one cluster soon after: %j', SWEEP, async (cut) => {
   expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
 });
 

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { runMapTrial } from '../../src/sim/index.ts';
 import { MapStore } from '../../src/state/store/map-store.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /**
  * Seeds that found a bug during development: an expired value that let an older one through, a tombstone that
@@ -13,9 +14,13 @@ import { MapStore } from '../../src/state/store/map-store.ts';
 const SEEDS = [20, 23, 268, 415, 493];
 
 describe('a replicated map', () => {
-  it.each(SEEDS)('a replicated map keeps its promises under random faults (seed %i)', (seed) => {
-    expect(runMapTrial(seed).problem).toBeUndefined();
-  });
+  it.each(sweep(SEEDS.slice(1, 3), SEEDS))(
+    'a replicated map keeps its promises under random faults (seed %i)',
+    SWEEP,
+    (seed) => {
+      expect(runMapTrial(seed).problem).toBeUndefined();
+    },
+  );
 
   it("a replicated map keeps its promises although one member lies about the others' writes", () => {
     const { problem, details } = runMapTrial(1, { hasLiar: true });

@@ -4,10 +4,11 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { BUGS, firstSeed } from '../../scripts/plant-bugs.mjs';
+import { BUGS, firstSeed, withBug } from '../../scripts/plant-bugs.mjs';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { describeTrial, drawTrial, runTrial, type TrialReport } from '../../src/sim/index.ts';
 import { FAULT_KINDS } from '../../src/sim/trial/parameters.ts';
+import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 const hasNative = hasNativeClass('MemberTable');
 
@@ -20,8 +21,9 @@ function reportOf(seed: number): TrialReport {
 }
 
 describe('a trial', () => {
-  it.each([...Array.from({ length: 40 }, (_, i) => i + 1), 1281])(
+  it.each([...seedsTo(sweep(6, 40)), 1281])(
     'a cluster with random faults keeps all its promises (seed %i)',
+    SWEEP,
     (seed) => {
       const { problem, healMs, boundMs, parameters } = reportOf(seed);
       expect(problem, describeTrial(parameters).join('\n')).toBeUndefined();
@@ -45,8 +47,8 @@ describe('a trial', () => {
     expect(stdout).toContain(reportOf(11).digest);
   });
 
-  it.runIf(hasNative)('the packets are the same on native kernels, TypeScript kernels and a mix of both', () => {
-    for (let seed = 1; seed <= 12; seed++) {
+  it.runIf(hasNative)('the packets are the same on native kernels, TypeScript kernels and a mix of both', SWEEP, () => {
+    for (const seed of seedsTo(sweep(2, 12))) {
       const { digest, packets } = reportOf(seed);
       for (const backend of ['js', 'mixed'] as const) {
         expect(runTrial(seed, { backend }), `seed ${seed}, ${backend}`).toMatchObject({ digest, packets });
@@ -69,11 +71,25 @@ describe('planted bugs', () => {
   // The rarest kind needs about 50 seeds to appear.
   const SEEDS = 80;
   const page = readFileSync(new URL('../../docs/simulation.md', import.meta.url), 'utf8');
-  it.each(BUGS)('trials find the planted bug $name: $what', async (bug) => {
+  // The short form has one bug for each of the three kinds of trial.
+  const FEW = ['weak-refutation', 'believed-accusations', 'reused-slot'];
+  const bugs = sweep(
+    BUGS.filter(({ name }) => FEW.includes(name)),
+    BUGS,
+  );
+  it.each(bugs)('trials find the planted bug $name: $what', SWEEP, async (bug) => {
     const documented = page.split('\n').find((line) => line.startsWith(`| ${bug.what} |`));
     expect(await firstSeed(bug, SEEDS, Number(documented?.split('|')[3]) || 1)).toMatchObject({
       seed: expect.any(Number),
       problem: expect.stringContaining(':'),
     });
+  });
+
+  it('every planted bug still fits its source file', () => {
+    expect(BUGS.map(({ name }) => name)).toEqual(expect.arrayContaining(FEW));
+    for (const bug of BUGS) {
+      const text = readFileSync(new URL(`../../${bug.file}`, import.meta.url), 'utf8');
+      expect(withBug(text, bug), bug.name).not.toBe(text);
+    }
   });
 });
