@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
+import { PURE_FOLDERS } from './scripts/test-folders.ts';
 
-/** Tests in virtual time, without sockets and processes. */
-const PURE = 'test/{calls,driver,kernels,layers,protocol,scenarios,shards,sim,state,wire}/**/*.test.ts';
+const PURE = `test/{${PURE_FOLDERS.join(',')}}/**/*.test.ts`;
 /** Real peers: `make interop`. */
 const INTEROP = 'test/interop/**';
 
@@ -13,7 +13,7 @@ export default defineConfig({
     // Processes: the addon, worker threads and sockets of one file cannot reach another file.
     pool: 'forks',
     // Node loads the sources itself. Vitest's loader makes the engine slower by half.
-    execArgv: ['--expose-gc', '--import', new URL('test/helpers/typescript.mjs', import.meta.url).href],
+    execArgv: ['--expose-gc', '--import', new URL('scripts/typescript.mjs', import.meta.url).href],
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.

@@ -55,15 +55,12 @@ function types(title, project) {
 }
 
 const biome = bin('@biomejs/biome', 'bin/biome');
-// Do this first, because the other tools write the same files.
-if (fix) await run('comments', process.execPath, [join(root, 'scripts/wrap-comments.mjs')]);
 const jobs = fix
   ? [() => run('biome', process.execPath, [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
   : [
       types('types of src', '.'),
       types('types of bench, examples and scripts', 'tsconfig.tools.json'),
       types('types of the dashboard', 'src/dashboard'),
-      types('types of its benchmark', 'bench/dashboard'),
       () => run('biome', process.execPath, [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
       clangFormat,
     ];
