@@ -24,7 +24,8 @@ export function encodePushPull(join: boolean, nodes: readonly NodeState[], userS
   const header = encoded((out, at) =>
     encodePushPullHeader(out, at, { nodes: nodes.length, userStateLength: userState.length, join }),
   );
-  const states = nodes.map((node) => encoded((out, at) => encodeNodeState(out, at, node)).slice());
+  const scratch = new Uint8Array(70_000);
+  const states = nodes.map((node) => scratch.slice(0, encodeNodeState(scratch, 0, node)));
   return concatBytes([header, ...states, userState]);
 }
 
