@@ -83,7 +83,7 @@ describe('ask()', () => {
     const before = sim.packetsSent;
     const to = [...sim.nodes.keys()].slice(1);
     // Without encryption the engines refuse such questions themselves, so no programs are needed.
-    const request = { to, about: REQUEST_KIND.keys, data: new Uint8Array(17), timeoutMs: 5000 };
+    const request = { to, requestKind: REQUEST_KIND.keys, data: new Uint8Array(17), timeoutMs: 5000 };
     const id = sim.act('n0', (engine, now) => engine.commandLayer(now, 'messages', 'ask', request));
     const outcome = (): GossipEvent | undefined =>
       sim.node('n0').events.find((event) => event.type === 'done' && event.request === id);
