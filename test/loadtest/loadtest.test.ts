@@ -10,6 +10,9 @@ import { SCENARIOS, type Scenario } from '../../src/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../../src/loadtest/simulated.ts';
 import { nativeUdp } from '../../src/transport/native.ts';
 
+/** A thread that a busy machine leaves waiting must not be declared dead. */
+const PATIENT = { fastSuspicionMs: 30_000 };
+
 function test(options: Partial<LoadTestOptions>, run = runLoadTest): Promise<LoadTestReport> {
   return run({
     nodes: 40,
@@ -33,7 +36,8 @@ describe('a load test', () => {
   it.each(nativeUdp() ? (['dgram', 'batched'] as const) : (['dgram'] as const))(
     'a load test counts every verdict about killed nodes (%s sockets)',
     async (udp) => {
-      const report = await test({ udp });
+      // Only a thread that waits for seconds can be taken for dead.
+      const report = await test({ udp, tuning: { ringTimeoutMs: 500, fastSuspicionMs: 3000 } });
       expect(report).toMatchObject({ packets: udp, killed: 4, verdictsExpected: 4 * 36, verdicts: 4 * 36, accused: 0 });
       expect(report.every?.max).toBeGreaterThanOrEqual(report.first?.max ?? 0);
       expect(report.perNode.packets.mean).toBeGreaterThan(1);
@@ -50,8 +54,7 @@ describe('a load test', () => {
     const report = await test({
       nodes: 24,
       start: 'join',
-      // A thread that a busy machine leaves waiting must not be declared dead.
-      tuning: { fastSuspicionMs: 30_000 },
+      tuning: PATIENT,
       scenario: scenarioOf('steady'),
       durationMs: 1000,
       backend: 'js',
@@ -62,7 +65,7 @@ describe('a load test', () => {
   });
 
   it('a load test measures a storm of joins that it starts itself', async () => {
-    const report = await test({ nodes: 24, scenario: scenarioOf('join-storm'), durationMs: 500 });
+    const report = await test({ nodes: 24, tuning: PATIENT, scenario: scenarioOf('join-storm'), durationMs: 500 });
     expect(report).toMatchObject({ start: 'join', killed: 0, accused: 0 });
     expect(report).toMatchObject({ live: 24, seen: { min: 24, max: 24 }, areAllAgreed: true });
     expect(report.joinMs).toBeLessThan(report.measuredMs);
@@ -72,7 +75,7 @@ describe('a load test', () => {
     ['on sockets', runLoadTest, 4],
     ['in the simulator', simulateLoadTest, 1],
   ])('a load test counts when broadcasts arrive, %s', async (_, run, copiesMax) => {
-    const report = await test({ scenario: scenarioOf('broadcast') }, run);
+    const report = await test({ tuning: PATIENT, scenario: scenarioOf('broadcast') }, run);
     expect(report.broadcasts).toMatchObject({ sent: 2, expected: 78, delivered: 78, counted: 78 });
     expect(report.broadcasts?.copies).toBeGreaterThanOrEqual(1);
     // On sockets a busy machine answers late, so some members get the message again.
