@@ -1,9 +1,10 @@
 // @module-tag slow
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { loadNative } from '../../src/kernels/native.ts';
@@ -155,16 +156,18 @@ describe('the npm package', () => {
     expect(node(script)).toBe(`1 ${loadNative().addon ? 'native' : 'js'}`);
   });
 
-  test.each([
+  // These mostly wait for timeouts.
+  test.concurrent.each([
     ['gossip-protocol', /carol heard from alice: the kettle is on/],
     ['membership-manager', /dead {5}chloe/],
     ['question', /^8 members answered\n7 run 1\.5: [\s\S]*the busiest: worker-7 with 70, worker-6 with 60$/m],
     ['anti-entropy', /repaired {3}alice: apples=4 plums=9 +bob: apples=4 plums=9\n/],
-  ])('the example %s runs from the installed package', (name, expected) => {
+  ])('the example %s runs from the installed package', async (name, expected) => {
     const source = readFileSync(join(app, 'node_modules/hearsay/examples', `${name}.ts`), 'utf8');
     // Node 20 does not run TypeScript.
     writeFileSync(join(app, `${name}.mjs`), transformSync(source, { loader: 'ts' }).code);
-    expect(node(`${name}.mjs`)).toMatch(expected);
+    const { stdout } = await promisify(execFile)(process.execPath, [`${name}.mjs`], { cwd: app });
+    expect(stdout).toMatch(expected);
   });
 
   test('the example of a simulated service passes from the installed package', () => {
