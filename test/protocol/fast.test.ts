@@ -196,8 +196,8 @@ describe('the fast profile', () => {
     expect(checker.members.size).toBe(0);
   });
 
-  it.each([0, 0.01])('nobody is declared dead in ten minutes with packet loss %d', (loss) => {
-    const sim = cluster(60, { network: { loss } });
+  it.each([0, 0.01])('nobody is declared dead in ten minutes with packet loss %d', SWEEP, (loss) => {
+    const sim = cluster(sweep(20, 60), { network: { loss } });
     sim.check(FalsePositiveChecker.of(sim, 0));
     sim.run(600_000);
     expect(sim.isConverged()).toBe(true);

@@ -9,7 +9,7 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
 const JOINING = 300;
 
 /** A cluster of 20, and others that are about to join. */
-function cluster(pushPullIntervalMs: number, seed = 5): { sim: Simulation; newcomers: SimNode[] } {
+function cluster(pushPullIntervalMs: number, seed = 5, joining = JOINING): { sim: Simulation; newcomers: SimNode[] } {
   const tuning = { pushPullIntervalMs };
   const sim = new Simulation({ seed, profile: 'fast', history: 0, rejoinIntervalMs: 0, tuning });
   sim.addNodes(20);
@@ -17,7 +17,7 @@ function cluster(pushPullIntervalMs: number, seed = 5): { sim: Simulation; newco
   sim.addNodes(2, 'plain', { tuning: { extensions: false } });
   sim.acquaint();
   sim.run(3000);
-  return { sim, newcomers: sim.addNodes(JOINING, 'new') };
+  return { sim, newcomers: sim.addNodes(joining, 'new') };
 }
 
 function joinAll(sim: Simulation, newcomers: readonly SimNode[], everyMs: number): void {
@@ -48,7 +48,7 @@ describe('many members that join through one', () => {
     'when their seed dies before it has told anybody, they find each other (%i)',
     SWEEP,
     (seed) => {
-      const { sim, newcomers } = cluster(60_000, seed);
+      const { sim, newcomers } = cluster(60_000, seed, sweep(150, JOINING));
       joinAll(sim, newcomers, 2);
       sim.run(30);
       sim.crash('n0');

@@ -71,8 +71,8 @@ describe('planted bugs', () => {
   // The rarest kind needs about 50 seeds to appear.
   const SEEDS = 80;
   const page = readFileSync(new URL('../../docs/simulation.md', import.meta.url), 'utf8');
-  // The short form has one bug for each of the three kinds of trial.
-  const FEW = ['weak-refutation', 'believed-accusations', 'reused-slot'];
+  // The short form has one bug for a plain trial and one for a trial of cuts.
+  const FEW = ['weak-refutation', 'believed-accusations'];
   const bugs = sweep(
     BUGS.filter(({ name }) => FEW.includes(name)),
     BUGS,

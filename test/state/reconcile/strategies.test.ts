@@ -9,13 +9,14 @@ import { choosePartner } from '../../../src/state/reconcile/partners.ts';
 import type { Strategy } from '../../../src/state/reconcile/port.ts';
 import { CHECKSUM_FIRST, MERKLE, PEEL_BACK, RANGE, SCUTTLEBUTT } from '../../../src/state/reconcile/strategies.ts';
 import { Prng } from '../../../src/util/prng.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { bytes, converse, deliveries, randomPair, randomWrite } from './pair.ts';
 
 /** Strategies that find every difference by themselves. */
 const WHOLE: readonly Strategy[] = [CHECKSUM_FIRST, RANGE, MERKLE, PEEL_BACK];
 
 describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$name', ({ strategy }) => {
-  it('any two stores become equal, and each then covers what the other had seen', () => {
+  it('any two stores become equal, and each then covers what the other had seen', SWEEP, () => {
     fc.assert(
       fc.property(
         fc.integer(),
@@ -34,7 +35,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         },
       ),
       // A digest of 512 bytes is too small to name all gaps.
-      { numRuns: 60, examples: [[12_868_375, 376, 512]] },
+      { numRuns: sweep(20, 60), examples: [[12_868_375, 376, 512]] },
     );
   });
 
