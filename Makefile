@@ -3,11 +3,13 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-all-nodes check format build native bench calls papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test sweeps test-all-nodes check format build native bench calls papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
 SEEDS ?= 200
+# Prints failures and a summary; in a terminal also a dot for each test.
+VITEST := node_modules/.bin/vitest run --reporter=$$([ -t 2 ] && echo dot || echo minimal)
 INSTALLED := node_modules/.hearsay-installed
 # Node 20 needs a loader to run TypeScript.
 NODE_TS := node --import ./scripts/typescript.mjs
@@ -31,8 +33,8 @@ sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its fau
 quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
 	@$(NODE_TS) scripts/quick.mjs
 
-test: build check ## Build, check, and run all tests but interop and heavy fuzzing
-	@node_modules/.bin/vitest run $(ARGS)
+test: build check ## Build, check, and run all tests but interop and heavy fuzzing; sweeps in their short form
+	@$(VITEST) $(ARGS)
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
 	@node scripts/check.mjs
@@ -95,6 +97,9 @@ fuzz-long: build ## A hundred million inputs over all targets, in half an hour; 
 
 attack: build ## Attack a working cluster: what each attacker spends, what the cluster pays (ARGS="--help")
 	@node bench/attack/main.mjs $(ARGS)
+
+sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their full form
+	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
 
 test-all-nodes: build ## Run the tests on Node 20, 22 and 24
 	@node scripts/test-all-nodes.mjs $(ARGS)

@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { configDefaults, defineConfig } from 'vitest/config';
 import { PURE_FOLDERS } from './scripts/test-folders.ts';
@@ -5,37 +6,70 @@ import { PURE_FOLDERS } from './scripts/test-folders.ts';
 const PURE = `test/{${PURE_FOLDERS.join(',')}}/**/*.test.ts`;
 /** Real peers: `make interop`. */
 const INTEROP = 'test/interop/**';
+/** Tests in other folders that use no sockets, processes or global state, and so need no process of their own. */
+const UNITS = [
+  'test/agent/api/{blocking,json-list}.test.ts',
+  'test/agent/dns/{budget,query,responder}.test.ts',
+  'test/agent/input/{address-template,parse}.test.ts',
+  'test/cluster/{event-batcher,event-outbox,owners,shared-runs,suspicion-report}.test.ts',
+  'test/dashboard/{field,text}.test.ts',
+  'test/house/{agent-docs,guarantees,links,tuning}.test.ts',
+  'test/papers/*.test.ts',
+  'test/registry/{directory,upstream}.test.ts',
+  'test/transport/stream-slots.test.ts',
+];
+
+/** `make sweeps`: see test/helpers/sweep.ts. */
+const isSweeping = process.env['HEARSAY_SWEEPS'] === '1';
+
+/** Vitest has to import a file to see its tags. Reading it is much cheaper. */
+function filesWithoutSweeps(): string[] {
+  return readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })
+    .map((name) => `test/${name.replaceAll('\\', '/')}`)
+    .filter((file) => file.endsWith('.test.ts'))
+    .filter((file) => !readFileSync(new URL(file, import.meta.url), 'utf8').includes('/sweep.ts'));
+}
 
 export default defineConfig({
   test: {
-    // Many tests wait for sockets and processes, so there is one worker more than there are processors.
-    maxWorkers: availableParallelism() + 1,
+    // Many tests wait for sockets and processes, so there are more workers than processors. Sweeps only compute.
+    maxWorkers: availableParallelism() + (isSweeping ? 0 : 2),
+    exclude: [...configDefaults.exclude, INTEROP, ...(isSweeping ? ['examples/**', ...filesWithoutSweeps()] : [])],
     // Processes: the addon, worker threads and sockets of one file cannot reach another file.
     pool: 'forks',
-    // Node loads the sources itself. Vitest's loader makes the engine slower by half.
-    execArgv: ['--expose-gc', '--import', new URL('scripts/typescript.mjs', import.meta.url).href],
+    execArgv: [
+      '--expose-gc',
+      // Tests cause these warnings on purpose. Listeners still get them.
+      '--disable-warning=HearsayWarning',
+      // Node loads the sources itself. Vitest's loader makes the engine slower by half.
+      '--import',
+      new URL('scripts/typescript.mjs', import.meta.url).href,
+    ],
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.
-    testTimeout: 120_000,
+    testTimeout: isSweeping ? 3_600_000 : 120_000,
     hookTimeout: 120_000,
     teardownTimeout: 5_000,
     // A test that passes only at the second try is a bug.
     retry: 0,
     passWithNoTests: false,
-    tags: [{ name: 'slow', description: 'Files that take more than a second. `make quick` leaves them out.' }],
+    tags: [
+      { name: 'slow', description: 'Files that take more than a second. `make quick` leaves them out.' },
+      { name: 'sweep', description: 'Tests with a full form, which `make sweeps` runs.' },
+    ],
     projects: [
       {
         extends: true,
         // How long these really take says only how busy the machine is.
-        test: { name: 'pure', include: [PURE], isolate: false, testTimeout: 3_600_000 },
+        test: { name: 'pure', include: [PURE, ...UNITS], isolate: false, testTimeout: 3_600_000 },
       },
       {
         extends: true,
         test: {
           name: 'system',
           include: ['test/**/*.test.ts', 'examples/**/vitest.test.mjs'],
-          exclude: [...configDefaults.exclude, INTEROP, PURE],
+          exclude: [PURE, ...UNITS],
         },
       },
     ],
