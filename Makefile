@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test sweeps test-all-nodes check format build native bench calls papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -111,6 +111,10 @@ test-arm: $(INSTALLED) ## Run the kernels' tests with the prebuilt arm64 addon, 
 
 calls: build ## Calls to another process beside undici: rate and CPU time (90 s; ARGS=--write updates docs/performance.md)
 	@$(NODE_TS) bench/calls/main.ts $(ARGS)
+
+actors: build ## Durable actors beside plain UPDATEs, and a million keys (2 minutes; installs PostgreSQL)
+	@node scripts/interop.mjs --prepare postgres
+	@NODE_OPTIONS=--expose-gc $(NODE_TS) bench/actors.ts $(ARGS)
 
 detection: build ## Failure detection from 5 to 10,000 members, beside the simulator and memberlist (30 minutes; needs Go)
 	@$(NODE_TS) bench/fast/detection.ts $(ARGS)

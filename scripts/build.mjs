@@ -136,6 +136,8 @@ const bundles = [
   { ...esm, entryPoints: { 'esm/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/leaf': 'src/cluster/leaf/index.ts' }, rewrite: withStaticImports },
   { ...cjs, entryPoints: { 'cjs/sim': 'src/sim/index.ts' }, plugins: [sharedClasses], isCompact: true },
+  { ...esm, entryPoints: { 'esm/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
+  { ...cjs, entryPoints: { 'cjs/actors': 'src/actors/index.ts' }, plugins: [sharedClasses] },
   { ...esm, ...socketIo, entryPoints: { 'esm/socket.io': 'src/socket-io/index.ts' } },
   { ...cjs, ...socketIo, entryPoints: { 'cjs/socket.io': 'src/socket-io/index.ts' } },
   // Piscina loads this package when a thread should have a lower priority. Our threads have the normal one.
@@ -170,7 +172,14 @@ writeFileSync(
 );
 writeCodeCache(join(dist, 'cjs/worker.cjs'));
 renameImports();
-writeTypes(['index.d.ts', 'sim/index.d.ts', 'metrics/index.d.ts', 'cluster/leaf/index.d.ts', 'socket-io/index.d.ts']);
+writeTypes([
+  'index.d.ts',
+  'sim/index.d.ts',
+  'metrics/index.d.ts',
+  'cluster/leaf/index.d.ts',
+  'socket-io/index.d.ts',
+  'actors/index.d.ts',
+]);
 
 // A file that this build has not written belongs to a removed module. (Remove them only now, because programs
 // may be running from dist/.)

@@ -39,6 +39,7 @@ const LABELS = {
   shards: 'shards, singletons, handoff',
   calls: 'requests over a link',
   leaf: 'a client without a member list',
+  actors: 'typed objects on shards',
   'socket-io': 'the Socket.IO adapter',
   driver: 'carries out what an engine asks for',
   layers: 'protocols beside membership',

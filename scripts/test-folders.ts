@@ -1,5 +1,6 @@
 /** The folders of test/ that run in virtual time, without sockets and processes. */
 export const PURE_FOLDERS: readonly string[] = [
+  'actors',
   'calls',
   'driver',
   'kernels',

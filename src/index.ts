@@ -42,7 +42,7 @@ export {
 export type { NearestOptions } from './cluster/features/nearest.ts';
 export type { OwnersOptions } from './cluster/features/owners.ts';
 export type { Answers, Question, QuestionHandler } from './cluster/features/requests.ts';
-export type { ShardCallOptions, Shards, Singleton } from './cluster/features/shards.ts';
+export type { ShardCallOptions, ShardClock, Shards, Singleton } from './cluster/features/shards.ts';
 export type { Closable, ShutdownOptions } from './cluster/features/shutdown.ts';
 export type { TopicListener, TopicMessage, TopicOptions } from './cluster/features/topics.ts';
 export type { OldestOptions, ZoneInfo } from './cluster/features/zones.ts';
@@ -77,9 +77,13 @@ export type { Registration, ServiceOptions } from './registry/registration.ts';
 export type { Registry, RegistryOptions } from './registry/registry.ts';
 export type { Instance, InstanceChange, ServiceStatus } from './registry/types.ts';
 export type { Call, PickOptions, Upstream, UpstreamOptions } from './registry/upstream.ts';
+export type { RemoteError } from './shards/remote-error.ts';
 export type {
+  CallHeaders,
+  CallInterceptor,
   Drained,
   HostLosses,
+  InterceptedCall,
   MovingShard,
   ShardCall,
   ShardConflict,
@@ -123,4 +127,5 @@ export type { StreamConnection, Transport, TransportHandlers, TransportStats } f
 export { type Address, formatAddress, parseAddress } from './util/address.ts';
 export { ERROR_CODES, type ErrorCode, HearsayError } from './util/errors.ts';
 export type { EventBuffer } from './util/event-buffer.ts';
+export type { Latency } from './util/latency.ts';
 export type { Tags } from './wire/tags.ts';

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Cluster } from 'hearsay';
+import { actors } from 'hearsay/actors';
 import { Pool } from 'undici';
 
 export interface Contender {
@@ -17,6 +18,13 @@ const KEYS = [new Uint8Array(32).fill(1)];
 const start = (name: string, ...seeds: string[]): Promise<Cluster> =>
   Cluster.start({ name, bind: '127.0.0.1:0', keys: KEYS, seeds });
 
+const ECHO = {
+  echo(state: { calls: number }, text: string): string {
+    state.calls++;
+    return text;
+  },
+};
+
 export const CONTENDERS: Readonly<Record<string, Contender>> = {
   '`shards.ask()`, encrypted': {
     async serve() {
@@ -28,6 +36,18 @@ export const CONTENDERS: Readonly<Record<string, Contender>> = {
       const shards = (await start('client', address)).shards('echo');
       await shards.settled();
       return async (data, serial) => (await shards.ask(`user-${serial % 1000}`, data)).length;
+    },
+  },
+  'an actor in memory, encrypted': {
+    async serve() {
+      const cluster = await start('server');
+      await actors(cluster, 'echo', { init: () => ({ calls: 0 }), methods: ECHO }).shards.settled();
+      return cluster.self.address;
+    },
+    async connect(address) {
+      const echo = actors<typeof ECHO>(await start('client', address), 'echo');
+      await echo.shards.settled();
+      return async (data, serial) => (await echo.get(`user-${serial % 1000}`).echo('a'.repeat(data.length))).length;
     },
   },
   '`cluster.ask()` to one member, encrypted': {

@@ -12,6 +12,7 @@ const ENTRIES = {
   sim: 'sim/index',
   leaf: 'cluster/leaf/index',
   prometheus: 'metrics/index',
+  actors: 'actors/index',
   'socket.io': 'socket-io/index',
 };
 

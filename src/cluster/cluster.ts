@@ -6,7 +6,7 @@ import { callLayer } from '../layers/call.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import type { Registry, RegistryOptions } from '../registry/registry.ts';
 import type { Services, ServicesOf } from '../registry/types.ts';
-import type { ShardsOptions, SingletonOptions } from '../shards/types.ts';
+import type { CallInterceptor, ShardsOptions, SingletonOptions } from '../shards/types.ts';
 import type { MapOptions } from '../state/map-options.ts';
 import type { Clock } from '../util/clock.ts';
 import type { EventBuffer } from '../util/event-buffer.ts';
@@ -433,6 +433,14 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /**
+   * Runs a function around each call of shards, singletons and actors that this member makes or answers, for
+   * tracing and metrics (docs/shards.md). Returns a function that removes it.
+   */
+  interceptCalls(interceptor: CallInterceptor): () => void {
+    return this.#shards.intercept(interceptor);
+  }
+
+  /**
    * The living members that are responsible for a key: the same on every node that sees the same members. A
    * hint, not a lock: while members come and go, two may believe that they own a key (docs/services.md).
    */
@@ -565,7 +573,13 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   /** Adds the counters of the application's thread. */
   async #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
     const [links, shards] = [this.#calls.stats, this.#shards.stats];
-    return { ...(await ofRuntime), ...(links && { links }), ...(shards && { shards }) };
+    const fetchLatency = this.#registry?.fetchLatency;
+    return {
+      ...(await ofRuntime),
+      ...(links && { links }),
+      ...(shards && { shards }),
+      ...(fetchLatency && { fetchLatency }),
+    };
   }
 
   async #call<K extends RuntimeCommandName>(

@@ -1,7 +1,7 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
 import type { ZoneInfo } from '../cluster/features/zones.ts';
 import { ROUND_TRIP_BOUNDS_MS } from '../protocol/base/stats.ts';
-import { counter, gauge, histogram } from './metric.ts';
+import { counter, gauge, histogram, latencies } from './metric.ts';
 import { shardMetrics } from './shards.ts';
 import type { Metric } from './text.ts';
 
@@ -20,6 +20,7 @@ export function clusterMetrics({
   engine,
   transport,
   events,
+  fetchLatency = {},
   ...ofProgram
 }: ClusterStats): Metric[] {
   const zoneBytes = Object.entries(engine.zoneBytes);
@@ -127,6 +128,12 @@ export function clusterMetrics({
       'hearsay_dropped_messages_total',
       'Messages that were dropped because the program took them too slowly.',
       events.messagesDropped,
+    ),
+    latencies(
+      'hearsay_fetch_seconds',
+      'Time until registry.fetch() had a response or failed.',
+      'host',
+      Object.entries(fetchLatency),
     ),
     ...shardMetrics(ofProgram),
   ];

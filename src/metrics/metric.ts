@@ -1,3 +1,4 @@
+import { LATENCY_BOUNDS_MS, type Latency } from '../util/latency.ts';
 import type { Metric, Sample } from './text.ts';
 
 /** A value, or one for each value of the label that is named first: `['status', { alive: 3, dead: 1 }]`. */
@@ -31,6 +32,18 @@ export function histogram(
     help,
     samples: [...buckets, { suffix: '_sum', labels: {}, value: sum }, { suffix: '_count', labels: {}, value: count }],
   };
+}
+
+/** One histogram in seconds for each value of `label`. */
+export function latencies(name: string, help: string, label: string, byValue: Iterable<[string, Latency]>): Metric {
+  const bounds = LATENCY_BOUNDS_MS.map((ms) => ms / 1000);
+  const samples = [...byValue].flatMap(([value, { counts, sumMs }]) =>
+    histogram(name, help, bounds, counts, sumMs / 1000).samples.map((sample) => ({
+      ...sample,
+      labels: { [label]: value, ...sample.labels },
+    })),
+  );
+  return { name, type: 'histogram', help, samples };
 }
 
 function samplesOf(values: Values): readonly Sample[] {

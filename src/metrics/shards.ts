@@ -1,5 +1,5 @@
 import type { ClusterStats } from '../cluster/bridge/stats.ts';
-import { counter, gauge } from './metric.ts';
+import { counter, gauge, latencies } from './metric.ts';
 import type { Metric } from './text.ts';
 
 type ShardStats = NonNullable<ClusterStats['shards']>[number];
@@ -73,6 +73,12 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
       'hearsay_shard_calls_failed_total',
       'Calls of this node that were rejected.',
       byName(({ callsFailed }) => callsFailed),
+    ),
+    latencies(
+      'hearsay_shard_call_seconds',
+      'Durations of the calls that this node made.',
+      'name',
+      shards.map(({ name, latency }) => [name, latency]),
     ),
     counter(
       'hearsay_shard_answers_total',

@@ -1,5 +1,6 @@
 import { invalidArgument } from '../util/error-helpers.ts';
 import { HearsayError } from '../util/errors.ts';
+import type { Latency } from '../util/latency.ts';
 import { AS_IS, BOOLEAN, converted, LIST, MS, NUMBER, nested, readOptions } from '../util/options.ts';
 import { STATUS } from '../wire/constants.ts';
 import { CallSignals } from './call-signals.ts';
@@ -257,6 +258,11 @@ export class Registry<S extends ServicesOf<S> = Services> {
    * hosts go to the global fetch(). It is bound, so it can be passed to any client that takes a `fetch`.
    */
   readonly fetch: Fetch = (input, init) => this.#fetcher.fetch(input, init);
+
+  /** @internal For Cluster.stats(). */
+  get fetchLatency(): Record<string, Latency> | undefined {
+    return this.#fetcher.latency;
+  }
 
   /**
    * A `lookup` for the DNS interceptor of undici. The instances take turns, but it does not learn of failed

@@ -1,9 +1,11 @@
 import { type Outcome, type Request, SERVICE } from '../calls/request.ts';
 import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
+import { LatencyRecorder } from '../util/latency.ts';
 import type { Context } from './context.ts';
 import { shardOfKey } from './hosts.ts';
-import { encodeCall, RESULT, withPriority } from './messages.ts';
+import { asVersion1, asVersion2, encodeCall, RESULT } from './messages.ts';
+import { decodeThrown, remoteError } from './remote-error.ts';
 
 /** Memory of the unfinished calls of one name, and what each needs beside its data, bytes. */
 export const WAITING_CALLS_BYTES = 128 * 1024 * 1024;
@@ -15,7 +17,17 @@ const PAUSE_MAX_MS = 100;
 /** Every so many tries go to the target, in case the hints lead in a circle. */
 const TARGET_TRY = 6;
 
+export interface CallSettings {
+  /** 0 is no timeout. */
+  readonly timeoutMs: number;
+  /** As JSON. */
+  readonly headers: Uint8Array | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
 interface Call {
+  readonly settings: CallSettings;
+  readonly beganMs: number;
   readonly key: string;
   readonly body: Uint8Array;
   /** Set for a call from an `answer` that a handoff waits for. */
@@ -35,21 +47,26 @@ interface Call {
 
 /** Finds the owner of a key. It repeats only calls that certainly did not run. */
 export class Caller {
+  readonly latency = new LatencyRecorder();
   readonly #context: Context;
   /** The host that answered last, by shard. */
   readonly #owners = new Map<number, string>();
   readonly #calls = new Set<Call>();
+  /** One listener for each signal, however many calls share it. */
+  readonly #bySignal = new Map<AbortSignal, { readonly calls: Set<Call>; readonly abort: () => void }>();
   #bytes = 0;
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  /** A `timeoutMs` of 0 is no timeout. */
-  ask(key: string, data: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  ask(key: string, data: Uint8Array, settings: CallSettings): Promise<Uint8Array> {
+    const { timeoutMs, signal } = settings;
     const { clock, counters, encodedName, port } = this.#context;
     return new Promise((resolve, reject) => {
       const call: Call = {
+        settings,
+        beganMs: clock.now(),
         key,
         body: encodeCall(encodedName, key, data),
         priority: port.nesting.priority,
@@ -71,6 +88,8 @@ export class Caller {
         this.#fail(call, 'ERR_SEND_QUEUE_FULL', 'too many calls wait; await earlier calls before making more');
         return;
       }
+      if (signal?.aborted) return this.#unavailable(call);
+      if (signal) this.#watch(signal, call);
       if (timeoutMs > 0)
         call.cancelTimeout = clock.after(timeoutMs, () => this.#giveUp(call, `no reply within ${timeoutMs} ms`));
       this.#try(call, undefined);
@@ -79,6 +98,24 @@ export class Caller {
 
   stop(): void {
     for (const call of this.#calls) this.#giveUp(call, 'this member has stopped');
+  }
+
+  #watch(signal: AbortSignal, call: Call): void {
+    const known = this.#bySignal.get(signal);
+    if (known) return void known.calls.add(call);
+    const calls = new Set([call]);
+    const abort = (): void => {
+      for (const one of calls) this.#giveUp(one, 'it was aborted');
+    };
+    signal.addEventListener('abort', abort);
+    this.#bySignal.set(signal, { calls, abort });
+  }
+
+  #unwatch(signal: AbortSignal, call: Call): void {
+    const known = this.#bySignal.get(signal);
+    if (!known?.calls.delete(call) || known.calls.size > 0) return;
+    signal.removeEventListener('abort', known.abort);
+    this.#bySignal.delete(signal);
   }
 
   #try(call: Call, hint: string | undefined): void {
@@ -93,8 +130,8 @@ export class Caller {
       return;
     }
     call.host = host;
-    const { priority } = call;
-    const body = priority !== undefined && view.host(host)?.version ? withPriority(call.body, priority) : call.body;
+    const { priority, settings } = call;
+    const body = view.host(host)?.version ? asVersion2(call.body, priority, settings.headers) : asVersion1(call.body);
     call.request = port.calls.request(host, SERVICE.shardCalls, body, (outcome) => this.#hear(call, outcome));
   }
 
@@ -108,7 +145,12 @@ export class Caller {
     }
     const host = JSON.stringify(call.host);
     const unknown = (why: string): void =>
-      this.#fail(call, 'ERR_OUTCOME_UNKNOWN', `the call to ${host} may or may not have run: ${why}`);
+      this.#fail(
+        call,
+        'ERR_OUTCOME_UNKNOWN',
+        `the call to ${host} may or may not have run: ${why}`,
+        call.settings.signal?.reason,
+      );
     if (!(outcome instanceof Uint8Array)) {
       if (outcome.isSent) unknown(outcome.why);
       else {
@@ -118,8 +160,13 @@ export class Caller {
       return;
     }
     const text = textOf(outcome.subarray(1));
-    if (outcome[0] === RESULT.failed) this.#fail(call, 'ERR_ANSWER_FAILED', `the answer of ${host} failed: ${text}`);
-    else if (outcome[0] === RESULT.moved || outcome[0] === RESULT.noQuorum) {
+    if (outcome[0] === RESULT.thrown || outcome[0] === RESULT.failed) {
+      const isDetailed = outcome[0] === RESULT.thrown;
+      const cause = isDetailed
+        ? decodeThrown(outcome.subarray(1), call.host)
+        : remoteError({ message: text }, call.host);
+      this.#fail(call, 'ERR_ANSWER_FAILED', `the answer of ${host} failed: ${cause.message}`, cause);
+    } else if (outcome[0] === RESULT.moved || outcome[0] === RESULT.noQuorum) {
       call.why = `${host} ${outcome[0] === RESULT.moved ? 'does not have it open' : 'lacks its quorum'}`;
       this.#retry(call, text || undefined);
     } else unknown('its shard was closed before the answer ended');
@@ -142,7 +189,9 @@ export class Caller {
   }
 
   #unavailable(call: Call): void {
-    if (this.#context.isStopped)
+    const { signal } = call.settings;
+    if (signal?.aborted) this.#fail(call, 'ERR_ABORTED', 'the call was aborted, and did not run', signal.reason);
+    else if (this.#context.isStopped)
       this.#fail(call, 'ERR_CLUSTER_STOPPED', 'the cluster was stopped; the call did not run');
     else
       this.#fail(
@@ -152,15 +201,19 @@ export class Caller {
       );
   }
 
-  #fail(call: Call, code: ErrorCode, message: string): void {
+  #fail(call: Call, code: ErrorCode, message: string, cause?: unknown): void {
     this.#end(call);
     this.#context.counters.callsFailed++;
-    call.reject(new HearsayError(code, `${this.#context.name}: ${message}`));
+    call.reject(
+      new HearsayError(code, `${this.#context.name}: ${message}`, cause === undefined ? undefined : { cause }),
+    );
   }
 
   #end(call: Call): void {
     call.cancelPause?.();
     call.cancelTimeout?.();
+    if (call.settings.signal) this.#unwatch(call.settings.signal, call);
+    this.latency.add(this.#context.clock.now() - call.beganMs);
     this.#calls.delete(call);
     this.#bytes -= call.body.length + CALL_COST_BYTES;
   }

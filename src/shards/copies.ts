@@ -3,8 +3,9 @@ import type { Context } from './context.ts';
 import type { Host, View } from './hosts.ts';
 import { type Epoch, extend, type Lineage } from './lineage.ts';
 import { Losses } from './losses.ts';
-import { encodeResult, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
-import type { ShardCall, ShardConflict, ShardLoss, ShardPhase, SingletonOptions } from './types.ts';
+import { encodeResult, type ParsedCall, RESULT, SHARD_CALL_BYTES_MAX } from './messages.ts';
+import { encodeThrown, textOfThrown } from './remote-error.ts';
+import type { ShardConflict, ShardLoss, ShardPhase, SingletonOptions } from './types.ts';
 
 /** How long `gain`, `lose`, `merge` and `onLoss` may take, ms. */
 export const CALLBACK_MS = 10_000;
@@ -17,8 +18,6 @@ export const RETRY_MS = 1000;
 const FAILURES_MAX = 3;
 /** A job that fails after this time has worked, and begins a new row of failures, ms. */
 const JOB_WORKED_MS = 300_000;
-/** Most characters of an error that are sent to the caller. */
-const ERROR_CHARACTERS = 1000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
 export type Callbacks = Pick<SingletonOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
@@ -304,7 +303,8 @@ export class Copies {
   }
 
   /** Runs a call that the copy admits. */
-  answer(copy: Copy, call: ShardCall, inherited: number | undefined, reply: (result: Uint8Array) => void): void {
+  answer(copy: Copy, from: string, call: ParsedCall, reply: (result: Uint8Array) => void): void {
+    const inherited = call.priority;
     const tenure = copy.tenure as Tenure;
     const { batch } = tenure;
     const priority = inherited === undefined ? tenure.priority : Math.min(inherited, tenure.priority ?? inherited);
@@ -316,18 +316,33 @@ export class Copies {
     if (!tenure.hasAnswered) copy.lineage = extend(copy.lineage, [copy.epoch]);
     tenure.hasAnswered = true;
     this.#context.counters.answered++;
-    let answer: unknown;
+    const fail = (error: unknown): void => {
+      this.#fault(copy, 'answer', error);
+      if (call.acceptsThrown) end(encodeResult(RESULT.thrown, encodeThrown(error)));
+      else end(encodeResult(RESULT.failed, textOfThrown(error)));
+    };
+    let result: Uint8Array | PromiseLike<Uint8Array>;
     try {
-      const { answer: run } = this.#callbacks;
-      if (!run) throw new Error('the host has no `answer`');
-      if (priority === undefined) answer = run(tenure.value, call);
-      else answer = this.#context.port.nesting.track(priority, () => run(tenure.value, call));
+      const answer =
+        priority === undefined
+          ? this.#run(tenure, from, call)
+          : this.#context.port.nesting.track(priority, () => this.#run(tenure, from, call));
+      result = isThenable(answer) ? Promise.resolve(answer).then(resultOf) : resultOf(answer);
     } catch (error) {
-      end(failure(error));
+      fail(error);
       return;
     }
-    if (isThenable(answer)) void Promise.resolve(answer).then(resultOf, failure).then(end);
-    else end(resultOf(answer));
+    if (result instanceof Uint8Array) end(result);
+    else void result.then(end, fail);
+  }
+
+  #run({ value }: Tenure, from: string, { key, data, headers }: ParsedCall): unknown {
+    const { name, port } = this.#context;
+    const { answer } = this.#callbacks;
+    if (!answer) throw new Error('the host has no `answer`');
+    if (port.interceptors.isEmpty) return answer(value, { key, data, from, headers });
+    const call = { side: 'owner', name, key, from, headers: { ...headers } } as const;
+    return port.interceptors.around(call, () => answer(value, { key, data, from, headers: call.headers }));
   }
 
   /** The cluster has stopped. */
@@ -387,7 +402,7 @@ export class Copies {
     const context = this.#context;
     if (context.isStopped) return;
     context.counters.callbackFaults++;
-    const message = `${callback} failed for shard ${id}: ${messageOf(error)}`;
+    const message = `${callback} failed for shard ${id}: ${textOfThrown(error)}`;
     context.warn('HEARSAY_SHARD_FAULT', callback, message, { id, err: error });
   }
 
@@ -410,28 +425,17 @@ function bytesIn(value: unknown): Uint8Array | undefined {
   throw new TypeError(`expected it to return bytes or a text, got ${value === null ? 'null' : typeof value}`);
 }
 
+/** Throws for an answer that cannot be sent. */
 function resultOf(answer: unknown): Uint8Array {
   const data = answer instanceof Uint8Array ? answer : textIn(answer);
   if (data === undefined)
-    return failure(`answer: expected bytes, a text or a number, got ${answer === null ? 'null' : typeof answer}`);
+    throw new TypeError(`answer: expected bytes, a text or a number, got ${answer === null ? 'null' : typeof answer}`);
   const result = encodeResult(RESULT.answer, data);
   if (result.length - 1 <= SHARD_CALL_BYTES_MAX) return result;
-  return failure(`answer: expected at most ${SHARD_CALL_BYTES_MAX} bytes, got ${result.length - 1}`);
+  throw new TypeError(`answer: expected at most ${SHARD_CALL_BYTES_MAX} bytes, got ${result.length - 1}`);
 }
 
 function textIn(answer: unknown): string | undefined {
   if (answer === undefined) return '';
   return typeof answer === 'string' || typeof answer === 'number' ? String(answer) : undefined;
-}
-
-function failure(error: unknown): Uint8Array {
-  return encodeResult(RESULT.failed, messageOf(error));
-}
-
-function messageOf(error: unknown): string {
-  try {
-    return String(error instanceof Error ? error.message : error).slice(0, ERROR_CHARACTERS);
-  } catch {
-    return 'an error that has no text';
-  }
 }

@@ -35,6 +35,7 @@ export class Group {
       hosts: hosts.view.hosts.length,
       open,
       moving: copies.length - open,
+      latency: this.caller.latency.snapshot,
       ...quorum,
       ...counters,
     };
@@ -47,7 +48,7 @@ export class Group {
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {
     const call = parseCall(body);
     if (!call) this.context.noteMalformed(from);
-    if (call && this.host) this.host.call({ key: call.key, data: call.data, from }, call.priority, reply);
+    if (call && this.host) this.host.call(from, call, reply);
     else reply(undefined);
   }
 

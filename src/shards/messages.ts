@@ -2,7 +2,7 @@ import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Host, type HostRecord, isCounter, recordOf, SHARD_COUNT_MAX } from './hosts.ts';
 import { type Epoch, LINEAGE_MAX, type Lineage } from './lineage.ts';
-import type { ShardPhase } from './types.ts';
+import type { CallHeaders, ShardPhase } from './types.ts';
 
 /**
  * The messages of shards (docs/internals/wire.md, "Shards"). Each request begins with `length u8 | name`.
@@ -10,7 +10,9 @@ import type { ShardPhase } from './types.ts';
  *   call      length u16 | key in UTF-16 | data        reply: result u8 | data
  *   control   length u32 | JSON | state                reply: JSON
  *
- * A nested call has `0xffff | priority f64` before its key. Version 1 lacks that, and the optional fields.
+ * Before its key, a nested call has `0xffff | priority f64`, and then a call with headers has
+ * `0xfffe | length u16 | JSON`. With the top bit of the key's length, the caller accepts RESULT.thrown.
+ * Version 1 lacks all three, and the optional fields.
  */
 
 /** Most bytes of a call's data and of its answer. */
@@ -18,16 +20,24 @@ export const SHARD_CALL_BYTES_MAX = 1024 * 1024;
 export const SHARD_STATE_BYTES_MAX = 16 * 1024 * 1024;
 /** Longest key, in UTF-16 units. */
 export const KEY_LENGTH_MAX = 1024;
+/** Most bytes of a call's headers, as JSON. */
+export const CALL_HEADERS_BYTES_MAX = 8192;
 /** Twice the findings of a survey of all shards. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
-/** The data of `moved` and `noQuorum` is the name of a host to try; that of `failed` is the error. */
-export const RESULT = { answer: 0, moved: 1, noQuorum: 2, failed: 3, cutOff: 4 } as const;
+/**
+ * The data of `moved` and `noQuorum` is the name of a host to try;
+ * that of `failed` is the error's message, and that of `thrown` its fields as JSON.
+ */
+export const RESULT = { answer: 0, moved: 1, noQuorum: 2, failed: 3, cutOff: 4, thrown: 5 } as const;
 
 export const PHASES: readonly ShardPhase[] = ['opening', 'open', 'closing', 'packed', 'offered', 'doubt'];
 
 const NESTED = 0xffff;
 const NESTED_BYTES = 10;
+const HEADERS = 0xfffe;
+const ACCEPTS_THROWN = 0x8000;
+const NO_HEADERS: CallHeaders = Object.freeze({});
 
 export interface Survey {
   readonly what: 'survey';
@@ -148,31 +158,72 @@ export function encodeCall(name: Uint8Array, key: string, data: Uint8Array): Uin
   return out;
 }
 
-/** The same call as a nested one. */
-export function withPriority(call: Uint8Array, priority: number): Uint8Array {
-  const nameEnd = 1 + (call[0] ?? 0);
-  const mark = new DataView(new ArrayBuffer(NESTED_BYTES));
-  mark.setUint16(0, NESTED);
-  mark.setFloat64(2, priority);
-  return concatBytes([call.subarray(0, nameEnd), new Uint8Array(mark.buffer), call.subarray(nameEnd)]);
+/**
+ * The same call for a host of version 2. Without a priority and headers it is changed in place, because most
+ * calls have neither; asVersion1() undoes that.
+ */
+export function asVersion2(
+  call: Uint8Array,
+  priority: number | undefined,
+  headers: Uint8Array | undefined,
+): Uint8Array {
+  const nameEnd = 1 + (call[0] as number);
+  call[nameEnd] = (call[nameEnd] as number) | (ACCEPTS_THROWN >> 8);
+  if (priority === undefined && !headers) return call;
+  const nestedBytes = priority === undefined ? 0 : NESTED_BYTES;
+  const out = allocate(call.length + nestedBytes + (headers ? 4 + headers.length : 0));
+  out.set(call.subarray(0, nameEnd));
+  if (priority !== undefined) {
+    const view = new DataView(out.buffer, out.byteOffset + nameEnd);
+    view.setUint16(0, NESTED);
+    view.setFloat64(2, priority);
+  }
+  if (headers) {
+    out.set([HEADERS >> 8, HEADERS, headers.length >> 8, headers.length], nameEnd + nestedBytes);
+    out.set(headers, nameEnd + nestedBytes + 4);
+  }
+  out.set(call.subarray(nameEnd), out.length - call.length + nameEnd);
+  return out;
 }
 
-export function parseCall(
-  request: Uint8Array,
-): { readonly key: string; readonly data: Uint8Array; readonly priority: number | undefined } | undefined {
+export function asVersion1(call: Uint8Array): Uint8Array {
+  const nameEnd = 1 + (call[0] as number);
+  call[nameEnd] = (call[nameEnd] as number) & ~(ACCEPTS_THROWN >> 8);
+  return call;
+}
+
+export interface ParsedCall {
+  readonly key: string;
+  readonly data: Uint8Array;
+  readonly headers: CallHeaders;
+  readonly priority: number | undefined;
+  readonly acceptsThrown: boolean;
+}
+
+export function parseCall(request: Uint8Array): ParsedCall | undefined {
   const unitAt = (at: number): number => ((request[at] ?? 0) << 8) | (request[at + 1] ?? 0);
   const nameEnd = 1 + (request[0] ?? 0);
   const isNested = unitAt(nameEnd) === NESTED;
-  const keyAt = nameEnd + (isNested ? NESTED_BYTES : 0) + 2;
-  const length = unitAt(keyAt - 2);
+  const headersAt = nameEnd + (isNested ? NESTED_BYTES : 0);
+  const hasHeaders = unitAt(headersAt) === HEADERS;
+  const headerBytes = hasHeaders ? unitAt(headersAt + 2) : 0;
+  const keyAt = headersAt + (hasHeaders ? 4 + headerBytes : 0) + 2;
+  const length = unitAt(keyAt - 2) & ~ACCEPTS_THROWN;
   const dataAt = keyAt + 2 * length;
-  if (length > KEY_LENGTH_MAX || dataAt > request.length || request.length - dataAt > SHARD_CALL_BYTES_MAX)
-    return undefined;
+  if (length > KEY_LENGTH_MAX || headerBytes > CALL_HEADERS_BYTES_MAX) return undefined;
+  if (dataAt > request.length || request.length - dataAt > SHARD_CALL_BYTES_MAX) return undefined;
   const priority = isNested ? new DataView(request.buffer, request.byteOffset).getFloat64(nameEnd + 2) : undefined;
-  if (isNested && !isCounter(priority)) return undefined;
+  const headers = hasHeaders ? jsonOf(request.subarray(headersAt + 4, keyAt - 2)) : NO_HEADERS;
+  if ((isNested && !isCounter(priority)) || (hasHeaders && !areHeaders(headers))) return undefined;
   let key = '';
   for (let at = keyAt; at < dataAt; at += 2) key += String.fromCharCode(unitAt(at));
-  return { key, data: request.slice(dataAt), priority };
+  const acceptsThrown = unitAt(keyAt - 2) >= ACCEPTS_THROWN;
+  return { key, data: request.slice(dataAt), headers: headers as CallHeaders, priority, acceptsThrown };
+}
+
+export function areHeaders(value: unknown): value is CallHeaders {
+  const isObject = typeof value === 'object' && value !== null && !(Symbol.iterator in value);
+  return isObject && Object.values(value).every((text) => typeof text === 'string');
 }
 
 export function encodeResult(result: number, data: Uint8Array | string): Uint8Array {
@@ -222,25 +273,12 @@ export function jsonOf(json: Uint8Array): Fields | undefined {
 }
 
 function isControl(fields: Fields): fields is Fields & Control {
-  const {
-    what,
-    digest,
-    ids,
-    generation,
-    serial,
-    life: bootId,
-    id,
-    epoch,
-    lineage,
-    hasState,
-    isDoubt,
-    isBrief = false,
-  } = fields;
+  const { what, digest, ids, generation, serial, life, id, epoch, lineage, hasState, isDoubt, isBrief } = fields;
   if (what === 'survey') return isCounter(digest) && isCounter(generation) && isListOf(ids, isId);
-  if (what !== 'offer') return what === 'status' && isCounter(digest) && isFlag(isBrief);
+  if (what !== 'offer') return what === 'status' && isCounter(digest) && (isBrief === undefined || isFlag(isBrief));
   if ((lineage !== undefined && !isLineage(lineage)) || (generation !== undefined && !isCounter(generation)))
     return false;
-  return isCounter(serial) && isCounter(bootId) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
+  return isCounter(serial) && isCounter(life) && isId(id) && isEpoch(epoch) && isFlag(hasState) && isFlag(isDoubt);
 }
 
 export function isSurveyReply(fields: Fields): fields is Fields & SurveyReply {

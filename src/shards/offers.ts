@@ -99,7 +99,8 @@ export class Offers {
     const [winner, loser] = isOwnKept ? [own.state, state] : [state, own.state];
     const hasCommonHistory = overlap(lineage, offered.lineage);
     const isMerging = isConflict && winner && loser;
-    const merged = isMerging ? await copies.merge(winner, loser, { id, hasCommonHistory }) : undefined;
+    const discard = (part: Uint8Array): void => copies.reportLoss({ id, reason: 'conflict', state: part });
+    const merged = isMerging ? await copies.merge(winner, loser, { id, hasCommonHistory, discard }) : undefined;
     if (!copies.has(own)) return false;
     own.state = merged ?? winner;
     own.isStateLost = false;

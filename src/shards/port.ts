@@ -1,6 +1,7 @@
 import type { Calls } from '../calls/calls.ts';
 import type { Clock } from '../util/clock.ts';
 import type { WarningCode } from '../util/errors.ts';
+import type { Interceptors } from './interceptors.ts';
 import type { Nesting } from './nesting.ts';
 
 /** A member that is alive or suspected, and not in a lost zone. */
@@ -33,6 +34,7 @@ export interface ShardsPort {
   readonly calls: Pick<Calls, 'request' | 'replaceLink'>;
   readonly map: HostMap;
   readonly nesting: Nesting;
+  readonly interceptors: Interceptors;
   member(name: string): LivingMember | undefined;
   /** Why a member is not living. 'ended': it has left, or was seen to crash. */
   absence(name: string): 'ended' | 'silent' | 'zoneLost';

@@ -6,10 +6,17 @@ import { Drain } from './drain.ts';
 import { Handoffs } from './handoff.ts';
 import { type HostRecord, queuedAt, SINGLETON, STAGE, shardOfKey, VERSION, type View } from './hosts.ts';
 import { type Contacts, Lease } from './lease.ts';
-import { type Control, encodeResult, RESULT, type StatusReply, type StatusRequest } from './messages.ts';
+import {
+  type Control,
+  encodeResult,
+  type ParsedCall,
+  RESULT,
+  type StatusReply,
+  type StatusRequest,
+} from './messages.ts';
 import { Offers } from './offers.ts';
 import { Presence } from './presence.ts';
-import type { Drained, ShardCall, ShardLoss } from './types.ts';
+import type { Drained, ShardLoss } from './types.ts';
 
 /** Calls of `gain` at a time, for shards that no other host offers. */
 const OPENINGS_MAX = 32;
@@ -116,13 +123,13 @@ export class ShardHost {
   }
 
   /** Runs a call, or says where to try. */
-  call(call: ShardCall, priority: number | undefined, reply: (result: Uint8Array) => void): void {
+  call(from: string, call: ParsedCall, reply: (result: Uint8Array) => void): void {
     const id = shardOfKey(call.key, this.#context.record.count);
     const copy = this.copies.get(id);
-    const isAdmitted = copy?.admits(priority) && !this.#isStandIn(copy);
-    if (copy && isAdmitted && this.#mayServe) this.copies.answer(copy, call, priority, reply);
+    const isAdmitted = copy?.admits(call.priority) && !this.#isStandIn(copy);
+    if (copy && isAdmitted && this.#mayServe) this.copies.answer(copy, from, call, reply);
     else if (!this.hasQuorum) reply(encodeResult(this.isMismatched ? RESULT.moved : RESULT.noQuorum, ''));
-    else if (isAdmitted && this.#presence.isHolding) this.#presence.whenDecided(() => this.call(call, priority, reply));
+    else if (isAdmitted && this.#presence.isHolding) this.#presence.whenDecided(() => this.call(from, call, reply));
     else reply(encodeResult(RESULT.moved, this.#hint(id)));
   }
 

@@ -1,3 +1,5 @@
+import type { Latency } from '../util/latency.ts';
+
 type Awaitable<T> = T | PromiseLike<T>;
 
 /** What `gain` is told about a shard that this host now owns. */
@@ -19,7 +21,29 @@ export interface ShardCall {
   readonly data: Uint8Array;
   /** Name of the calling member. */
   readonly from: string;
+  /** The option `headers` of ask(), and what interceptors have added. */
+  readonly headers: CallHeaders;
 }
+
+/** Metadata of a call, such as a trace context: at most 8 KiB as JSON. */
+export type CallHeaders = Readonly<Record<string, string>>;
+
+/** A call of a shard, a singleton or an actor, as an interceptor sees it. */
+export interface InterceptedCall {
+  /** 'caller': around ask(). 'owner': around `answer`. */
+  readonly side: 'caller' | 'owner';
+  /** Name of the shards, the singleton or the actors. */
+  readonly name: string;
+  /** '' for a singleton. */
+  readonly key: string;
+  /** Name of the calling member. */
+  readonly from: string;
+  /** What the caller's side adds before next() arrives at the owner. Actors name their method in `method`. */
+  readonly headers: Record<string, string>;
+}
+
+/** Runs around a call. next() makes the call, and rejects with its error. The returned value is ignored. */
+export type CallInterceptor = (call: InterceptedCall, next: () => Promise<unknown>) => unknown;
 
 /** What `merge` is told about two copies of a shard. */
 export interface ShardConflict {
@@ -27,6 +51,8 @@ export interface ShardConflict {
   readonly id: number;
   /** False: one copy was created empty, so no call is in both. True: they split later, as in a handoff. */
   readonly hasCommonHistory: boolean;
+  /** Reports a part of `loser` that `merge` leaves out. It counts as lost state, and goes to `onLoss`. */
+  readonly discard: (state: Uint8Array) => void;
 }
 
 /** A state that this host has discarded. */
@@ -166,6 +192,8 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly open: number;
   /** Its shards in any other phase. */
   readonly moving: number;
+  /** Durations of this member's calls of ask(), the rejected ones included. */
+  readonly latency: Latency;
   /** Absent for a member that only calls. */
   readonly hasQuorum?: boolean;
 }

@@ -23,7 +23,7 @@ const MAP_NAME_BYTES_MAX = 255;
  * A message with an empty name is for the node, and this is its second byte. Older versions drop it.
  * `noLayer` comes from our own engine; behind `map` follows a whole message about a map.
  */
-const NOTE = { noLayer: 0, clockQuestion: 1, clockAnswer: 2, map: 3 } as const;
+const NOTE = { noLayer: 0, clockRequest: 1, clockAnswer: 2, map: 3 } as const;
 
 /** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */
 export interface StateMessage {
@@ -88,7 +88,7 @@ export class Replicator {
     this.#clock = new ClusterClock(
       {
         ...options,
-        ask: (to, body) => this.#note(to, NOTE.clockQuestion, body),
+        ask: (to, body) => this.#note(to, NOTE.clockRequest, body),
         doubted: () => {
           for (const { replica } of this.#maps.values()) replica.store.restamper.doubt();
         },
@@ -209,7 +209,7 @@ export class Replicator {
     if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
     else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
     else if (message[1] === NOTE.clockAnswer) this.#clock.hear(nowMs, from, body);
-    else if (message[1] === NOTE.clockQuestion) {
+    else if (message[1] === NOTE.clockRequest) {
       const answer = this.#clock.answer(nowMs, body);
       if (answer) this.#note(from, NOTE.clockAnswer, answer);
     } else if (message[1] === NOTE.noLayer) {

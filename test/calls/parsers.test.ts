@@ -2,12 +2,12 @@
 import { describe, expect, test } from 'vitest';
 import { FRAME, FRAME_BYTES_MAX, type Frame, FrameReader, FrameWriter } from '../../src/calls/frames.ts';
 import {
+  asVersion2,
   encodeCall,
   encodeControl,
   encodeName,
   parseCall,
   parseControl,
-  withPriority,
 } from '../../src/shards/messages.ts';
 import { concatBytes, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
@@ -146,7 +146,8 @@ test('no mutation of an unencrypted link makes a parser throw, or return more th
   const offer = { what: 'offer', serial: 1, life: 1, id: 3, epoch: [1, 2], hasState: true, isDoubt: false } as const;
   const bodies = [
     encodeCall(name, 'key', randomBytes(prng, 20)),
-    withPriority(encodeCall(name, 'key', randomBytes(prng, 20)), 7),
+    asVersion2(encodeCall(name, 'key', randomBytes(prng, 20)), 7, undefined),
+    asVersion2(encodeCall(name, 'key', randomBytes(prng, 20)), 7, Buffer.from('{"a":"b"}')),
     encodeControl(
       name,
       record,

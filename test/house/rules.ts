@@ -92,7 +92,9 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
     modules: ['node:*'],
   },
   // The exports of `hearsay/prometheus`. It imports only types of the cluster, no code.
-  metrics: { rooms: ['protocol', 'cluster'], modules: [] },
+  metrics: { rooms: ['util', 'protocol', 'cluster'], modules: [] },
+  // The exports of `hearsay/actors`, on top of the public shards.
+  actors: { rooms: ['util', 'root'], modules: ['node:async_hooks', 'node:buffer'] },
   // The exports of `hearsay/socket.io`. It uses hearsay as any program does.
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.

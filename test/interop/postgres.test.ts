@@ -1,118 +1,124 @@
-// examples/shards/fenced-counters.mjs against a PostgreSQL server of its own, on loopback.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+// postgresStore() against a PostgreSQL server of its own, and actors on it in real processes under faults.
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'hearsay';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { SCHEMA } from '../../examples/shards/fenced-counters.mjs';
-import { freePort, startChild, stopChild } from './children.ts';
+import { postgresStore } from 'hearsay/actors';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { violations } from '../actors/history.ts';
+import { storeContract } from '../actors/store-contract.ts';
+import { startChild, stopChild } from './children.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
-/** Where Debian installs the versions of the server. */
-const VERSIONS = '/usr/lib/postgresql';
-const HOST = fileURLToPath(new URL('fenced-host.mjs', import.meta.url));
-const POLL = { timeout: 40_000, interval: 50 };
-const KEYS = Array.from({ length: 16 }, (_, i) => `key-${i}`);
+const LOADER = new URL('../../scripts/typescript.mjs', import.meta.url).href;
+const HOST = fileURLToPath(new URL('actor-host.ts', import.meta.url));
+const POLL = { timeout: 90_000, interval: 50 };
+const KEYS = Array.from({ length: 8 }, (_, i) => `k${i}`);
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-postgres-'));
-const hosts = new Map<string, { readonly child: ChildProcess; readonly lines: string[] }>();
-/** The acknowledged values of each key, in order. */
-const acknowledged = new Map(KEYS.map((key) => [key, [] as number[]]));
-let server: ChildProcess;
+let server: PostgresServer;
 let pool: InstanceType<typeof Pool>;
-let cluster: Cluster;
-
-async function startServer(): Promise<string> {
-  const bin = join(VERSIONS, String(Math.max(...readdirSync(VERSIONS).map(Number))), 'bin');
-  // The server refuses to run as root.
-  const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']));
-  const user = process.getuid?.() === 0 ? { uid: idOf('-u'), gid: idOf('-g') } : undefined;
-  if (user) chownSync(folder, user.uid, user.gid);
-  const options = { ...user, cwd: folder, stdio: 'ignore' } as const;
-  execFileSync(join(bin, 'initdb'), ['-D', 'data', '-U', 'test', '-A', 'trust', '--no-sync'], options);
-  const port = await freePort();
-  server = spawn(join(bin, 'postgres'), ['-D', 'data', '-h', '127.0.0.1', '-p', `${port}`, '-k', '', '-F'], options);
-  return `postgres://test@127.0.0.1:${port}/postgres`;
-}
-
-async function untilSettledOn(count: number): Promise<void> {
-  const settledHosts = async (): Promise<number> => {
-    const status = await cluster.shards('counters').status();
-    return status.isSettled ? status.hosts.length : 0;
-  };
-  const output = (): string => [...hosts.values()].flatMap(({ lines }) => lines).join('\n');
-  await vi.waitFor(async () => expect(await settledHosts(), output()).toBe(count), POLL);
-}
-
-async function ownerOf(key: string): Promise<{ readonly child: ChildProcess; readonly lines: string[] }> {
-  const counters = cluster.shards('counters');
-  const owner = (await counters.status()).hosts.find(({ open }) => open.includes(counters.shardOf(key)));
-  return hosts.get(owner?.name ?? '') ?? expect.unreachable(`${key} has no owner`);
-}
-
-async function increment(key: string): Promise<void> {
-  const answer = await cluster.shards('counters').ask(key, '', { timeoutMs: 30_000 });
-  acknowledged.get(key)?.push(Number(Buffer.from(answer)));
-}
-
-/** Each key has counted 1, 2, 3 and so on, and the database has the last value. */
-async function expectNoWriteLost(): Promise<void> {
-  const { rows } = await pool.query('SELECT key, value FROM counters');
-  for (const [key, values] of acknowledged) {
-    expect(values).toEqual(values.map((_, i) => i + 1));
-    expect(rows).toContainEqual({ key, value: values.length });
-  }
-}
 
 beforeAll(async () => {
-  const connectionString = await startServer();
-  pool = new Pool({ connectionString });
-  await vi.waitFor(() => pool.query(SCHEMA), POLL);
-  cluster = await Cluster.start({ name: 'client', bind: '127.0.0.1:0' });
-  for (const name of ['a', 'b', 'c']) {
-    const lines: string[] = [];
-    const child = startChild(process.execPath, [HOST, name, cluster.self.address, connectionString], (line) =>
-      lines.push(line),
-    );
-    hosts.set(name, { child, lines });
-  }
-  await untilSettledOn(3);
+  server = await startPostgres();
+  pool = new Pool({ connectionString: server.url }).on('error', () => {});
 }, 120_000);
 
 afterAll(async () => {
-  await Promise.all([...[...hosts.values()].map(({ child }) => stopChild(child)), cluster?.stop(), pool?.end()]);
-  if (server) await stopChild(server, 'SIGQUIT');
-  rmSync(folder, { recursive: true, force: true });
+  await pool?.end();
+  await server?.remove();
 });
 
-describe('PostgreSQL', { timeout: 120_000 }, () => {
-  test('the write of a paused owner is refused after a takeover, and no acknowledged write is lost', async () => {
-    const key = KEYS[0] as string;
-    await Promise.all(KEYS.map(increment));
-    const { child, lines } = await ownerOf(key);
-    child.stdin?.write('hold\n');
-    await expect.poll(() => lines, POLL).toContain('holding');
-    const interrupted = increment(key).catch((error) => error.code);
-    await expect.poll(() => lines, POLL).toContain('held');
-    child.kill('SIGSTOP');
-    expect(await interrupted).toBe('ERR_OUTCOME_UNKNOWN');
-    for (let round = 0; round < 3; round++) await Promise.all(KEYS.map(increment));
-    child.stdin?.write('release\n');
-    child.kill('SIGCONT');
-    await expect.poll(() => lines, POLL).toContain('the held query wrote 0 rows');
-    await untilSettledOn(3);
-    await Promise.all(KEYS.map(increment));
-    await expectNoWriteLost();
-  });
+describe('postgresStore', { timeout: 120_000 }, () => {
+  storeContract(() => postgresStore(pool));
 
-  test('the counters of a killed owner go on from the database', async () => {
-    await Promise.all(KEYS.map(increment));
-    await stopChild((await ownerOf(KEYS[0] as string)).child);
-    await untilSettledOn(2);
-    await Promise.all(KEYS.map(increment));
-    await expectNoWriteLost();
+  test('a commit waits for a running acquire(), and is then refused', async () => {
+    const store = postgresStore(pool);
+    const token = await store.acquire('lock', 0, 1);
+    const client = await pool.connect();
+    onTestFinished(() => client.release());
+    await client.query('BEGIN');
+    await postgresStore(client).acquire('lock', 0, 1);
+    const commit = store.commit('lock', 0, token, new Map([['k', { version: 1, json: '[]' }]]));
+    await vi.waitUntil(async () => (await pool.query('SELECT 1 FROM pg_locks WHERE NOT granted')).rowCount > 0, POLL);
+    await client.query('COMMIT');
+    expect([await commit, await store.load('lock', 'k')]).toEqual([false, undefined]);
   });
+});
+
+test("each key's history is linearizable under kill -9, a pause, a partition and a crash of the database", {
+  timeout: 600_000,
+}, async () => {
+  await using seed = await Cluster.start({ name: 'seed', bind: '127.0.0.1:0' });
+  const operations = new Map();
+  const hosts = new Map();
+  let acknowledged = new Map();
+  const start = (name) => {
+    const child = startChild(
+      process.execPath,
+      ['--import', LOADER, HOST, name, seed.self.address, server.url],
+      (line) => {
+        // A killed process may leave half a line.
+        if (!/^\{.*\}$/.test(line)) return;
+        const operation = JSON.parse(line);
+        operations.set(operation.id, operation);
+        if (operation.position) acknowledged.set(name, (acknowledged.get(name) ?? new Set()).add(operation.key));
+      },
+    );
+    hosts.set(name, child);
+  };
+  const killAll = () => Promise.all([...hosts.values()].map((child) => stopChild(child)));
+  onTestFinished(killAll);
+  /** Until each of these hosts has appended to every key once more. */
+  const untilWorking = async (...names) => {
+    acknowledged = new Map();
+    await vi.waitUntil(() => names.every((name) => acknowledged.get(name)?.size === KEYS.length), POLL);
+  };
+  const untilDead = (name) => vi.waitUntil(() => seed.member(name)?.status === 'dead', POLL);
+  const refusals = () => [...operations.values()].filter(({ isRefused }) => isRefused).length;
+
+  for (const name of 'abc') start(name);
+  await untilWorking(...'abc');
+
+  await stopChild(hosts.get('a'));
+  await untilWorking(...'bc');
+  start('a');
+  await untilWorking(...'abc');
+
+  hosts.get('b').kill('SIGSTOP');
+  await untilDead('b');
+  await untilWorking(...'ac');
+  hosts.get('b').kill('SIGCONT');
+  await untilWorking(...'abc');
+
+  // Both sides reach the database, and take the shards from each other.
+  hosts.get('c').stdin.write('cut\n');
+  await untilDead('c');
+  await untilWorking(...'abc');
+  hosts.get('c').stdin.write('heal\n');
+  await untilWorking(...'abc');
+
+  const refusedBefore = refusals();
+  await server.crash();
+  await vi.waitUntil(() => refusals() > refusedBefore + 50, POLL);
+  await server.start();
+  await untilWorking(...'abc');
+
+  await killAll();
+  for (const name of 'abc') start(name);
+  await untilWorking(...'abc');
+  await killAll();
+
+  // This waits for the commits that the killed processes have left, or refuses them.
+  const store = postgresStore(pool);
+  for (let shard = 0; shard < 8; shard++) await store.acquire('lists', shard, 8);
+  for (const key of KEYS) {
+    const { ids } = JSON.parse((await store.load('lists', key)).json);
+    expect(
+      violations(
+        [...operations.values()].filter((one) => one.key === key),
+        ids,
+      ),
+      key,
+    ).toEqual([]);
+  }
 });

@@ -86,7 +86,10 @@ describe('two copies that have both answered', () => {
     const merge = (winner: Uint8Array, loser: Uint8Array, about: unknown) =>
       told.push(about) && JSON.stringify([...callsIn(winner), ...callsIn(loser)]);
     const { world, stats } = await conflict(quorum, { merge });
-    expect([world.verdict().lost, told]).toEqual([[], [{ id: 0, hasCommonHistory: false }]]);
+    expect([world.verdict().lost, told]).toEqual([
+      [],
+      [{ id: 0, hasCommonHistory: false, discard: expect.any(Function) }],
+    ]);
     expect(stats).toMatchObject([{ statesLost: 0, merged: 1 }]);
   });
 

@@ -6,15 +6,15 @@ import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
 import { drawScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
 
 const [A, B] = ['a#1', 'b#1'];
-const view = (life, changes = {}) => ({
-  life,
-  startedAt: life === A ? 1 : 2,
+const view = (processId, changes = {}) => ({
+  processId,
+  startedAt: processId === A ? 1 : 2,
   members: ['a alive 1', 'b alive 2'],
   oldest: 'a',
   versions: {},
   count: 0,
   instances: ['a/web:1'],
-  ownInstances: life === A ? ['a/web:1'] : [],
+  ownInstances: processId === A ? ['a/web:1'] : [],
   openCalls: [],
   ...changes,
 });
@@ -22,12 +22,12 @@ const checkpoint = (ofB = {}, ofBoth = {}) => ({
   type: 'checkpoint',
   views: [view(A, ofBoth), view(B, { ...ofBoth, ...ofB })],
 });
-const call = (n, kind, isOrdered = false) => ({ type: 'call', life: A, id: `${A}/${n}`, kind, isOrdered });
-const received = (n, from = 'a') => ({ type: 'received', life: B, id: `${A}/${n}`, from });
-const resolved = (n, delivered) => ({ type: 'resolved', life: A, id: `${A}/${n}`, delivered });
-const stored = (life, version, isLocal) => ({ type: 'stored', life, key: 'k', version, isLocal });
-const rotated = (isComplete, isHealthy) => ({ type: 'rotated', life: A, key: 'new', isComplete, isHealthy });
-const rollCall = { type: 'rollCall', calls: [`${A}/1`], lives: [A, B] };
+const call = (n, kind, isOrdered = false) => ({ type: 'call', processId: A, id: `${A}/${n}`, kind, isOrdered });
+const received = (n, from = 'a') => ({ type: 'received', processId: B, id: `${A}/${n}`, from });
+const resolved = (n, delivered) => ({ type: 'resolved', processId: A, id: `${A}/${n}`, delivered });
+const stored = (processId, version, isLocal) => ({ type: 'stored', processId, key: 'k', version, isLocal });
+const rotated = (isComplete, isHealthy) => ({ type: 'rotated', processId: A, key: 'new', isComplete, isHealthy });
+const rollCall = { type: 'rollCall', calls: [`${A}/1`], processIds: [A, B] };
 
 describe('the checker of histories', () => {
   it('accepts a correct history, in which a write is lost with the only process that had it', () => {
@@ -46,23 +46,26 @@ describe('the checker of histories', () => {
     ['lost', [stored('c#1', 1, true), stored(B, 1, false), checkpoint()]],
     ['lost', [stored(A, 1, true), stored(A, DELETED, true), checkpoint({}, { versions: { k: 1 } })]],
     ['invented', [checkpoint({}, { versions: { k: 1 } })]],
-    ['counter', [checkpoint(), { type: 'counted', life: A }, checkpoint()]],
+    ['counter', [checkpoint(), { type: 'counted', processId: A }, checkpoint()]],
     ['counter', [checkpoint({}, { count: 1 })]],
     ['undone', [stored(B, DELETED, false), stored(B, 1, false)]],
     ['sender', [call(1, 'send'), received(1, 'c')]],
-    ['sender', [{ type: 'answered', life: A, id: `${A}/1`, member: 'c', by: B }]],
+    ['sender', [{ type: 'answered', processId: A, id: `${A}/1`, member: 'c', by: B }]],
     ['duplicate', [call(1, 'broadcast'), received(1), received(1)]],
     ['order', [call(1, 'broadcast', true), call(2, 'broadcast', true), received(2), received(1)]],
     ['delivered', [call(1, 'broadcast'), resolved(1, 1)]],
     ['delivered', [call(1, 'broadcast'), received(1), resolved(1, 0), rollCall]],
     ['cut off', [call(1, 'send'), received(1, ''), rollCall]],
     ['cut off', [call(1, 'ask'), received(1), rollCall]],
-    ['rejection', [call(1, 'ask'), { type: 'rejected', life: A, id: `${A}/1`, code: 'ERR_LAYER_FAILED', message: '' }]],
-    ['mass loss', [{ type: 'dropped', life: A, instance: 'b/web:1' }]],
+    [
+      'rejection',
+      [call(1, 'ask'), { type: 'rejected', processId: A, id: `${A}/1`, code: 'ERR_LAYER_FAILED', message: '' }],
+    ],
+    ['mass loss', [{ type: 'dropped', processId: A, instance: 'b/web:1' }]],
     ['rotation', [rotated(false, true)]],
-    ['rotation', [rotated(true, false), { type: 'keys', life: B, keys: ['old', 'new'] }]],
-    ['ghost', [{ type: 'ghost', life: A, instance: 'b/web:1' }]],
-    ['conflict', [{ type: 'event', life: A, event: 'conflict', member: 'b' }]],
+    ['rotation', [rotated(true, false), { type: 'keys', processId: B, keys: ['old', 'new'] }]],
+    ['ghost', [{ type: 'ghost', processId: A, instance: 'b/web:1' }]],
+    ['conflict', [{ type: 'event', processId: A, event: 'conflict', member: 'b' }]],
   ])('finds a break of "%s" (%#)', (invariant, history) => {
     expect(checkHistory(history).map((problem) => problem.split(':')[0])).toEqual([invariant]);
   });
@@ -84,7 +87,7 @@ describe('chaos trials', () => {
   it.each([
     [1003, 'most clocks on one side of a partition are behind, and are corrected when it heals'],
     [3112, 'a member with the right time starts on such a side'],
-    [3724, 'a member that was paused spreads the leave of an earlier life'],
+    [3724, 'a member that was paused spreads the leave of an earlier process'],
   ])('seed %i passes: %s', async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined());
 
   it('a trial passes, and its seed repeats it', async () => {

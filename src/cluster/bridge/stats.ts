@@ -3,6 +3,7 @@ import type { EngineStats } from '../../protocol/base/stats.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
 import type { ShardStats } from '../../shards/types.ts';
 import type { TransportStats } from '../../transport/transport.ts';
+import type { Latency } from '../../util/latency.ts';
 import type { EventStats } from './event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */
@@ -42,6 +43,8 @@ export interface ClusterStats {
   readonly links?: LinkStats;
   /** One entry for each name of shards() and singleton(). Absent without any. */
   readonly shards?: readonly ShardStats[];
+  /** Time until `registry.fetch()` has its response's headers or fails, by host name. Absent before the first. */
+  readonly fetchLatency?: Readonly<Record<string, Latency>>;
 }
 
 /** The engine's part of the statistics. These are copies, because the engine continues to count. */

@@ -5,10 +5,11 @@ import type { Group } from '../../shards/group.ts';
 import { absentHandler, Groups, NAME_PATTERN, SHARD_NAMES_MAX } from '../../shards/groups.ts';
 import { TAKEOVER_MS_MAX } from '../../shards/host-list.ts';
 import { SHARD_COUNT_MAX, SINGLETON } from '../../shards/hosts.ts';
+import { Interceptors } from '../../shards/interceptors.ts';
 import { type AnswerScope, Nesting } from '../../shards/nesting.ts';
 import type { HostMap } from '../../shards/port.ts';
 import { TAKEOVER_MS_DEFAULT } from '../../shards/takeover.ts';
-import type { Drained, ShardStats, ShardsStatus } from '../../shards/types.ts';
+import type { CallInterceptor, Drained, ShardStats, ShardsStatus } from '../../shards/types.ts';
 import type { MapOptions } from '../../state/map-options.ts';
 import type { Clock } from '../../util/clock.ts';
 import { invalidArgument } from '../../util/error-helpers.ts';
@@ -62,6 +63,7 @@ export class ClusterShards {
   readonly #clock: Clock;
   readonly #warn: Warn;
   readonly #opened = new Map<string, Shards | Singleton>();
+  readonly #interceptors = new Interceptors();
   readonly #lostZones = new Set<string | undefined>();
   /** The discarded states when the drain of everything began. */
   #lostBeforeDrain: number | undefined;
@@ -88,6 +90,12 @@ export class ClusterShards {
 
   singleton(name: string, options: unknown): Singleton {
     return this.#open(name, SINGLETON, optionsArgument(options, SINGLETON_FORMS)) as Singleton;
+  }
+
+  intercept(interceptor: CallInterceptor): () => void {
+    if (typeof interceptor !== 'function')
+      throw invalidArgument(invalidValue('interceptor', interceptor, 'a function'));
+    return this.#interceptors.add(interceptor);
   }
 
   async overview(): Promise<ShardsStatus[]> {
@@ -194,6 +202,7 @@ export class ClusterShards {
       clock: this.#clock,
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,
+      interceptors: this.#interceptors,
       nesting: new Nesting(new AsyncLocalStorage<AnswerScope>()),
       member: (name) => {
         const member = cluster.member(name);

@@ -1,8 +1,11 @@
 import type { Group } from '../../shards/group.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
-import { KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX } from '../../shards/messages.ts';
+import { areHeaders, CALL_HEADERS_BYTES_MAX, KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
-import type { Drained, ShardsStatus } from '../../shards/types.ts';
+import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import type { Clock } from '../../util/clock.ts';
+import { invalidArgument } from '../../util/error-helpers.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
 import { stopped, whenAborted } from '../bridge/abort.ts';
@@ -11,19 +14,31 @@ import { invalidValue } from '../input/describe.ts';
 
 export const SHARD_COUNT_DEFAULT = 256;
 const CALL_TIMEOUT_MS = 5000;
+const CALL_FORMS = { timeoutMs: MS, signal: AS_IS, headers: AS_IS };
 
 export interface ShardCallOptions {
   /** How long to look for the owner and to wait for its answer, ms; 0 = no limit. Default 5000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
+  /** Stops waiting: with ERR_ABORTED if the call did not run, and otherwise with ERR_OUTCOME_UNKNOWN. */
+  readonly signal?: AbortSignal | undefined;
+  /** Metadata for `answer` and the owner's interceptors. An owner of an earlier release gets none. */
+  readonly headers?: CallHeaders | undefined;
 }
+
+/** Timers that follow virtual time in the simulator. */
+export type ShardClock = Pick<Clock, 'now' | 'after'>;
 
 /** What shards and singletons have in common. */
 abstract class Owned {
+  /** The name that it was opened with. */
   readonly name: string;
+  /** The node's clock. Callbacks that use it also run in the simulator. */
+  readonly clock: ShardClock;
   protected readonly group: Group;
 
   constructor(group: Group) {
     this.name = group.context.name;
+    this.clock = group.context.clock;
     this.group = group;
   }
 
@@ -94,7 +109,8 @@ export class Shards extends Owned {
 
   /**
    * Calls `answer` at the owner of a key, with at most 1 MiB. The call runs at most once. Rejects with
-   * ERR_SHARD_UNAVAILABLE (it did not run), ERR_OUTCOME_UNKNOWN (it may have run) or ERR_ANSWER_FAILED.
+   * ERR_SHARD_UNAVAILABLE (it did not run), ERR_OUTCOME_UNKNOWN (it may have run) or ERR_ANSWER_FAILED,
+   * whose `cause` is the owner's exception.
    */
   ask(key: string, data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
     return ask(this.group, key, data, options);
@@ -117,8 +133,10 @@ export class Singleton extends Owned {
 /** Not an async function, which would cost two more promises per call. */
 function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<Uint8Array> {
   try {
-    const given = options === undefined ? undefined : optionsArgument(options, { timeoutMs: MS }).timeoutMs;
-    const timeoutMs = msArgument('timeoutMs', given, CALL_TIMEOUT_MS);
+    const given = options === undefined ? undefined : optionsArgument(options, CALL_FORMS);
+    const timeoutMs = msArgument('timeoutMs', given?.timeoutMs, CALL_TIMEOUT_MS);
+    const signal = signalArgument('signal', given?.signal);
+    const headers = headersArgument(given?.headers);
     const bytes = dataArgument('data', data);
     if (bytes.length > SHARD_CALL_BYTES_MAX)
       throw new HearsayError(
@@ -126,10 +144,28 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
         `data: expected at most ${SHARD_CALL_BYTES_MAX} bytes, got ${bytes.length}`,
       );
     const { caller, context } = running(group);
-    return context.clock.during(caller.ask(keyArgument(key), bytes, timeoutMs));
+    const { clock, name, port } = context;
+    if (port.interceptors.isEmpty)
+      return clock.during(caller.ask(keyArgument(key), bytes, { timeoutMs, signal, headers }));
+    const own = { ...(given?.headers as CallHeaders | undefined) };
+    const call = { side: 'caller', name, key: keyArgument(key), from: port.node, headers: own } as const;
+    // An interceptor may wait before next(), while the program reuses its buffer.
+    const copy = new Uint8Array(bytes);
+    const send = (): Promise<Uint8Array> =>
+      running(group).caller.ask(call.key, copy, { timeoutMs, signal, headers: headersArgument(own) });
+    return clock.during(port.interceptors.around(call, send));
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+function headersArgument(headers: unknown): Uint8Array | undefined {
+  if (headers === undefined) return undefined;
+  if (!areHeaders(headers)) throw invalidArgument(invalidValue('headers', headers, 'an object of strings'));
+  const json = bytesOf(JSON.stringify(headers));
+  if (json.length <= CALL_HEADERS_BYTES_MAX) return json.length > 2 ? json : undefined;
+  const problem = `headers: expected at most ${CALL_HEADERS_BYTES_MAX} bytes as JSON, got ${json.length}`;
+  throw new HearsayError('ERR_MESSAGE_TOO_LARGE', problem);
 }
 
 function keyArgument(key: unknown): string {

@@ -28,7 +28,7 @@ export const ENVELOPE = {
   request: 1,
   answer: 2,
   /** Asks: "What does your clock say?" */
-  clockQuestion: 3,
+  clockRequest: 3,
   /** The answer; the time is in `sentMs`. */
   clockAnswer: 4,
   /** A message of the program with a topic. The data is a frame of the layer `topics`. */

@@ -79,7 +79,7 @@ class Messages implements Layer {
     this.#senders = new Senders({
       randomId,
       askClock: (nowMs, { envelope, by }, id, isReliable) =>
-        void this.#send(nowMs, ENVELOPE.clockQuestion, envelope.from, id, { by, isReliable }),
+        void this.#send(nowMs, ENVELOPE.clockRequest, envelope.from, id, { by, isReliable }),
       deliver: (nowMs, arrival, isNew) => this.#open(nowMs, arrival, isNew),
       refuse: () => port.refuse(),
     });
@@ -118,7 +118,7 @@ class Messages implements Layer {
   receive(nowMs: number, by: MemberRef, body: Uint8Array, isReliable: boolean): void {
     const envelope = parseEnvelope(body);
     if (envelope === undefined || envelope.to !== this.#port.self.name) this.#port.refuse();
-    else if (envelope.kind === ENVELOPE.clockQuestion) {
+    else if (envelope.kind === ENVELOPE.clockRequest) {
       this.#send(nowMs, ENVELOPE.clockAnswer, envelope.from, envelope.id, { by, isReliable });
       const asker = this.#port.find(envelope.from);
       if (asker) this.#contacts.onAsked(asker);

@@ -1,4 +1,5 @@
 import { formatHostPort } from '../../util/address.ts';
+import { type Latency, LatencyRecorder } from '../../util/latency.ts';
 import type { CallSignals } from '../call-signals.ts';
 import { type HostNames, SERVICE_SUFFIX } from '../host-names.ts';
 import type { Instance } from '../types.ts';
@@ -25,6 +26,9 @@ export const TRIES_MAX = 3;
 /** The limit of the Fetch standard. */
 export const REDIRECTS_MAX = 20;
 
+/** Host names with a latency histogram. Further ones share that of 'other', which bounds the series. */
+export const FETCH_LATENCIES_MAX = 256;
+
 /** The instance that has answered for a service. */
 interface Responder {
   readonly instance: Instance<unknown>;
@@ -38,6 +42,7 @@ export class ServiceFetch {
   readonly #signals: CallSignals;
   readonly #isPortDraining: (instance: Instance<unknown>) => boolean;
   readonly #outliers = new Outliers();
+  readonly #latencies = new Map<string, LatencyRecorder>();
 
   constructor(hosts: HostNames, signals: CallSignals, isPortDraining: (instance: Instance<unknown>) => boolean) {
     this.#hosts = hosts;
@@ -45,12 +50,18 @@ export class ServiceFetch {
     this.#isPortDraining = isPortDraining;
   }
 
+  get latency(): Record<string, Latency> | undefined {
+    if (this.#latencies.size === 0) return undefined;
+    return Object.fromEntries([...this.#latencies].map(([host, { snapshot }]) => [host, snapshot]));
+  }
+
   async fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
     const given = input instanceof Request ? input : String(input);
     const url = urlOf(typeof given === 'string' ? given : given.url);
     if (!url?.hostname.endsWith(SERVICE_SUFFIX)) return globalFetch(input, init);
     const request = await requestOf(url, given, init);
-    const response = await this.#follow(request);
+    const beganMs = performance.now();
+    const response = await this.#follow(request).finally(() => this.#record(url.hostname, performance.now() - beganMs));
     if (request.source.integrity) await checkIntegrity(response, request.source.integrity);
     return response;
   }
@@ -108,6 +119,14 @@ export class ServiceFetch {
         call = next;
       }
     }
+  }
+
+  #record(hostname: string, ms: number): void {
+    const latencies = this.#latencies;
+    const key = latencies.has(hostname) || latencies.size < FETCH_LATENCIES_MAX ? hostname : 'other';
+    const recorder = latencies.get(key) ?? new LatencyRecorder();
+    latencies.set(key, recorder);
+    recorder.add(ms);
   }
 
   #report(call: Call<unknown>, response: Response, signal: AbortSignal): void {

@@ -1,5 +1,7 @@
 // The adapters from the packed package. One file, so that the package is packed once.
-import { afterAll, beforeAll, expect } from 'vitest';
+import { copyFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { describeFetch } from './fetch.ts';
 import { Project } from './project.ts';
 import { describeRecipes } from './recipes.ts';
@@ -9,7 +11,14 @@ import { describeSocketIoDifferential } from './socket-io-differential.ts';
 const project = new Project(process.env['INTEROP_ADAPTERS'] as string);
 beforeAll(async () => {
   await project.install();
-  expect(await project.compileRecipes()).toEqual(['web.ts', 'call.ts', 'chat.ts', 'grpc-call.ts', 'cache.ts']);
+  expect(await project.compileRecipes()).toEqual([
+    'web.ts',
+    'call.ts',
+    'chat.ts',
+    'grpc-call.ts',
+    'cache.ts',
+    'otel.ts',
+  ]);
 }, 600_000);
 afterAll(() => project.remove());
 
@@ -17,3 +26,10 @@ describeRecipes(project);
 describeFetch(project);
 describeSocketIo(project);
 describeSocketIoDifferential(project);
+
+test('a trace of OpenTelemetry continues at the owner of an actor, and in the calls that it makes', async () => {
+  copyFileSync(new URL('tracing.mjs', import.meta.url), join(project.path, 'tracing.mjs'));
+  const program = project.start(process.execPath, ['tracing.mjs']);
+  const path = 'carts.add caller > carts.add owner > stock.ask caller > stock.ask owner > query';
+  expect([await program.exit, program.output]).toEqual([0, `first > ${path}\nsecond > ${path}\n`]);
+}, 120_000);

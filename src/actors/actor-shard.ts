@@ -1,0 +1,104 @@
+import type { ShardClock } from '../index.ts';
+import type { Deadline } from './deadline.ts';
+import type { Definition } from './definition.ts';
+import { invoke } from './invoke.ts';
+import type { States } from './states.ts';
+import { encodeRefusal, type Frame, Refusal, type Request } from './wire.ts';
+
+/** What the shards of one host share. */
+export interface ActorHost {
+  readonly definition: Definition;
+  readonly clock: ShardClock;
+  /** For methods. */
+  readonly deadline: Deadline;
+  /** An id that no other run of a method in the cluster has. */
+  nextRun(): string;
+}
+
+/** The unanswered calls of one key. */
+interface Mailbox {
+  size: number;
+  /** The run of the method that has the turn. */
+  run: string | undefined;
+  /** Gives the turn to each waiting call, the oldest first. */
+  readonly waiting: (() => void)[];
+}
+
+/** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
+export class ActorShard<S extends States = States> {
+  readonly states: S;
+  readonly #host: ActorHost;
+  readonly #mailboxes = new Map<string, Mailbox>();
+
+  constructor(host: ActorHost, statesOf: (isBusy: (key: string) => boolean) => S) {
+    this.#host = host;
+    this.states = statesOf((key) => this.#mailboxes.has(key));
+  }
+
+  /** Resolves with the encoded result or refusal, and rejects with an exception of the program. */
+  async answer(key: string, request: Request): Promise<string> {
+    const mailbox = this.#mailboxes.get(key) ?? { size: 0, run: undefined, waiting: [] };
+    const refusal = this.#refusalOf(mailbox, key, request);
+    if (refusal) return encodeRefusal(refusal);
+    if (mailbox.size++ === 0) this.#mailboxes.set(key, mailbox);
+    try {
+      return await this.#run(mailbox, key, request);
+    } catch (error) {
+      if (error instanceof Refusal) return encodeRefusal(error);
+      throw error;
+    } finally {
+      if (--mailbox.size === 0) this.#mailboxes.delete(key);
+    }
+  }
+
+  #refusalOf({ size, run }: Mailbox, key: string, { method, chain }: Request): Refusal | undefined {
+    const { name, methods, mailbox } = this.#host.definition;
+    if (!methods.has(method))
+      return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
+    if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
+    const start = chain.findIndex((frame) => frame[2] === run);
+    if (start < 0) return undefined;
+    const cycle = [...chain.slice(start), [name, key]].map(([set, one]) => `${set}(${JSON.stringify(one)})`);
+    return new Refusal(
+      'ERR_CALL_CYCLE',
+      `the call did not run, because it would wait for itself: ${cycle.join(' -> ')}`,
+    );
+  }
+
+  /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
+  async #run(mailbox: Mailbox, key: string, request: Request): Promise<string> {
+    const { definition, deadline, clock } = this.#host;
+    const frame: Frame = [definition.name, key, this.#host.nextRun()];
+    const scope = { chain: [...request.chain, frame], isOver: false };
+    let waitedMs = 0;
+    if (mailbox.run !== undefined) {
+      const beganMs = clock.now();
+      await new Promise<void>((resolve) => mailbox.waiting.push(resolve));
+      waitedMs = clock.now() - beganMs;
+    }
+    mailbox.run = frame[2];
+    let confirm: (() => Promise<void> | undefined) | undefined;
+    try {
+      if (request.timeoutMs > 0 && waitedMs >= request.timeoutMs)
+        throw new Refusal('ERR_MAILBOX_FULL', 'the call did not run: it waited in the mailbox until its timeout');
+      const opening = this.states.session();
+      const session = opening instanceof Promise ? await opening : opening;
+      const reading = session.read(key);
+      const stored = reading instanceof Promise ? await reading : reading;
+      // Also an exception may depend on the state, so it too waits until that is confirmed.
+      confirm = () => session.confirm();
+      const running = invoke({ definition, deadline, key, request, scope }, stored);
+      const { answer, state } = running instanceof Promise ? await running : running;
+      if (state !== stored) session.write(key, state);
+      return answer;
+    } finally {
+      scope.isOver = true;
+      const next = mailbox.waiting.shift();
+      // '' keeps the turn for the next call until it runs.
+      mailbox.run = next && '';
+      next?.();
+      const confirming = confirm?.();
+      if (confirming) await confirming;
+    }
+  }
+}

@@ -1,0 +1,36 @@
+import type { ShardClock } from '../index.ts';
+
+/** Operations that are overdue and still unsettled, from which on no further one is started. */
+export const OVERDUE_MAX = 1024;
+
+/** Limits the time of operations that cannot be cancelled, and how many of them may pile up. */
+export class Deadline {
+  readonly #clock: ShardClock;
+  readonly #limitMs: number;
+  #overdue = 0;
+
+  constructor(clock: ShardClock, limitMs: number) {
+    this.#clock = clock;
+    this.#limitMs = limitMs;
+  }
+
+  /** True while so many operations hang that another would only add to them. */
+  get isSaturated(): boolean {
+    return this.#overdue >= OVERDUE_MAX;
+  }
+
+  /** Rejects after the limit. The operation goes on, and its outcome is ignored. */
+  within<T>(what: string, operation: PromiseLike<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      let isOverdue = false;
+      const cancel = this.#clock.after(this.#limitMs, () => {
+        isOverdue = true;
+        this.#overdue++;
+        reject(new Error(`${what} has not ended within ${this.#limitMs} ms`));
+      });
+      void Promise.resolve(operation)
+        .then(resolve, reject)
+        .then(() => (isOverdue ? this.#overdue-- : cancel()));
+    });
+  }
+}

@@ -1,0 +1,70 @@
+import { invalidArgument } from '../util/error-helpers.ts';
+import { unknownKeys } from '../util/misspelling.ts';
+import { isIntegerWithin } from '../util/numbers.ts';
+import { AS_IS, converted, MS, NUMBER } from '../util/options.ts';
+import type { ActorStore } from './store.ts';
+import type { ActorContext, ActorsOptions } from './types.ts';
+
+/** Below the 5 s that a handoff waits for a running call. */
+const TIMEOUT_MS = 4000;
+const MAILBOX = 1024;
+const COUNT = 256;
+const STORED_IDLE_MS = 300_000;
+/** Without a store a takeover loses state, so a pause or a short cut must not cause one. */
+const MEMORY_TAKEOVER_MS = 10_000;
+const INT32_MAX = 2 ** 31 - 1;
+/** `await` and JSON.stringify() look for these on a stub. */
+export const RESERVED_METHODS: readonly string[] = ['then', 'toJSON'];
+
+const FORMS = {
+  ...{ init: AS_IS, methods: AS_IS, store: AS_IS, migrate: AS_IS, onLoss: AS_IS },
+  ...{ version: NUMBER, mailbox: NUMBER, count: NUMBER, quorum: NUMBER },
+  ...{ idleMs: MS, timeoutMs: MS, takeoverMs: MS, minUptimeMs: MS },
+};
+
+export type Method = (this: ActorContext, state: unknown, ...args: unknown[]) => unknown;
+
+/** The checked options of a host. cluster.shards() checks those that it gets. */
+export interface Definition {
+  readonly name: string;
+  readonly init: (key: string) => unknown;
+  readonly methods: ReadonlyMap<string, Method>;
+  readonly store: ActorStore | undefined;
+  readonly version: number;
+  readonly migrate: ((state: unknown, version: number) => unknown) | undefined;
+  readonly onLoss: ((key: string, state: unknown) => unknown) | undefined;
+  readonly idleMs: number;
+  readonly timeoutMs: number;
+  readonly mailbox: number;
+  readonly placement: { count: number; quorum?: number; takeoverMs?: number; minUptimeMs?: number };
+}
+
+/** Throws ERR_ARGUMENT_INVALID, which lists every problem. */
+export function definitionOf(name: string, given: ActorsOptions<unknown, unknown>): Definition {
+  if (typeof given !== 'object' || given === null)
+    throw invalidArgument('actors: expected options with `init` and `methods`');
+  const { init, store, migrate, onLoss, ...options } = converted(given, FORMS);
+  const { version = 1, mailbox = MAILBOX, timeoutMs = TIMEOUT_MS, idleMs = store ? STORED_IDLE_MS : 0 } = options;
+  const { count = COUNT, quorum, minUptimeMs, takeoverMs = store ? undefined : MEMORY_TAKEOVER_MS } = options;
+  const methods = new Map(Object.entries(Object(options.methods)) as [string, Method][]);
+  const problems = unknownKeys('', { ...given }, Object.keys(FORMS));
+  const expect = (isValid: boolean, field: string, expected: string): void => {
+    if (!isValid) problems.push(`${field}: expected ${expected}`);
+  };
+  expect(typeof init === 'function', 'init', 'a function');
+  expect(methods.size > 0, 'methods', 'an object with functions as its own properties');
+  for (const [field, method] of methods) {
+    expect(typeof method === 'function', `methods.${field}`, 'a function');
+    expect(!RESERVED_METHODS.includes(field), `methods.${field}`, 'another name, because JavaScript calls this one');
+  }
+  for (const [field, callback] of Object.entries({ migrate, onLoss }))
+    expect(callback === undefined || typeof callback === 'function', field, 'a function');
+  const isStore = [store?.acquire, store?.load, store?.commit].every((operation) => typeof operation === 'function');
+  expect(store === undefined || isStore, 'store', 'a store, such as postgresStore(pool)');
+  for (const [field, value] of Object.entries({ version, mailbox, timeoutMs }))
+    expect(isIntegerWithin(value, 1, INT32_MAX), field, `a whole number from 1 to ${INT32_MAX}`);
+  expect(isIntegerWithin(idleMs, 0, INT32_MAX), 'idleMs', `a whole number from 0 to ${INT32_MAX}`);
+  if (problems.length > 0) throw invalidArgument(`actors: ${problems.join('; ')}`);
+  const placement = { count, quorum, takeoverMs, minUptimeMs } as Definition['placement'];
+  return { name, init, methods, store, version, migrate, onLoss, idleMs, timeoutMs, mailbox, placement };
+}

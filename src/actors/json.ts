@@ -1,0 +1,43 @@
+/** Deeper nesting is refused. That also ends a circular reference. */
+const DEPTH_MAX = 100;
+/** Most characters of a path in an error. */
+const PATH_CHARACTERS = 200;
+
+interface Problem {
+  path: string;
+  readonly found: string;
+}
+
+/**
+ * JSON.stringify() that throws a TypeError with the path of a value that JSON would change. Properties that
+ * are undefined are left out, since they read the same afterwards.
+ */
+export function toJson(value: unknown, root: string): string {
+  const problem = problemIn(value, 0);
+  if (!problem) return JSON.stringify(value);
+  throw new TypeError(`${root}${problem.path.slice(0, PATH_CHARACTERS)}: expected a JSON value, got ${problem.found}`);
+}
+
+function problemIn(value: unknown, depth: number): Problem | undefined {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return undefined;
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : { path: '', found: String(value) };
+  if (typeof value !== 'object') return { path: '', found: typeof value };
+  if (depth === DEPTH_MAX) return { path: '', found: `a circular reference, or over ${DEPTH_MAX} levels` };
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const problem = problemIn(value[i], depth + 1);
+      if (problem) return { ...problem, path: `[${i}]${problem.path}` };
+    }
+    return undefined;
+  }
+  // Not a comparison with Object.prototype, which differs inside a test runner's own realm.
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
+    return { path: '', found: prototype.constructor?.name || 'an instance of a class' };
+  for (const key in value) {
+    const item = (value as Record<string, unknown>)[key];
+    const problem = item === undefined ? undefined : problemIn(item, depth + 1);
+    if (problem) return { ...problem, path: `.${key}${problem.path}` };
+  }
+  return undefined;
+}

@@ -1,0 +1,53 @@
+import type { ShardClock } from '../index.ts';
+import type { StoredState } from './store.ts';
+
+/** The state of an actor in memory. `state` is undefined for a key that the store does not have. */
+export interface Entry {
+  readonly state: StoredState | undefined;
+  usedMs: number;
+}
+
+/** The states of one shard, with the eviction of idle ones. */
+export class StateCache {
+  readonly entries = new Map<string, Entry>();
+  readonly #clock: ShardClock;
+  readonly #idleMs: number;
+  readonly #mayEvict: (key: string, entry: Entry) => boolean;
+  #cancelSweep: (() => void) | undefined;
+  #isClosed = false;
+
+  /** An entry is evicted exactly when `mayEvict` returns true. */
+  constructor(clock: ShardClock, idleMs: number, mayEvict: (key: string, entry: Entry) => boolean) {
+    this.#clock = clock;
+    this.#idleMs = idleMs;
+    this.#mayEvict = mayEvict;
+  }
+
+  get(key: string): Entry | undefined {
+    const entry = this.entries.get(key);
+    if (entry && this.#idleMs > 0) entry.usedMs = this.#clock.now();
+    return entry;
+  }
+
+  set(key: string, state: StoredState | undefined): void {
+    this.entries.set(key, { state, usedMs: this.#idleMs > 0 ? this.#clock.now() : 0 });
+    this.#planSweep();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelSweep?.();
+  }
+
+  /** One timer for the shard, and none while it is empty. An actor stays for at most 1.25 `idleMs`. */
+  #planSweep(): void {
+    if (this.#idleMs === 0 || this.#cancelSweep || this.#isClosed || this.entries.size === 0) return;
+    this.#cancelSweep = this.#clock.after(Math.ceil(this.#idleMs / 4), () => {
+      const idleSinceMs = this.#clock.now() - this.#idleMs;
+      for (const [key, entry] of this.entries)
+        if (entry.usedMs <= idleSinceMs && this.#mayEvict(key, entry)) this.entries.delete(key);
+      this.#cancelSweep = undefined;
+      this.#planSweep();
+    });
+  }
+}

@@ -1,0 +1,18 @@
+import type { StoredState } from './store.ts';
+
+/** The states of one shard as one call sees them. Its methods throw or reject with a Refusal. */
+export interface Session {
+  read(key: string): StoredState | undefined | Promise<StoredState | undefined>;
+  /** undefined deletes the key. */
+  write(key: string, state: StoredState | undefined): void;
+  /** Resolves when all that was read and written so far is known to be current and durable. */
+  confirm(): Promise<void> | undefined;
+}
+
+/** Where an open shard keeps its states. */
+export interface States {
+  /** The session for a call that starts now. */
+  session(): Session | Promise<Session>;
+  /** The shard has closed. */
+  close(): void;
+}

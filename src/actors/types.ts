@@ -1,0 +1,56 @@
+import type { ShardsOptions } from '../index.ts';
+import type { ActorStore } from './store.ts';
+
+/** `this` in a method. */
+export interface ActorContext {
+  /** The key of the actor that the method runs on. */
+  readonly key: string;
+  /** Deletes the actor when the method returns. Its next call starts with `init`. */
+  delete(): void;
+}
+
+/** The methods of actors. Each gets the state, which it may change, and then the arguments of the call. */
+export type ActorMethods<State> = Record<string, (state: State, ...args: never[]) => unknown>;
+
+/** The methods as a caller sees them: without the state, and asynchronous. */
+export type ActorStub<Methods> = {
+  readonly [Name in keyof Methods]: Methods[Name] extends (state: never, ...args: infer Args) => infer Result
+    ? (...args: Args) => Promise<Awaited<Result>>
+    : never;
+};
+
+/** The definition of actors, which makes a member one of their hosts. All hosts need the same `count`. */
+export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'count' | 'quorum' | 'minUptimeMs'> {
+  /** The state of a new actor: a JSON object or array. It is stored once a method has changed it. */
+  readonly init: (key: string) => State;
+  /** What can be called. Only own properties count. A method that throws changes nothing. */
+  readonly methods: Methods & ActorMethods<State> & ThisType<ActorContext>;
+  /** Where state survives a crash. Without it, state lives in memory and moves with its shard. */
+  readonly store?: ActorStore | undefined;
+  /** The version of the state's format, from 1. State of a higher version is refused. Default 1. */
+  readonly version?: number | undefined;
+  /** Converts state of a lower version. The result is stored once a method has changed it. */
+  // biome-ignore lint/suspicious/noExplicitAny: the program knows the types of its old formats
+  readonly migrate?: ((state: any, version: number) => NoInfer<State>) | undefined;
+  /**
+   * An actor without a call for this long leaves memory, ms; 0 = never. Without a store that deletes it.
+   * Default 300,000 with a store, and otherwise 0.
+   */
+  readonly idleMs?: number | undefined;
+  /** The limit for one method, and for one operation of the store, ms. Default 4000. */
+  readonly timeoutMs?: number | undefined;
+  /** Most unanswered calls of one key. Default 1024. */
+  readonly mailbox?: number | undefined;
+  /** How long the actors of a silent host wait for it, ms. Default 1000 with a store, and otherwise 10,000. */
+  readonly takeoverMs?: number | undefined;
+  /** Without a store: gets each actor whose state this host discards. `state` is its parsed JSON. */
+  readonly onLoss?: ((key: string, state: unknown) => unknown) | undefined;
+}
+
+/** The options of all calls through one stub. */
+export interface ActorCallOptions {
+  /** How long each call looks for the owner and waits for its result, ms; 0 = no limit. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Stops waiting: with ERR_ABORTED if the call did not run, and otherwise with ERR_OUTCOME_UNKNOWN. */
+  readonly signal?: AbortSignal | undefined;
+}

@@ -1,0 +1,49 @@
+import { type Fields, jsonOf } from './messages.ts';
+
+/** Most characters of an exception's message, name and code that are sent to the caller. */
+const TEXT_CHARACTERS = 1000;
+/** The same for its stack: about a hundred frames. */
+const STACK_CHARACTERS = 8000;
+
+/** The `cause` of ERR_ANSWER_FAILED: what `answer` has thrown at the owner. */
+export interface RemoteError extends Error {
+  /** The `code` of the exception, if that was a string or a number. */
+  readonly code?: string | number;
+  /** Name of the member on which it was thrown. */
+  readonly member: string;
+}
+
+/** Never throws, whatever was thrown. */
+export function textOfThrown(thrown: unknown): string {
+  try {
+    const { message } = Object(thrown);
+    return String(typeof message === 'string' ? message : thrown).slice(0, TEXT_CHARACTERS);
+  } catch {
+    return 'an error that has no text';
+  }
+}
+
+export function encodeThrown(thrown: unknown): string {
+  const message = textOfThrown(thrown);
+  const cut = (value: unknown, length = TEXT_CHARACTERS): string | undefined =>
+    typeof value === 'string' ? value.slice(0, length) : undefined;
+  try {
+    const { name, code, stack } = Object(thrown);
+    const fields = { name: cut(name), code: typeof code === 'number' ? code : cut(code) };
+    return JSON.stringify({ message, ...fields, stack: cut(stack, STACK_CHARACTERS) });
+  } catch {
+    return JSON.stringify({ message });
+  }
+}
+
+export function decodeThrown(json: Uint8Array, member: string): RemoteError {
+  return remoteError(jsonOf(json) ?? {}, member);
+}
+
+/** Without a stack of the owner it has no frames, because ours would mislead. */
+export function remoteError({ message, name, code, stack }: Fields, member: string): RemoteError {
+  const error = new Error(typeof message === 'string' ? message : '');
+  if (typeof name === 'string') error.name = name;
+  error.stack = typeof stack === 'string' ? stack : String(error);
+  return Object.assign(error, { member }, (typeof code === 'string' || typeof code === 'number') && { code });
+}

@@ -1,0 +1,56 @@
+// What every store must do. memory-store.test.ts and interop/postgres.test.ts run it.
+import { expect, test } from 'vitest';
+
+const state = (json, version = 1) => ({ version, json });
+const changes = (...entries) => new Map(entries);
+
+export function storeContract(open) {
+  test('tokens count up for each name and shard, also when hosts start at once', async () => {
+    const tokens = await Promise.all(Array.from({ length: 6 }, () => open().acquire('tokens', 0, 2)));
+    expect(tokens.sort()).toEqual([1, 2, 3, 4, 5, 6]);
+    expect([await open().acquire('tokens', 1, 2), await open().acquire('other', 0, 2)]).toEqual([1, 1]);
+  });
+
+  test('a host with another count is refused, and takes no token', async () => {
+    const token = await open().acquire('count', 0, 2);
+    await expect(open().acquire('count', 0, 3)).rejects.toThrow('count 2, not 3');
+    expect(await open().commit('count', 0, token, changes())).toBe(true);
+  });
+
+  test('a commit writes and deletes only with the current token', async () => {
+    const store = open();
+    const old = await store.acquire('fence', 0, 1);
+    expect(await store.commit('fence', 0, old, changes(['a', state('[1]')], ['b', state('[2]')]))).toBe(true);
+    const token = await store.acquire('fence', 0, 1);
+    const next = changes(['a', undefined], ['b', state('[3]', 2)], ['c', undefined]);
+    const load = () => Promise.all(['a', 'b', 'c'].map((key) => store.load('fence', key)));
+    expect([await store.commit('fence', 0, old, next), await store.commit('fence', 0, old, changes())]).toEqual([
+      false,
+      false,
+    ]);
+    expect(await load()).toEqual([state('[1]'), state('[2]'), undefined]);
+    expect(await store.commit('fence', 0, token, next)).toBe(true);
+    expect(await load()).toEqual([undefined, state('[3]', 2), undefined]);
+  });
+
+  test('any string is a key, and JSON comes back unchanged', async () => {
+    const store = open();
+    const long = Array.from({ length: 1024 }, (_, i) => String.fromCharCode(0x4e00 + ((i * 7919) % 20_000))).join('');
+    const keys = ['', '\0', '\\u0000', '\ud800', '\ud801', "'; DROP TABLE x; --", '{a,"b"}', 'NULL', 'é', 'É', long];
+    const entries = keys.map((key) => [key, state(JSON.stringify({ z: key, a: 1e21 }))]);
+    expect(await store.commit('keys', 0, await store.acquire('keys', 0, 1), changes(...entries))).toBe(true);
+    for (const [key, value] of entries) expect(await store.load('keys', key)).toEqual(value);
+  });
+
+  test('a commit that races with acquire() is seen by the new owner, or refused', async () => {
+    const store = open();
+    for (let round = 0; round < 100; round++) {
+      const token = await store.acquire('race', 0, 1);
+      const [isCommitted, loaded] = await Promise.all([
+        store.commit('race', 0, token, changes(['k', state(`[${round}]`)])),
+        store.acquire('race', 0, 1).then(() => store.load('race', 'k')),
+      ]);
+      expect(loaded?.json === `[${round}]`).toBe(isCommitted);
+    }
+  });
+}
