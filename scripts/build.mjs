@@ -89,10 +89,10 @@ const importedBuiltins = {
 const sharedClasses = {
   name: 'shared classes',
   setup(plugin) {
-    plugin.onResolve({ filter: /\/(index|cluster\/cluster|util\/errors)\.ts$/ }, ({ path, resolveDir }) => {
-      const isOtherIndex = path.endsWith('/index.ts') && join(resolveDir, path) !== join(root, 'src/index.ts');
-      return isOtherIndex ? undefined : { path: name, external: true };
-    });
+    const shared = ['index', 'cluster/cluster', 'util/errors'].map((module) => join(root, `src/${module}.ts`));
+    plugin.onResolve({ filter: /\/(index|cluster|errors)\.ts$/ }, ({ path, resolveDir }) =>
+      shared.includes(join(resolveDir, path)) ? { path: name, external: true } : undefined,
+    );
   },
 };
 /** The adapter has to extend the class of the program's own Socket.IO. */

@@ -23,7 +23,7 @@ import {
   type RuntimeSink,
 } from './bridge/bridge.ts';
 import { type BroadcastOptions, broadcastArguments, type Delivery } from './bridge/delivery.ts';
-import type { ClusterStats } from './bridge/stats.ts';
+import { type ClusterStats, withOwnStats } from './bridge/stats.ts';
 import { systemClock } from './bridge/system-clock.ts';
 import { Dispatch } from './events/dispatch.ts';
 import { EventBatcher } from './events/event-batcher.ts';
@@ -35,6 +35,7 @@ import { ClusterShards } from './features/cluster-shards.ts';
 import type { Combine, Combined, CombineOptions } from './features/combined.ts';
 import { ClusterKeys } from './features/keys.ts';
 import { LeafRequestHandler } from './features/leaf-request-handler.ts';
+import { leaveCluster } from './features/leave.ts';
 import type { ClusterMap } from './features/map.ts';
 import type { MapWarning } from './features/map-port.ts';
 import { ClusterMaps, checkMaps } from './features/maps.ts';
@@ -432,10 +433,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#shards.singleton(name, options);
   }
 
-  /**
-   * Runs a function around each call of shards, singletons and actors that this member makes or answers, for
-   * tracing and metrics (docs/shards.md). Returns a function that removes it.
-   */
+  /** Wraps each call of shards and actors that this member makes or answers. Returns a function that ends that. */
   interceptCalls(interceptor: CallInterceptor): () => void {
     return this.#shards.intercept(interceptor);
   }
@@ -496,7 +494,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    */
   async leave(options: LeaveOptions = {}): Promise<void> {
     const { timeoutMs, lingerMs, rejectOnLoss } = leaveArguments(options, BROADCAST_TIMEOUT_MS);
-    if (!this.#stopping) this.#leaving ??= this.#leave(timeoutMs, lingerMs);
+    const parts = { shards: this.#shards, calls: this.#calls, maps: () => this.#maps, clock: this.#clock };
+    const announce = (ms: number): Promise<unknown> => this.#call('leave', ms);
+    if (!this.#stopping) this.#leaving ??= leaveCluster(this, parts, announce, { timeoutMs, lingerMs });
     await (this.#stopping ?? this.#leaving);
     if (rejectOnLoss) this.#shards.assertNoLoss();
   }
@@ -530,21 +530,6 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return `Cluster ${inspect(this.#bridge ? summaryOf(this) : { name: this.name }, options)}`;
   }
 
-  async #leave(timeoutMs: number, lingerMs: number): Promise<void> {
-    try {
-      const drained = this.#shards.drain();
-      if (drained) await drained;
-      if (this.#stopping) return;
-      const leave = (ms: number) => this.#calls.beforeLeaving(ms, (leftMs) => this.#call('leave', leftMs));
-      await (this.#maps?.beforeLeaving(timeoutMs, leave) ?? leave(timeoutMs));
-      if (lingerMs > 0 && !this.#stopping)
-        await this.#clock.during(new Promise<void>((resolve) => this.#clock.after(lingerMs, resolve)));
-      await this.#calls.goodbye(timeoutMs);
-    } finally {
-      await this.stop();
-    }
-  }
-
   async #shutDown(): Promise<void> {
     const bridge = this.#bridge;
     if (!bridge) return;
@@ -570,16 +555,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     this.#slices.release();
   }
 
-  /** Adds the counters of the application's thread. */
-  async #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
-    const [links, shards] = [this.#calls.stats, this.#shards.stats];
-    const fetchLatency = this.#registry?.fetchLatency;
-    return {
-      ...(await ofRuntime),
-      ...(links && { links }),
-      ...(shards && { shards }),
-      ...(fetchLatency && { fetchLatency }),
-    };
+  #withOwnStats(ofRuntime: Promise<ClusterStats>): Promise<ClusterStats> {
+    const own = { links: this.#calls.stats, shards: this.#shards.stats, fetchLatency: this.#registry?.fetchLatency };
+    return withOwnStats(ofRuntime, own);
   }
 
   async #call<K extends RuntimeCommandName>(

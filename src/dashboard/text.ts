@@ -49,3 +49,7 @@ export function size(bytes: number): string {
   }
   return `${unit === 0 ? num(value) : short(value)} ${UNITS[unit]}`;
 }
+
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,7 +1,7 @@
 // @module-tag slow
 // Questions to many members (cluster.ask), and the change of keys that is built on them, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { REPLY_BYTES_MAX, REQUESTS_OPEN_MAX } from '../../src/layers/messages/answers.ts';
+import { REPLY_BYTES_MAX, REQUESTS_UNANSWERED_MAX } from '../../src/layers/messages/answers.ts';
 import { ASKS_MAX, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../src/layers/messages/requests.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
@@ -102,10 +102,10 @@ describe('ask()', () => {
     hanging.answer(() => new Promise(() => {}));
     const calls = Array.from({ length: ASKS_MAX }, () => asker.ask(['n1', 'n2'], 'x', { timeoutMs: 100 }));
     await Promise.all(calls);
-    for (let i = ASKS_MAX; i < REQUESTS_OPEN_MAX; i += ASKS_MAX)
+    for (let i = ASKS_MAX; i < REQUESTS_UNANSWERED_MAX; i += ASKS_MAX)
       await Promise.all(calls.map(() => asker.ask(['n1'], 'x', { timeoutMs: 100 })));
     const { errors } = await asker.ask(['n1'], 'x');
-    expect(errors.get('n1')).toBe(`${REQUESTS_OPEN_MAX} questions wait for this member's program`);
+    expect(errors.get('n1')).toBe(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
   });
 
   it('keys can be rotated while the requests of programs are at their limits', async () => {
@@ -116,7 +116,7 @@ describe('ask()', () => {
     sim.cluster('n1').answer(() => new Promise(() => waiting++));
     for (const { name } of sim.up)
       for (let i = 0; i < 100; i++) void sim.cluster(name).ask(['n1', 'n2'], 'x', { timeoutMs: 60_000 });
-    await sim.untilAsync(() => waiting === REQUESTS_OPEN_MAX, 5000);
+    await sim.untilAsync(() => waiting === REQUESTS_UNANSWERED_MAX, 5000);
     const next = new Uint8Array(16).fill(1);
     await sim.cluster('n0').keys.rotate(next);
     expect(await sim.cluster('n1').keys.list()).toEqual([next]);

@@ -60,3 +60,11 @@ export function statsOfEngine(
     engine: structuredClone(engine.stats),
   };
 }
+
+/** Adds the counters of the application's thread. Those that it does not have stay absent. */
+export async function withOwnStats(
+  ofRuntime: Promise<ClusterStats>,
+  own: { readonly [Key in 'links' | 'shards' | 'fetchLatency']: ClusterStats[Key] },
+): Promise<ClusterStats> {
+  return { ...(await ofRuntime), ...Object.fromEntries(Object.entries(own).filter(([, value]) => value)) };
+}

@@ -2,7 +2,7 @@ import { isUint8Array } from 'node:util/types';
 import type { Handler } from '../../calls/request.ts';
 import { callLayer, type LayerCaller } from '../../layers/call.ts';
 import type { RequestEvent } from '../../layers/events.ts';
-import { REQUESTS_OPEN_MAX } from '../../layers/messages/answers.ts';
+import { REQUESTS_UNANSWERED_MAX } from '../../layers/messages/answers.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../layers/messages/requests.ts';
 import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
@@ -210,7 +210,8 @@ export class Requests {
     if (!frame || !handler) return { outcome: OUTCOME.unable, data: bytesOf('its program answers no questions') };
     // The engine forgets requests for which nobody waits any more. With a handler that never answers, this object would
     // keep them all.
-    if (this.#open >= REQUESTS_OPEN_MAX) return failed(`${REQUESTS_OPEN_MAX} questions wait for this member's program`);
+    if (this.#open >= REQUESTS_UNANSWERED_MAX)
+      return failed(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program`);
     this.#open++;
     try {
       const result = handler({ from, data: frame.data });

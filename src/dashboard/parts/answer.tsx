@@ -1,8 +1,8 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { errorMessage } from '../../util/error-helpers.ts';
 import { ask } from '../state/agent.ts';
+import { errorMessage } from '../text.ts';
 
 const RETRY_MS = 5000;
 

@@ -1,5 +1,5 @@
 import type { Change, Snapshot } from '../../agent/view/messages.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
+import { errorMessage } from '../text.ts';
 
 /** Longer silence means that the connection is dead, whatever the browser thinks of it. */
 export const SILENCE_MS = 5000;

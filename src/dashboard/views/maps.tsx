@@ -1,7 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { MapEntries, MapEntry, MapSummary } from '../../agent/view/messages.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph } from '../parts/glyph.tsx';
 import { ask } from '../state/agent.ts';
@@ -9,7 +8,7 @@ import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { go, route } from '../state/shell.ts';
-import { age, num, size } from '../text.ts';
+import { age, errorMessage, num, size } from '../text.ts';
 
 /** The maps that hearsay itself uses, and what they hold. */
 const INTERNAL: Readonly<Record<string, string>> = {

@@ -1,7 +1,6 @@
 import { signal, useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { Spread } from '../../agent/view/messages.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
 import { Field } from '../field/field.tsx';
 import type { Block } from '../field/layout.ts';
 import { useAnswer } from '../parts/answer.tsx';
@@ -10,7 +9,7 @@ import { palette } from '../scheme.ts';
 import { ask } from '../state/agent.ts';
 import type { Picture } from '../state/picture.ts';
 import { go } from '../state/shell.ts';
-import { num, span } from '../text.ts';
+import { errorMessage, num, span } from '../text.ts';
 import { Arrivals } from './arrivals.tsx';
 import { Curve } from './curve.tsx';
 import { FEW } from './member-table.tsx';

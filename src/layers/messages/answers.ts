@@ -5,7 +5,7 @@ import type { Envelope } from './envelope.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 
 /** Most unanswered requests of programs. */
-export const REQUESTS_OPEN_MAX = 1024;
+export const REQUESTS_UNANSWERED_MAX = 1024;
 /** Further ones about keys, services and operations, which a stuck program must not block. */
 export const REQUESTS_RESERVED = 256;
 /** Replies that are kept in case they were lost, and their bytes. */
@@ -63,8 +63,8 @@ export class Answerer {
   #begin(nowMs: number, open: Open, data: Uint8Array): void {
     this.#forget(nowMs);
     const isOfProgram = data[0] === REQUEST_KIND.program || data[0] === REQUEST_KIND.topic;
-    if (this.#open.size >= REQUESTS_OPEN_MAX + (isOfProgram ? 0 : REQUESTS_RESERVED)) {
-      const text = bytesOf(`${REQUESTS_OPEN_MAX} questions wait for this member's program already`);
+    if (this.#open.size >= REQUESTS_UNANSWERED_MAX + (isOfProgram ? 0 : REQUESTS_RESERVED)) {
+      const text = bytesOf(`${REQUESTS_UNANSWERED_MAX} questions wait for this member's program already`);
       this.#answer(nowMs, open, outcomeOf(OUTCOME.error, text));
       return;
     }
@@ -104,7 +104,7 @@ export class Answerer {
   }
 
   #forget(nowMs: number): void {
-    if (this.#open.size < REQUESTS_OPEN_MAX / 2) return;
+    if (this.#open.size < REQUESTS_UNANSWERED_MAX / 2) return;
     for (const [key, { endMs }] of this.#open) if (nowMs >= endMs) this.#open.delete(key);
   }
 }
