@@ -49,7 +49,7 @@ export class Responder {
   }
 
   /**
-   * The answer to a packet; undefined when it must get none. `capacity`: the longest answer that this client may get
+   * The answer to a packet; undefined when it must get none. `bytesMax`: the longest answer that this client may get
    * now. With 0 it is only asked to retry over TCP.
    */
   answer(packet: Uint8Array, isStream: boolean, bytesMax: number = STREAM_BYTES): Buffer | undefined {

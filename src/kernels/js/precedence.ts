@@ -61,7 +61,7 @@ export function isStaleUpdate(knownIncarnation: number, newIncarnation: number):
 
 /**
  * Decides about the update that a member is (newStatus, newIncarnation) when we know it as (knownStatus,
- * knownIncarnation). `update` consists of UPDATE_FLAG bits. Both arrive in the same message; the sender of the update
+ * knownIncarnation). `updateFlags` consists of UPDATE_FLAG bits. Both arrive in the same message; the sender of the update
  * decides which of them it becomes.
  */
 export function supersedes(

@@ -13,8 +13,8 @@ export interface HeartbeatKeeper {
   /** Sends no more packets. */
   rest(): void;
   /**
-   * From now on the keeper takes packets from this address with these bytes. When none has come for
-   * `patienceMs`, it stops taking them and calls GossipEngine.handleSilence().
+   * From now on the keeper takes packets from this address with these bytes. When none has come for `timeoutMs`, it
+   * stops taking them and calls GossipEngine.handleSilence().
    */
   listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void;
   /** Takes no more packets. */

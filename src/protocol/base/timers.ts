@@ -43,7 +43,7 @@ export const TIMER = {
   ringWatch: 19,
   /** The next step of claiming our own name. */
   nameClaim: 20,
-  /** Our process has not was paused for an hour. */
+  /** Our process has not been paused for an hour. */
   pausesForgotten: 21,
   /** The timer of a layer; `subject` is the layer's id. */
   layer: 22,

@@ -33,8 +33,8 @@ export function ringOrder(members: TableView): RingOrder {
 }
 
 /**
- * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval
- * to interval crosses the line to each zone once.
+ * The position of a member for layers. Members of one zone are neighbours, so what is passed on from interval to
+ * interval crosses the link to each zone once.
  */
 export function positionAt(members: TableView, slot: number): number {
   const position = members.ringPosition(slot);

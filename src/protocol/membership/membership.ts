@@ -62,7 +62,7 @@ export class Membership {
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
   #watcher!: TableWatcher;
-  /** True between endEarlierLife() and reappear(). */
+  /** True between endEarlierBoot() and reappear(). */
   #isReturning = false;
 
   constructor(
@@ -240,7 +240,7 @@ export class Membership {
     this.accuse(nowMs, this.#context.members.selfSlot, MESSAGE.suspect, incarnation - 1);
   }
 
-  /** Announces us again after endEarlierLife(). */
+  /** Announces us again after endEarlierBoot(). */
   reappear(nowMs: number): void {
     this.#isReturning = false;
     this.announce(nowMs);

@@ -41,7 +41,7 @@ export class TableView {
   readonly #unverified: UnverifiedMembers;
   /** Members that were found by address. Checked again before use. */
   readonly #nameByAddress: Map<number | string, number>;
-  /** Addresses of nodes that are no members (noteGuest). */
+  /** Addresses of nodes that are no members (noteVouched). */
   readonly #vouched = new Set<number | string>();
   /**
    * The last address without a living member, the change count of the table at that time, and who was there.
