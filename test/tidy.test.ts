@@ -8,7 +8,6 @@ import {
   errorDocComplaints,
   importComplaints,
   importsOf,
-  LINES_WARN,
   lengthComplaints,
   lockComplaints,
   withoutComments,
@@ -59,8 +58,6 @@ describe('the source tree', () => {
   });
 
   test('no file is too long', () => {
-    const long = paths.filter((path) => read(path).split('\n').length > LINES_WARN);
-    if (long.length > 0) process.stderr.write(`tidy: above ${LINES_WARN} lines: ${long.join(', ')}\n`);
     expect(paths.flatMap((path) => lengthComplaints(path, read(path)))).toEqual([]);
   });
 

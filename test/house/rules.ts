@@ -268,7 +268,6 @@ export function wordComplaints(path: string, text: string): string[] {
   return complaints;
 }
 
-export const LINES_WARN = 400;
 export const LINES_MAX = 600;
 /** Tests are lists of cases, so they may be longer. */
 export const TEST_LINES_MAX = 800;
