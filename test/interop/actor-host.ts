@@ -1,6 +1,6 @@
 // A host of actors that also calls them, and prints each operation when it begins and when it has ended:
 //   actor-host.ts NAME SEED DATABASE_URL
-// The line `cut` on standard input drops all its traffic with other members, and `heal` ends that.
+// The line PORT on standard input drops all traffic of the member on that port, and `heal` ends that.
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
@@ -21,8 +21,8 @@ const cluster = await Cluster.start({
 const lists = actors(cluster, 'lists', { ...LISTS, store: postgresStore(pool), count: 8 });
 let heal = () => {};
 createInterface({ input: process.stdin }).on('line', (line) => {
-  if (line === 'cut') heal = network.add(() => 'drop');
-  else heal();
+  if (line === 'heal') heal();
+  else heal = network.add(({ from, to }) => ([from.port, to.port].includes(Number(line)) ? 'drop' : undefined));
 });
 
 // The monotonic clock is the same in all processes.

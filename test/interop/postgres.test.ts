@@ -1,7 +1,7 @@
 // postgresStore() against a PostgreSQL server of its own, and actors on it in real processes under faults.
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { Cluster } from 'hearsay';
+import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { postgresStore } from 'hearsay/actors';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
@@ -48,7 +48,13 @@ describe('postgresStore', { timeout: 120_000 }, () => {
 test("each key's history is linearizable under kill -9, a pause, a partition and a crash of the database", {
   timeout: 600_000,
 }, async () => {
-  await using seed = await Cluster.start({ name: 'seed', bind: '127.0.0.1:0' });
+  const network = new FaultyNetwork(1);
+  const sockets = new NetTransport({ bind: { ip: Uint8Array.of(127, 0, 0, 1), port: 0 } });
+  await using seed = await Cluster.start({
+    name: 'seed',
+    thread: 'inline',
+    transport: new FaultyTransport(sockets, network),
+  });
   const operations = new Map();
   const hosts = new Map();
   let acknowledged = new Map();
@@ -91,10 +97,13 @@ test("each key's history is linearizable under kill -9, a pause, a partition and
   await untilWorking(...'abc');
 
   // Both sides reach the database, and take the shards from each other.
-  hosts.get('c').stdin.write('cut\n');
+  const { port } = seed.member('c');
+  const heal = network.add(({ to }) => (to.port === port ? 'drop' : undefined));
+  for (const { stdin } of hosts.values()) stdin.write(`${port}\n`);
   await untilDead('c');
   await untilWorking(...'abc');
-  hosts.get('c').stdin.write('heal\n');
+  heal();
+  for (const { stdin } of hosts.values()) stdin.write('heal\n');
   await untilWorking(...'abc');
 
   const refusedBefore = refusals();
