@@ -99,7 +99,7 @@ const sharedClasses = {
 const socketIo = { plugins: [sharedClasses], external: ['socket.io-adapter'] };
 /**
  * The simulator and the commands have their own copies of the engine. `isCompact` removes their whitespace to keep
- * the package small. The library keeps it, because a crash prints the source line.
+ * the package small. The library keeps its lines, because a crash prints the source line.
  */
 const bundles = [
   {

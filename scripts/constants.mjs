@@ -59,6 +59,13 @@ function compact(bundle) {
   return transformSync(bundle, { minifyWhitespace: true, lineLimit: 120 }).code;
 }
 
+/** Indentation is a tenth of a bundle. Without it each statement still has its own line, which a crash prints. */
+function withoutIndentation(bundle) {
+  const result = bundle.replace(/(?<=[;,{}([:)/]\n) +/g, '');
+  // It must not change a template literal that has several lines.
+  return compact(result) === compact(bundle) ? result : bundle;
+}
+
 /** A plugin for esbuild. It also writes the files. `rewrite` gets the text of each source. */
 export const keptConstants = (rewrite = (text) => text, isCompact = false) => ({
   name: 'kept constants',
@@ -73,7 +80,9 @@ export const keptConstants = (rewrite = (text) => text, isCompact = false) => ({
       for (const { path, text } of outputFiles) {
         mkdirSync(dirname(path), { recursive: true });
         const code = withConst(text);
-        writeFileSync(path, isCompact ? compact(code) : code, { mode: text.startsWith('#!') ? 0o777 : 0o666 });
+        writeFileSync(path, isCompact ? compact(code) : withoutIndentation(code), {
+          mode: text.startsWith('#!') ? 0o777 : 0o666,
+        });
       }
     });
   },
