@@ -45,6 +45,8 @@ export default defineConfig({
       '--import',
       new URL('scripts/typescript.mjs', import.meta.url).href,
     ],
+    // Tests need no public certificates, and loading them triples the start of each process.
+    env: { NODE_EXTRA_CA_CERTS: '' },
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.
