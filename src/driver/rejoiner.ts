@@ -34,6 +34,8 @@ export class Rejoiner {
   #failedMs = Number.NEGATIVE_INFINITY;
   /** A failed member is back since the last quick round. We may have missed that others came with it. */
   #hasReturn = false;
+  /** Our refutations at the last quick round. A new one hints that we were cut off, and wrong about others. */
+  #refutations = 0;
   #isStopped = false;
 
   constructor(port: RejoinPort, seeds?: Seeds) {
@@ -91,7 +93,10 @@ export class Rejoiner {
     if (pauseMs >= intervalMs || !this.#failed.mayHaveSome) return;
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
-      const recent = this.#hasReturn ? this.#failed.since(clock.now() - QUICK_MS * QUICK_ROUNDS) : [];
+      const { refutations } = engine.stats;
+      const wasAway = refutations > this.#refutations;
+      this.#refutations = refutations;
+      const recent = this.#hasReturn || wasAway ? this.#failed.since(clock.now() - QUICK_MS * QUICK_ROUNDS) : [];
       this.#hasReturn = false;
       this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });

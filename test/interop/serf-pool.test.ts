@@ -55,8 +55,11 @@ describe.runIf(SERF_BINARY !== '' && !BASELINE)('serf: intents', () => {
     for (const { name } of [forced, pruned]) await sees(node, name, 'alive');
     await Promise.all([forced.stop(), pruned.stop()]);
     for (const { name } of [forced, pruned]) await Promise.all([sees(node, name, 'dead'), lists(serf, name, 'failed')]);
-    await serf.done('force-leave', forced.name);
-    await sees(node, forced.name, 'left');
+    // Serf gossips an intent four times, also to the two failed members, so a single one can miss the node.
+    await until(`${node.name} lists ${forced.name} as left`, WITHIN_MS, async () => {
+      await serf.done('force-leave', forced.name);
+      return node.member(forced.name)?.status === 'left';
+    });
     expect(await node.admin.prune()).toBe(1);
     await lists(serf, pruned.name, 'left');
   });

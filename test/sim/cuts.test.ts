@@ -19,3 +19,7 @@ it.each([
 it.each([55, 101])('a lone member that took the others for invented finds them all again (seed %i)', async (seed) => {
   expect((await runCutTrial(seed)).problem).toBeUndefined();
 });
+
+it('a member that has declared a single other one dead while it was cut off finds it again', async () => {
+  expect((await runCutTrial(181)).problem).toBeUndefined();
+});

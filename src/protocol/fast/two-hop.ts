@@ -8,7 +8,7 @@ import type { SliceLeaders } from './slice-leaders.ts';
 /** Pause between two packets of a leader to its slice, ms. Failures in the meantime are sent together. */
 const PAUSE_MS = 20;
 /** While updates keep coming, the pause doubles up to this limit, ms. */
-const PAUSE_MAX_MS = 50;
+const PAUSE_MAX_MS = 64;
 /** The limit while many members join, so that packets get full, ms. */
 const BURST_PAUSE_MAX_MS = 160;
 /** On a busy machine the pause is this many times as long as its timer was late, so packets get fuller. */

@@ -168,7 +168,7 @@ class CutTrial {
     for await (const { removed } of this.#simulation
       .cluster(name)
       .registry()
-      .watch(SERVICE, { signal: this.end.signal })) {
+      .watch(SERVICE, { signal: AbortSignal.any([this.end.signal]) })) {
       const healthy = removed.find(({ member }) => !faulty.has(member));
       if (healthy && !faulty.has(name))
         this.#dropped ??= `majority: at ${this.#simulation.nowMs} ms ${name} dropped the instance ${healthy.id}`;
