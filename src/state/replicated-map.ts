@@ -72,6 +72,8 @@ export interface MapStats extends StoreStats, ReplicaStats {
 export interface Namespace {
   readonly owner: string;
   get(key: string): Uint8Array | undefined;
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  getJson(key: string): unknown;
   entries(): IterableIterator<[key: string, value: Uint8Array]>;
 }
 
@@ -127,8 +129,7 @@ export class ReplicatedMap {
 
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
   getJson(key: string): unknown {
-    const value = this.get(key);
-    return value && JSON.parse(textOf(value));
+    return parsed(this.get(key));
   }
 
   has(key: string): boolean {
@@ -208,6 +209,7 @@ export class ReplicatedMap {
    */
   readonly own = {
     get: (key: string): Uint8Array | undefined => this.#get(SPACE.own, this.#nodeBytes, key),
+    getJson: (key: string): unknown => parsed(this.own.get(key)),
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
@@ -225,6 +227,7 @@ export class ReplicatedMap {
     return {
       owner,
       get: (key) => this.#get(SPACE.own, group, key),
+      getJson: (key) => parsed(this.#get(SPACE.own, group, key)),
       *entries() {
         for (const slot of [...store.group(SPACE.own, group)]) {
           const value = store.table.has(slot) ? store.valueAt(slot) : undefined;
@@ -477,6 +480,10 @@ function toMapChange({ key, type, payload, previous, node, isLocal }: StoreChang
     node,
     isLocal,
   };
+}
+
+function parsed(value: Uint8Array | undefined): unknown {
+  return value && JSON.parse(textOf(value));
 }
 
 function jsonOf(value: unknown): string {
