@@ -18,6 +18,7 @@ const OPTIONS: Record<keyof SimulationOptions, true> = {
   rejoinIntervalMs: true,
   trace: true,
   tick: true,
+  tickMs: true,
 };
 const NODE_OPTIONS: Forms<NodeOptions> = {
   tuning: AS_IS,
@@ -44,6 +45,9 @@ export function checkOptions({ seed = 1, network = {}, ...others }: SimulationOp
   ];
   if (!Number.isInteger(seed) || seed < 0 || seed > 0xffffffff)
     problems.push(`seed: expected an integer from 0 to 2^32 - 1, got ${String(seed)}`);
+  const { tickMs = 1 } = others;
+  if (!Number.isInteger(tickMs) || tickMs < 1)
+    problems.push(`tickMs: expected a whole number from 1 up, got ${String(tickMs)}`);
   for (const share of SHARES) {
     const value = network[share] ?? 0;
     if (!(value >= 0 && value <= 1))

@@ -47,6 +47,8 @@ export interface SimulationOptions {
    * with node:test, `tick: (ms) => vi.advanceTimersByTime(ms)` with vitest. Default none.
    */
   readonly tick?: (ms: number) => void;
+  /** Calls `tick` only once per this many ms, which is faster. Timers fire up to one step off. Default 1. */
+  readonly tickMs?: number;
 }
 
 export interface NodeOptions {

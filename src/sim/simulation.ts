@@ -113,7 +113,7 @@ export class Simulation {
     const seed = options.seed ?? 1;
     this.#seed = seed;
     this.#timeline = new Timeline(seed);
-    this.#flow = new Flow(this.#timeline, options.tick);
+    this.#flow = new Flow(this.#timeline, options.tick, options.tickMs);
     this.#engines = new EngineMaker(seed, options, () => this.nowMs);
     // The network has its own random numbers, so that an additional draw of an engine does not change them.
     this.network = new Network({ ...NETWORK_DEFAULTS, ...options.network }, seed ^ 0x9e3779b9);

@@ -268,6 +268,14 @@ describe('one seed', () => {
 describe('timers of the program', () => {
   afterEach(() => vi.useRealTimers());
 
+  it('tickMs sets the step of the fake timers', async () => {
+    const steps: number[] = [];
+    await new Simulation({ tick: (ms) => steps.push(ms), tickMs: 250 }).runAsync(1100);
+    expect(steps).toEqual([250, 250, 250, 250]);
+    for (const tickMs of [0, 0.5, Number.NaN])
+      expect(() => new Simulation({ tickMs })).toThrow(/tickMs: expected a whole number from 1 up/);
+  });
+
   it("vitest's fake timers run in virtual time when the simulation drives them", async () => {
     vi.useFakeTimers();
     const { sim, clusters } = await together(3, { tick: (ms) => vi.advanceTimersByTime(ms) });

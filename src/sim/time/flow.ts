@@ -30,21 +30,21 @@ export class Flow {
   #isFlowing = false;
   #hasInput = false;
 
-  /** `tick` is called for each ms that passes. */
-  constructor(timeline: Timeline, tick?: (ms: number) => void) {
+  /** `tick` is called whenever `tickMs` have passed. */
+  constructor(timeline: Timeline, tick?: (ms: number) => void, tickMs = 1) {
     this.#timeline = timeline;
     if (!tick) return;
     const step: Step = {
       node: { isUp: true, life: 0, pausedUntilMs: 0, stepMs: 0 },
       life: 0,
       run: () => {
-        timeline.in(1, step);
+        timeline.in(tickMs, step);
         // We do not know whether one of the test's timers was due, so assume it.
         this.onInput();
-        tick(1);
+        tick(tickMs);
       },
     };
-    timeline.in(1, step);
+    timeline.in(tickMs, step);
   }
 
   /** Call this when the program under test has received something. */
