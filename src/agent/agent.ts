@@ -85,6 +85,10 @@ export class Agent implements AgentContext {
     this.ended.catch(() => undefined);
   }
 
+  get server(): AgentContext['server'] {
+    return this.#server;
+  }
+
   get settings(): AgentContext['settings'] {
     return this.#settings.shown;
   }

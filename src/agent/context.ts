@@ -1,5 +1,6 @@
 import type { Cluster, Delivery } from '../index.ts';
 import type { Metric } from '../metrics/text.ts';
+import type { HttpServer } from './http/port.ts';
 import type { AgentLog } from './log.ts';
 import type { Catalog } from './services/catalog.ts';
 import type { KvStore } from './services/kv-store.ts';
@@ -23,6 +24,8 @@ export interface AgentContext {
   readonly kv: KvStore;
   /** What the agent keeps on disk for its next start. */
   readonly files: SavedFiles;
+  /** Which HTTP server is in use, and why; undefined until it listens. */
+  readonly server?: Pick<HttpServer, 'kind' | 'reason'> | undefined;
   readonly log: AgentLog;
   /** Version of the package. */
   readonly version: string;

@@ -10,7 +10,7 @@ export async function countLeaves(cluster: AgentContext['cluster']): Promise<num
 /** What `hearsay info` shows: sections of texts, as in Consul and Serf. */
 export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-export async function statsOf({ cluster, version, startedAt, state }: AgentContext): Promise<AgentStats> {
+export async function statsOf({ cluster, version, startedAt, state, server }: AgentContext): Promise<AgentStats> {
   const { members, health, queued, backend, packets, checksum, engine } = await cluster.stats();
   const zones = await cluster.zones();
   const texts = (values: Readonly<Record<string, unknown>>): Record<string, string> =>
@@ -43,6 +43,7 @@ export async function statsOf({ cluster, version, startedAt, state }: AgentConte
       suspicions: engine.suspicionsStarted,
       refutations: engine.refutations,
     }),
+    ...(server && { http: { server: server.kind === 'uws' ? 'uWebSockets.js' : 'node:http', reason: server.reason } }),
     runtime: texts({
       node: process.version,
       system: `${process.platform} ${release()} ${process.arch}`,
