@@ -94,12 +94,16 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'read and write the replicated KV store',
       load: async () => (await import('./operator/kv.ts')).kvCommand(),
     },
+    map: {
+      summary: "read and write a program's replicated map",
+      load: async () => (await import('./operator/map.ts')).mapCommand(),
+    },
     debug: {
       summary: 'collect what a bug report needs into one archive',
       load: async () => (await import('./operator/debug.ts')).debugCommand(),
     },
     broadcast: {
-      summary: 'broadcast a text to all members',
+      summary: 'broadcast a text to all members, or to a topic',
       load: async () => (await import('./operator/actions.ts')).broadcastCommand(),
     },
     keygen: {

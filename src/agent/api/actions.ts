@@ -38,7 +38,12 @@ export function actionRoutes(agent: AgentContext): readonly Route[] {
       path: '/v1/hearsay/broadcast',
       access: 'write',
       summary: 'Broadcasts the body, and returns the delivery count.',
-      handle: ({ body }) => refusing(async () => json(await agent.broadcast(body))),
+      query: { topic: 'Only the subscribers of this topic get it.' },
+      handle: ({ body, query }) =>
+        refusing(async () => {
+          const topic = query.get('topic');
+          return json(await (topic === null ? agent.broadcast(body) : cluster.broadcast(body, { topic })));
+        }),
     },
   ];
 }

@@ -70,8 +70,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
         refusing(async () => {
-          if (cluster.mapNames().length >= OPENED_MAX)
-            throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
+          checkRoom(cluster);
           const map = cluster.map(params['name'] as string);
           // It is shown with what it has, when the others are slow.
           await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
@@ -90,6 +89,12 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       },
     },
   ];
+}
+
+/** Throws an HttpError when this member may open no more maps. */
+export function checkRoom(cluster: Cluster): void {
+  if (cluster.mapNames().length >= OPENED_MAX)
+    throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
 }
 
 function openMap(cluster: Cluster, name: string): ClusterMap {

@@ -12,6 +12,7 @@ import { adminRoutes } from './admin.ts';
 import { diagnosisRoutes } from './diagnosis.ts';
 import { healthRoutes } from './health.ts';
 import { keyringRoutes } from './keyring.ts';
+import { mapValueRoutes } from './map-values.ts';
 import { mapRoutes } from './maps.ts';
 import { membersRoute } from './members.ts';
 import { withOpenApi } from './openapi.ts';
@@ -41,6 +42,7 @@ export function routesOf(agent: AgentContext, view: View, clock: Clock): readonl
     ...serviceRoutes(agent),
     ...consulRoutes(agent, clock),
     ...mapRoutes(agent, clock),
+    ...mapValueRoutes(agent),
     trafficRoute(agent, clock),
     ...pageRoutes(),
   ]);

@@ -62,15 +62,18 @@ async function untilGone(agent: AgentClient): Promise<void> {
 export function broadcastCommand(): Command {
   return clientCommand(
     'broadcast',
-    "Broadcasts a text to all members. They get a 'message' event.\nExits with 1 when a member did not answer.",
+    "Broadcasts a text to all members. They get a 'message' event, unless it has a topic.\nExits with 1 when a member did not answer.",
     `hearsay broadcast 'flush the cache'
+hearsay broadcast --topic cache user-17
 date | hearsay broadcast -`,
   )
     .argument('<text>', 'the text, or "-" to read it from standard input')
-    .action(async (text: string, flags: ClientFlags) => {
+    .option('--topic <name>', 'publish to the programs that subscribe to this topic')
+    .action(async (text: string, flags: ClientFlags & { readonly topic?: string }) => {
       const agent = await connect(flags);
       const body = text === '-' ? await readStandardInput() : text;
-      const delivery = await agent.json<Delivery>('POST', '/v1/hearsay/broadcast', { body, answerMs: 0 });
+      const query = { topic: flags.topic };
+      const delivery = await agent.json<Delivery>('POST', '/v1/hearsay/broadcast', { query, body, answerMs: 0 });
       if (delivery.silent > 0) process.exitCode = EXIT_FAILED;
       if (flags.format === 'json') printJson(delivery);
       else printLines(deliveryLines(delivery));

@@ -1,9 +1,7 @@
-import { isUtf8 } from 'node:buffer';
 import { Command } from 'commander';
 import { AgentRefused } from '../../agent/client.ts';
 import { readStandardInput } from '../../agent/input/text.ts';
-import { printable } from '../../util/printable.ts';
-import { printJson, printLines } from '../output/output.ts';
+import { printJson, printLines, printValue } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
 /** Keys and values that all agents share. */
@@ -70,19 +68,6 @@ export function kvCommand(): Command {
     .addCommand(put)
     .addCommand(list)
     .addCommand(remove);
-}
-
-function printValue(value: Buffer, isRaw: boolean): void {
-  const text = value.toString();
-  const isLine = isUtf8(value) && value.length > 0 && printable(text) === text;
-  if (isRaw || !(isLine || process.stdout.isTTY)) process.stdout.write(value);
-  else
-    printLines(
-      text
-        .replace(/\r?\n$/, '')
-        .replaceAll('\t', '  ')
-        .split(/\r?\n/),
-    );
 }
 
 function pathOf(key: string): string {

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { printable } from '../../util/printable.ts';
 
 // Names, keys and messages come from the cluster, and a terminal would execute their control characters.
@@ -24,4 +25,18 @@ export function printJson(value: unknown): void {
 export function printJsonText(json: string): void {
   const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   process.stdout.write(`${json.replace(/[^\n -~]/g, (char) => (printable(char) === char ? char : escaped(char)))}\n`);
+}
+
+/** A stored value. Its bytes go unchanged into a file or pipe, except that one line of text gets a newline. */
+export function printValue(value: Buffer, isRaw: boolean): void {
+  const text = value.toString();
+  const isLine = isUtf8(value) && value.length > 0 && printable(text) === text;
+  if (isRaw || !(isLine || process.stdout.isTTY)) process.stdout.write(value);
+  else
+    printLines(
+      text
+        .replace(/\r?\n$/, '')
+        .replaceAll('\t', '  ')
+        .split(/\r?\n/),
+    );
 }

@@ -1,0 +1,71 @@
+// @module-tag slow
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { AgentClient } from '../../src/agent/client.ts';
+import { Cluster } from '../../src/index.ts';
+import { Machine } from './machine.ts';
+
+const machine = new Machine();
+const run = (...args: string[]) => machine.run(args);
+let program: Cluster;
+let agent: AgentClient;
+let url = '';
+
+beforeAll(async () => {
+  const { output } = await machine.agent('one', '--http-server', 'node');
+  url = /dashboard: (http:\/\/[\d.:]+)/.exec(output)?.[1] as string;
+  agent = await AgentClient.find({ address: url });
+  const { Stats } = await agent.json('GET', '/v1/agent/self');
+  program = await Cluster.start({ name: 'app', bind: '127.0.0.1:0', seeds: [Stats.agent.address], requireJoin: true });
+});
+afterAll(async () => {
+  await program.stop();
+  await machine.end();
+});
+
+test("an operator reads and writes a program's map, which the agent had not opened", async () => {
+  const flags = program.map('app/flags');
+  flags.set('a b&c/..', 'old');
+  expect(await run('map', 'get', 'app/flags', 'a b&c/..')).toEqual({ code: 0, output: 'old\n' });
+  expect(await run('map', 'put', 'app/flags', 'beta', 'true')).toEqual({ code: 0, output: '' });
+  await expect.poll(() => flags.getJson('beta'), { timeout: 20_000 }).toBe(true);
+  const [names, keys] = await Promise.all([run('map', 'list'), run('map', 'list', 'app/flags', 'b')]);
+  expect([names.output, keys.output]).toEqual(['app/flags\n', 'beta\n']);
+  expect((await run('map', 'delete', 'app/flags', 'beta')).code).toBe(0);
+  await expect.poll(() => flags.has('beta'), { timeout: 20_000 }).toBe(false);
+  expect(await run('map', 'get', 'app/flags', 'beta')).toEqual({
+    code: 1,
+    output: 'hearsay: Map "app/flags" has no key "beta".\n',
+  });
+});
+
+test('bytes that are no text arrive unchanged', async () => {
+  const map = program.map('assets');
+  const body = Uint8Array.of(0, 255, 10, 128);
+  await agent.text('PUT', '/v1/hearsay/maps/assets/value', { query: { key: 'logo' }, body });
+  await expect.poll(() => map.get('logo'), { timeout: 20_000 }).toEqual(body);
+  expect([...(await agent.bytes('GET', '/v1/hearsay/maps/assets/value', { query: { key: 'logo' } }))]).toEqual([...body]);
+});
+
+test('a misspelt map is not created, and internal maps and bad keys are refused', async () => {
+  const put = (map: string, key: string) =>
+    agent.text('PUT', `/v1/hearsay/maps/${map}/value`, { query: { key }, body: 'x' }).catch(({ message }) => message);
+  for (const answer of await Promise.all([put('flgas', 'k'), put('flgas', 'l')]))
+    expect(answer).toMatch(/^No member has a map "flgas"/);
+  expect(await agent.text('GET', '/v1/hearsay/maps')).not.toContain('flgas');
+  expect(await put('hearsay.services', 'k')).toMatch(/is internal/);
+  program.map('keys');
+  expect(await put('keys', '')).toMatch(/^key: expected at least one/);
+  expect(await put('keys', 'k'.repeat(1025))).toMatch(/at most 1024 bytes/);
+});
+
+test('broadcast --topic reaches the subscribers, and is no message event', async () => {
+  const heard: string[] = [];
+  program.on('message', () => heard.push('message'));
+  program.subscribe('cache', ({ data }) => heard.push(Buffer.from(data).toString()));
+  expect((await run('broadcast', '--topic', 'cache', 'user-17')).code).toBe(0);
+  await expect.poll(() => heard, { timeout: 20_000 }).toEqual(['user-17']);
+});
+
+test('info names the HTTP server, and why', async () => {
+  expect((await run('info')).output).toMatch(/^http +server +node:http\n +reason +the settings ask for it$/m);
+});
