@@ -43,7 +43,9 @@ test('bytes that are no text arrive unchanged', async () => {
   const body = Uint8Array.of(0, 255, 10, 128);
   await agent.text('PUT', '/v1/hearsay/maps/assets/value', { query: { key: 'logo' }, body });
   await expect.poll(() => map.get('logo'), { timeout: 20_000 }).toEqual(body);
-  expect([...(await agent.bytes('GET', '/v1/hearsay/maps/assets/value', { query: { key: 'logo' } }))]).toEqual([...body]);
+  expect([...(await agent.bytes('GET', '/v1/hearsay/maps/assets/value', { query: { key: 'logo' } }))]).toEqual([
+    ...body,
+  ]);
 });
 
 test('a misspelt map is not created, and internal maps and bad keys are refused', async () => {
