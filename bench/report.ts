@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { availableParallelism, cpus, loadavg } from 'node:os';
-import type { CaseResult, Timing } from './harness.ts';
+import { nanos, showRatio } from '../src/bench/format.ts';
+import type { CaseResult, Timing } from '../src/bench/harness.ts';
 
 /** Where and when a table was measured. Without this a number means nothing. */
 export interface Environment {
@@ -46,7 +47,7 @@ function commit(): string {
 export function report(results: readonly CaseResult[]): string {
   const lines: string[] = [];
   for (const suite of new Set(results.map((result) => result.suite))) {
-    lines.push(`| ${suite}, ns: median / p99 | native | twin | twin / native |`, '|---|---:|---:|---:|');
+    lines.push(`| ${suite}, ns: median / p99 | native | TypeScript | TypeScript / native |`, '|---|---:|---:|---:|');
     lines.push(...results.filter((result) => result.suite === suite).map(row), '');
   }
   return lines.join('\n');
@@ -68,15 +69,4 @@ function row(result: CaseResult): string {
 
 function show(timing: Timing | undefined): string {
   return timing ? `${nanos(timing.medianNs)} / ${nanos(timing.p99Ns)}` : 'not built';
-}
-
-function nanos(value: number): string {
-  return Math.round(value).toLocaleString('en-US');
-}
-
-/** An interval that contains 1 does not show which one is faster. */
-function showRatio({ ratio }: CaseResult): string {
-  if (!ratio) return '';
-  if (ratio.low < 1 && ratio.high > 1) return `no difference (${ratio.low.toFixed(2)} to ${ratio.high.toFixed(2)})`;
-  return `${ratio.median.toFixed(1)} (${ratio.low.toFixed(1)} to ${ratio.high.toFixed(1)})`;
 }

@@ -1,12 +1,13 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
  * influence the next. First comes what a user's program gets ("program", "growth"), then the comparisons of
- * the engine with alternatives ("versus/..."), then the kernels one by one.
+ * the engine with alternatives ("versus/..."), then the kernels one by one ("kernels/..."), with
+ * the cases of `hearsay bench`.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the tables of "program", "growth" and "versus/maps" into docs/performance.md
+ * --write        put the tables of "program", "growth", "versus/maps" and "kernels" into docs/performance.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
  * --rounds N     rounds of "program" and "growth" (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
@@ -14,14 +15,14 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { type CaseResult, MEASURE, measure, SMOKE } from '../src/bench/harness.ts';
+import { casesWith } from '../src/bench/suites.ts';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
-import { type CaseResult, MEASURE, measure, SMOKE } from './harness.ts';
 import { writeFigures } from './program/figures.ts';
 import { measureGrowth } from './program/growth.ts';
 import { measurePrograms } from './program/measure.ts';
 import { environment, report, setting } from './report.ts';
-import { SUITES } from './suites.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
 import { measureVersus, type Programs, type VersusResult } from './versus/measure.ts';
@@ -38,7 +39,7 @@ const { values } = parseArgs({
   },
 });
 const smoke = process.env['BENCH_SMOKE'] === '1';
-const cases = SUITES.flatMap((suite) => suite.cases.map((test) => ({ id: `${suite.name}/${test.name}`, suite, test })));
+const cases = casesWith('').map((each) => ({ ...each, id: `kernels/${each.id}` }));
 
 const INPUTS = 'out/bench/inputs';
 const VERSUS_PREFIX = 'versus/';
@@ -52,7 +53,7 @@ async function runOne(id: string): Promise<void> {
   const found = cases.find((each) => each.id === id);
   let result: CaseResult | VersusResult;
   if (test) result = await measureVersus(test, JSON.parse(values.programs) as Programs, options);
-  else if (found) result = measure(found.suite.name, found.test, options);
+  else if (found) result = measure(found.suite, found.test, options);
   else throw new Error(`no case ${JSON.stringify(id)}`);
   process.stdout.write(JSON.stringify(result));
 }
@@ -83,7 +84,10 @@ async function runAll(): Promise<void> {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
   }
-  if (values.write) writeFigures({ bench: program, growth, maps: mapsReport(compared?.results ?? []) }, where.command);
+  if (!values.write) return;
+  // A part of the cases, or a run without the addon, must not replace the whole comparison.
+  const kernels = results.filter(({ ratio }) => ratio).length === cases.length ? tables.trimEnd() : '';
+  writeFigures({ bench: program, growth, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */

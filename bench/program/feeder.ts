@@ -2,11 +2,11 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { compound } from '../../src/bench/cases/messages.ts';
 import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeNodeState, encodePushPullHeader, type NodeState } from '../../src/wire/messages.ts';
 import { pack } from '../../src/wire/stream-job.ts';
-import { compound } from '../kernels/messages.ts';
 
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 /** The pace of both contenders' input, which neither drops: this many packets, then a pause in ms. */

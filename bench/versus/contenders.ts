@@ -1,5 +1,6 @@
 /** The implementations in a comparison: our two kernels, and plain JavaScript. */
 import { createHash } from 'node:crypto';
+import { memberName } from '../../src/bench/cases/messages.ts';
 import type { Backend } from '../../src/kernels/backend.ts';
 import {
   type BroadcastQueue,
@@ -13,7 +14,6 @@ import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeNodeState } from '../../src/wire/messages.ts';
 import { type PlainMember, PlainMembership, PlainQueue } from '../drivers/plain-js.ts';
-import { memberName } from '../kernels/messages.ts';
 import { MEMBERS, PACKET_BYTES, stamp, type VersusInputs } from './inputs.ts';
 
 /** Prepared work. The time of before() does not count. */

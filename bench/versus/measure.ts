@@ -2,8 +2,9 @@
  * Measures one comparison. All implementations run in turns (A B C D, D C B A, ...). Other programs run in
  * processes that wait in between.
  */
+
+import { benchBackends, type MeasureOptions, type Timing, timeRound, timing } from '../../src/bench/harness.ts';
 import { OtherProgram } from '../drivers/other-program.ts';
-import { benchBackends, type MeasureOptions, type Timing, timeRound, timing } from '../harness.ts';
 import { quantile } from '../statistics.ts';
 import type { ContenderName, VersusCase } from './cases.ts';
 import type { VersusSubject } from './contenders.ts';

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, cpus } from 'node:os';
 import { Command, Option } from 'commander';
+import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import { htmlReport } from '../loadtest/html.ts';
 import { type BroadcastReport, type LoadTestReport, problemOf, type Quantiles } from '../loadtest/report.ts';
 import { checkMemory, estimateBytes, type Progress, runLoadTest, scenarioOf } from '../loadtest/run.ts';
@@ -108,7 +109,9 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   const { bold, dim, red, yellow } = terminal.color;
   const threads = Math.min(options.threads ?? options.shards ?? availableParallelism(), options.nodes);
   let scenario: Scenario;
+  let backend: Backend;
   try {
+    backend = chooseBackend(options.backend);
     scenario = chosen(options);
     checkMemory(options.nodes);
   } catch (error) {
@@ -120,6 +123,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   terminal.line(
     `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
   );
+  terminal.line(dim(`  backend ${backend.name === 'native' ? 'native' : `TypeScript: ${backend.reason}`}`));
   terminal.line(dim(`  about ${(estimateBytes(options.nodes) / 2 ** 30).toFixed(1)} GiB of memory`));
   let report: LoadTestReport;
   try {

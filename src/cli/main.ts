@@ -123,7 +123,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./operator/health.ts')).healthCommand(),
     },
   },
-  'Demonstrations, each with real nodes on this machine or simulated ones:': {
+  'Demonstrations and measurements, on this machine:': {
     gossip: {
       summary: 'run a cluster: joining, a rumor, a crash, recovery',
       load: async () => (await import('./demos/gossip.ts')).gossipCommand(),
@@ -135,6 +135,10 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     'anti-entropy': {
       summary: 'show a replicated map that repairs itself: writes, a partition, divergence, healing',
       load: async () => (await import('./demos/anti-entropy.ts')).antiEntropyCommand(),
+    },
+    bench: {
+      summary: 'measure the native kernels beside their TypeScript versions',
+      load: async () => (await import('./bench.ts')).benchCommand(),
     },
     loadtest: {
       summary: 'start thousands of nodes, kill some, and measure when all others know',

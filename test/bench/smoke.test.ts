@@ -1,12 +1,12 @@
 // @module-tag slow
 import { describe, expect, test } from 'vitest';
-import { benchBackends, type CaseResult, measure, SMOKE } from '../../bench/harness.ts';
 import { report, setting } from '../../bench/report.ts';
-import { SUITES } from '../../bench/suites.ts';
 import { VERSUS } from '../../bench/versus/cases.ts';
 import { measureVersus, type VersusResult } from '../../bench/versus/measure.ts';
 import { versusReport } from '../../bench/versus/report.ts';
 import { insertBetweenMarkers } from '../../scripts/markers.mjs';
+import { benchBackends, type CaseResult, measure, SMOKE } from '../../src/bench/harness.ts';
+import { SUITES } from '../../src/bench/suites.ts';
 
 const cases = SUITES.flatMap((suite) => suite.cases.map((each) => ({ id: `${suite.name}/${each.name}`, suite, each })));
 

@@ -106,6 +106,8 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
     rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'driver', 'transport', 'sim'],
     modules: ['node:os', 'node:perf_hooks', 'node:timers/promises', 'node:worker_threads'],
   },
+  // The microbenchmarks of `hearsay bench` and `make bench`.
+  bench: { rooms: [...ALL_KERNELS, 'wire'], modules: ['node:crypto', 'tinybench'] },
   // It uses hearsay as any program does.
   agent: {
     rooms: ['util', 'wire/constants', 'cluster', 'registry', 'metrics', 'root'],
@@ -114,7 +116,21 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
   // Runs in a browser. It knows only the format of the agent's messages.
   dashboard: { rooms: ['agent'], modules: ['preact', 'preact/hooks', '@preact/signals'] },
   cli: {
-    rooms: [...PORT, ...ENGINE, 'loadtest', 'state', 'shards', 'transport', 'pool', 'cluster', 'sim', 'agent', 'root'],
+    rooms: [
+      ...PORT,
+      'kernels/backend',
+      ...ENGINE,
+      'bench',
+      'loadtest',
+      'state',
+      'shards',
+      'transport',
+      'pool',
+      'cluster',
+      'sim',
+      'agent',
+      'root',
+    ],
     modules: ['node:*', 'commander', 'nanotar', 'picocolors'],
   },
   root: {

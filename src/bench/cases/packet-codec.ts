@@ -3,14 +3,14 @@
  * already in the inbox, because copying them is the driver's work.
  */
 
-import { createPacketCodecArena } from '../../src/kernels/arenas/packet-codec.ts';
-import type { Backend } from '../../src/kernels/backend.ts';
-import type { PacketCodec } from '../../src/kernels/contract.ts';
-import { JsPacketCodec } from '../../src/kernels/js/packet-codec.ts';
-import { CODEC, PACKET } from '../../src/kernels/layout.ts';
-import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
-import { MESSAGE } from '../../src/wire/constants.ts';
-import { MsgpackWriter } from '../../src/wire/msgpack.ts';
+import { createPacketCodecArena } from '../../kernels/arenas/packet-codec.ts';
+import type { Backend } from '../../kernels/backend.ts';
+import type { PacketCodec } from '../../kernels/contract.ts';
+import { JsPacketCodec } from '../../kernels/js/packet-codec.ts';
+import { CODEC, PACKET } from '../../kernels/layout.ts';
+import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { MESSAGE } from '../../wire/constants.ts';
+import { MsgpackWriter } from '../../wire/msgpack.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 import { alive, compound, nodeState, ping } from './messages.ts';
 

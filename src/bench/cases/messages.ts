@@ -1,6 +1,6 @@
-import { bytesOf, concatBytes } from '../../src/util/bytes.ts';
-import { MESSAGE } from '../../src/wire/constants.ts';
-import { MsgpackWriter } from '../../src/wire/msgpack.ts';
+import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { MESSAGE } from '../../wire/constants.ts';
+import { MsgpackWriter } from '../../wire/msgpack.ts';
 
 const IP = Uint8Array.of(10, 0, 0, 1);
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);

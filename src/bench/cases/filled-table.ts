@@ -1,9 +1,9 @@
-import type { Backend } from '../../src/kernels/backend.ts';
-import type { Interner, MemberTable } from '../../src/kernels/contract.ts';
-import { CODEC } from '../../src/kernels/layout.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
-import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { encodeNodeState } from '../../src/wire/messages.ts';
+import type { Backend } from '../../kernels/backend.ts';
+import type { Interner, MemberTable } from '../../kernels/contract.ts';
+import { CODEC } from '../../kernels/layout.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import { encodeNodeState } from '../../wire/messages.ts';
 
 const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 

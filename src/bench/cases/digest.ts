@@ -5,10 +5,10 @@
  * memory, which another case measures.
  */
 
-import type { Backend } from '../../src/kernels/backend.ts';
-import type { Digest, Interner, MemberTable } from '../../src/kernels/contract.ts';
-import { DIGEST } from '../../src/kernels/layout.ts';
-import { DIGEST_CELL_BYTES } from '../../src/wire/constants.ts';
+import type { Backend } from '../../kernels/backend.ts';
+import type { Digest, Interner, MemberTable } from '../../kernels/contract.ts';
+import { DIGEST } from '../../kernels/layout.ts';
+import { DIGEST_CELL_BYTES } from '../../wire/constants.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 import { filledTable } from './filled-table.ts';
 

@@ -5,10 +5,10 @@
  */
 import { createHash } from 'node:crypto';
 import { Bench } from 'tinybench';
-import { type Backend, chooseBackend } from '../src/kernels/backend.ts';
-import type { BackendName } from '../src/kernels/contract.ts';
-import { hasNativeClass } from '../src/kernels/native.ts';
-import { quantile } from './statistics.ts';
+import { type Backend, chooseBackend } from '../kernels/backend.ts';
+import type { BackendName } from '../kernels/contract.ts';
+import { hasNativeClass } from '../kernels/native.ts';
+import { quantile } from './quantile.ts';
 
 export interface Timed {
   /** Called before each run. Its time does not count. */
@@ -82,8 +82,12 @@ export function benchBackends(): Backend[] {
 }
 
 /** Measures one case with all implementations. Throws when their outputs differ. */
-export function measure(suite: string, test: BenchCase, options: MeasureOptions): CaseResult {
-  const backends = benchBackends();
+export function measure(
+  suite: string,
+  test: BenchCase,
+  options: MeasureOptions,
+  backends: readonly Backend[] = benchBackends(),
+): CaseResult {
   const hash = commonHash(test, backends);
   const subjects = backends.map((backend) => test.setup(backend));
   const samples = backends.map((): number[] => []);

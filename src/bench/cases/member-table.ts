@@ -3,13 +3,13 @@
  * random choice, the next probe, and our own push/pull body. Members have names of 10 bytes and metadata of
  * 24 bytes. Goal: 10,000 unchanged node states in at most 2 ms.
  */
-import type { Backend } from '../../src/kernels/backend.ts';
-import type { Interner, MemberTable, PacketCodec } from '../../src/kernels/contract.ts';
-import { MERGE_FLAG } from '../../src/kernels/contract.ts';
-import { CODEC, HEADER, RECORD } from '../../src/kernels/layout.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
-import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { encodeNodeState } from '../../src/wire/messages.ts';
+import type { Backend } from '../../kernels/backend.ts';
+import type { Interner, MemberTable, PacketCodec } from '../../kernels/contract.ts';
+import { MERGE_FLAG } from '../../kernels/contract.ts';
+import { CODEC, HEADER, RECORD } from '../../kernels/layout.ts';
+import { bytesOf } from '../../util/bytes.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import { encodeNodeState } from '../../wire/messages.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 
 const STATE_BYTES = 160;

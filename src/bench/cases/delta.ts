@@ -3,7 +3,7 @@
  * 10,000 in at most 150 us.
  */
 
-import { DELTA } from '../../src/kernels/layout.ts';
+import { DELTA } from '../../kernels/layout.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 import { filledTable } from './filled-table.ts';
 

@@ -3,10 +3,10 @@
  * alive messages with little metadata; a packet has 1,400 bytes. Goal: one packet from 1,000 updates in at
  * most 5 us.
  */
-import type { Backend } from '../../src/kernels/backend.ts';
-import { type BroadcastQueue, LANE } from '../../src/kernels/contract.ts';
-import { QUEUE_ITEM, QUEUE_REQUEST } from '../../src/kernels/layout.ts';
-import { Prng } from '../../src/util/prng.ts';
+import type { Backend } from '../../kernels/backend.ts';
+import { type BroadcastQueue, LANE } from '../../kernels/contract.ts';
+import { QUEUE_ITEM, QUEUE_REQUEST } from '../../kernels/layout.ts';
+import { Prng } from '../../util/prng.ts';
 import type { BenchCase, BenchSuite, Subject } from '../harness.ts';
 
 const BATCH = 10;

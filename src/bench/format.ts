@@ -1,0 +1,12 @@
+import type { CaseResult } from './harness.ts';
+
+export function nanos(value: number): string {
+  return Math.round(value).toLocaleString('en-US');
+}
+
+/** An interval that contains 1 does not show which one is faster. */
+export function showRatio({ ratio }: CaseResult): string {
+  if (!ratio) return '';
+  if (ratio.low < 1 && ratio.high > 1) return `no difference (${ratio.low.toFixed(2)} to ${ratio.high.toFixed(2)})`;
+  return `${ratio.median.toFixed(1)} (${ratio.low.toFixed(1)} to ${ratio.high.toFixed(1)})`;
+}
