@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { serviceMetrics } from '../../src/agent/metrics/services.ts';
 import { ServiceHealth } from '../../src/agent/services/service-health.ts';
-import { latestEvents } from '../../src/agent/view/events.ts';
+import { checkEventKind, latestEvents } from '../../src/agent/view/events.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
 import { Simulation } from '../../src/sim/index.ts';
 
@@ -14,7 +14,7 @@ async function start() {
   const health = new ServiceHealth(cluster);
   const checks = [];
   health.track(cluster.registry());
-  health.follow(({ member, ownStatus }) => checks.push(`${member} ${ownStatus}`));
+  health.follow(({ member, ownStatus }, before) => checks.push(`${member} ${checkEventKind(ownStatus, before)}`));
   const until = (isDone) => sim.untilAsync(isDone, 20_000);
   const register = async (member) => {
     const registration = await sim.cluster(member).registry().register({ name: 'mail', port: 25 });
@@ -39,6 +39,16 @@ test('a service is down while its only check fails, and each change of the check
   expect(checks).toEqual(['n1 critical', 'n1 passing']);
   await mail.close();
   await until(() => health.all.length === 0);
+});
+
+test('the end of a drain is not told as a check that passes', async () => {
+  const { cluster, checks, until, register } = await start();
+  await register('n1');
+  await cluster.admin.drain('n1');
+  await until(() => checks.length === 1);
+  await cluster.admin.drain('n1', { undo: true });
+  await until(() => checks.length === 2);
+  expect(checks).toEqual(['n1 draining', 'n1 undrained']);
 });
 
 test('a service whose last instance crashed is down until another instance takes its place', async () => {

@@ -79,7 +79,7 @@ test('the dashboard shows a service that is down, by its check and after a crash
   await look('crashed');
   await open('failures');
   // On a busy machine the witnesses of the crash may answer too late.
-  await page.getByText(/Its process has crashed|got no answer to repeated probes/).waitFor();
+  await page.getByText(/The process of w-3 has crashed|probed w-3 repeatedly/).waitFor();
   await look('failures');
   await open('traffic');
   await page.locator('.chart').first().hover();

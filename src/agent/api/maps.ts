@@ -32,7 +32,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
   const watch = (map: ClusterMap): Watched => {
     const known = watched.get(map);
     if (known) return known;
-    const fresh = { lastChangeAt: 0, comparedAt: Number.NEGATIVE_INFINITY, compared: 0, same: 0 };
+    const fresh = { lastChangeAt: lastWriteAt(map), comparedAt: Number.NEGATIVE_INFINITY, compared: 0, same: 0 };
     map.on('change', () => {
       fresh.lastChangeAt = clock.wallMs();
     });
@@ -95,6 +95,13 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
 export function checkRoom(cluster: Cluster): void {
   if (cluster.mapNames().length >= OPENED_MAX)
     throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
+}
+
+/** For the time before this member watched the map, by the clock of the writer. 0: it has no values. */
+function lastWriteAt(map: ClusterMap): number {
+  let last = 0;
+  for (const { at } of map.records()) last = Math.max(last, at);
+  return last;
 }
 
 function openMap(cluster: Cluster, name: string): ClusterMap {

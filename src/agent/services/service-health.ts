@@ -14,8 +14,8 @@ export interface ServiceState {
   readonly isDown: boolean;
 }
 
-/** Hears that the checks of an instance have another result. */
-export type CheckListener = (instance: Instance) => void;
+/** Hears that the checks of an instance have another result than `before`. */
+export type CheckListener = (instance: Instance, before: Instance['ownStatus']) => void;
 
 interface Tracked {
   instances: ReadonlyMap<string, Instance>;
@@ -107,8 +107,9 @@ export class ServiceHealth {
     for (const one of all) {
       const known = before?.get(one.id);
       if (!known && !lost.delete(one.id)) lost.delete(lost.keys().next().value);
-      if (one.ownStatus === (known?.ownStatus ?? 'passing')) continue;
-      for (const { checked } of this.#listeners) checked(one);
+      const statusBefore = known?.ownStatus ?? 'passing';
+      if (one.ownStatus === statusBefore) continue;
+      for (const { checked } of this.#listeners) checked(one, statusBefore);
     }
     const hasPassing = all.some(({ ownStatus }) => ownStatus === 'passing');
     if (instances.size + lost.size > 0) this.#services.set(name, { instances, lost, hasPassing });

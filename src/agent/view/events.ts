@@ -22,3 +22,10 @@ export const EVENT_KINDS = {
   message: 'message',
   conflict: 'conflict',
 } as const;
+
+type CheckStatus = Extract<LiveEventKind, 'passing' | 'warning' | 'critical' | 'draining'>;
+
+/** An instance that passes after a drain was put back by somebody; no check has changed. */
+export function checkEventKind(status: CheckStatus, before: CheckStatus): LiveEventKind {
+  return status === 'passing' && before === 'draining' ? 'undrained' : status;
+}

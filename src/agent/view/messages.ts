@@ -125,6 +125,8 @@ export type LiveEventKind =
   | 'warning'
   | 'critical'
   | 'draining'
+  // A drain has ended, and the checks pass.
+  | 'undrained'
   // Shards have no owner, have one again, or have lost their state. The text names them.
   | 'unavailable'
   | 'available'

@@ -51,6 +51,20 @@ export function stateOf({ state, standby }: ShardHostSummary): string {
   return HOST_STATES[state === 'serving' ? (standby ?? state) : state];
 }
 
+/** What one member holds of each name that it hosts: `['carts', '90 of 256 shards, draining']`. */
+export function holdingsOf(all: readonly ShardsSummary[], member: string): [name: string, text: string][] {
+  return all.flatMap(({ name, isSingleton, count, hosts }): [string, string][] => {
+    const host = hosts.find((one) => one.name === member);
+    if (!host) return [];
+    const { length } = host.open;
+    const held = isSingleton
+      ? `singleton, ${length > 0 ? 'owner' : 'not the owner'}`
+      : `${length} of ${shardCount(count)}`;
+    const state = stateOf(host);
+    return [[name, state === 'serving' ? held : `${held}, ${state}`]];
+  });
+}
+
 /** The unavailable shards without those in a handoff to a serving host, which every deploy has for a moment. */
 export function ownerless({ unavailable, hosts }: ShardsSummary): number {
   const receivers = new Set(hosts.filter((host) => stateOf(host) === 'serving').map(({ name }) => name));

@@ -7,7 +7,7 @@ import { saidTags } from '../api/member-shape.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel, HttpServer, Viewer } from '../http/port.ts';
 import { Columns } from './columns.ts';
-import { EVENT_KINDS, latestEvents } from './events.ts';
+import { checkEventKind, EVENT_KINDS, latestEvents } from './events.ts';
 import { EVENTS_MAX, History } from './history.ts';
 import { Inquiries } from './inquiries.ts';
 import type {
@@ -99,10 +99,10 @@ export class View implements Channel {
       () => this.#living(),
     );
     agent.catalog.health.follow(
-      (instance) =>
+      (instance, before) =>
         this.#add({
           at: clock.wallMs(),
-          kind: instance.ownStatus,
+          kind: checkEventKind(instance.ownStatus, before),
           name: instance.member,
           text: instanceText(instance),
         }),

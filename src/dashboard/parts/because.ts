@@ -15,21 +15,21 @@ export function declarer(suspicion: Suspicion): string | undefined {
 
 /** The answer to "why was it declared dead?", in one sentence or two. */
 export function because(suspicion: Suspicion, now: number): string {
-  const { outcome, steps } = suspicion;
+  const { name, outcome, steps } = suspicion;
   const who = witnesses(suspicion);
   const [first = ''] = who;
   const end = steps.at(-1);
   if (who.length === 0) {
-    return `${end?.by || 'Another member'} declared it dead. This member heard of that before it suspected anything.`;
+    return `${end?.by || 'Another member'} declared ${name} dead. This member heard of that before it suspected anything.`;
   }
-  const start = `${who.length === 1 ? first || 'A member' : many(who.length, 'member')} got no answer to repeated probes`;
+  const start = `${who.length === 1 ? first || 'A member' : many(who.length, 'member')} probed ${name} repeatedly and got no answer`;
   const after = span(end?.afterMs ?? 0);
   if (outcome === 'waiting')
-    return `${start}. It is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
-  if (outcome === 'answered') return `${start}, but it answered ${after} later. It was never declared dead.`;
-  if (outcome === 'left') return `${start}. ${after} later it was known that it had left on purpose.`;
+    return `${start}. ${name} is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
+  if (outcome === 'answered') return `${start}, but ${name} answered ${after} later. It was never declared dead.`;
+  if (outcome === 'left') return `${start}. ${after} later it was known that ${name} had left on purpose.`;
   // Only an observed crash ends a suspicion at its start.
   if (end?.afterMs === 0)
-    return `Its process has crashed: ${first} saw its connection close, and new ones were refused.`;
-  return `${start}, and suspected this member. It then had another ${after} to refute the suspicion, and did not.`;
+    return `The process of ${name} has crashed: ${first} saw its connection close, and new ones were refused.`;
+  return `${start}, so ${name} was suspected. It then had another ${after} to refute the suspicion, and did not.`;
 }

@@ -26,6 +26,7 @@ const SHAPES: Readonly<Record<Shape, JSX.Element>> = {
   warning: line('M6 1v7M6 9.500v2', 'suspect', 2.5),
   critical: line('M2 2 10 10M10 2 2 10', 'failed', 3),
   draining: line('M2 2H10V10H2Z', 'left', 1.5),
+  undrained: TICK,
   unavailable: ALERT,
   available: TICK,
   lost: ALERT,

@@ -27,6 +27,7 @@ export const SHORT_WORDS: Readonly<Record<LiveEventKind, string>> = {
   warning: 'check warns',
   critical: 'check fails',
   draining: 'instance drained',
+  undrained: 'drain undone',
   unavailable: 'shards unavailable',
   available: 'shards available',
   lost: 'state discarded',
@@ -48,6 +49,7 @@ const LONG_WORDS: Readonly<Record<LiveEventKind, string>> = {
   warning: 'check warns',
   critical: 'check fails',
   draining: 'instance out of rotation',
+  undrained: 'instance back in rotation',
   unavailable: 'shards without an owner',
   available: 'all shards have an owner again',
   lost: 'discarded state',
@@ -62,8 +64,13 @@ export function describeEvent({ kind, text }: LiveEvent): string {
 }
 
 /** A member in one sentence, without its name. */
-export function describeMember({ members, agent }: Picture, id: number, now: number): string {
-  const trip = members.trips[id];
+export function describeMember(picture: Picture, id: number, now: number): string {
+  const [state, trip] = [describeState(picture, id, now), picture.members.trips[id]];
+  return state === 'alive' && trip !== undefined ? `alive, about ${short(trip)} ms away` : state;
+}
+
+/** The same without its distance. */
+export function describeState({ members, agent }: Picture, id: number, now: number): string {
   const since = age(now - (members.since[id] ?? now));
   switch (members.states[id]) {
     case 's':
@@ -77,8 +84,7 @@ export function describeMember({ members, agent }: Picture, id: number, now: num
     case '-':
       return 'is forgotten';
     default:
-      if (id === agent.self) return 'alive; this page comes from it';
-      return trip === undefined ? 'alive' : `alive, about ${short(trip)} ms away`;
+      return id === agent.self ? 'alive; this page comes from it' : 'alive';
   }
 }
 

@@ -84,6 +84,22 @@ export function DistanceMap({ picture, places, pair, choose }: MapProps) {
       context.fill();
     });
     context.globalAlpha = 1;
+    // The same signs as in the lists: a cross for a failed member, an empty square for one that has left.
+    places.id.forEach((id, i) => {
+      if (members.isUp(id)) return;
+      const [x, y, half] = [map.x[i] ?? 0, map.y[i] ?? 0, isDense ? 2 : 4];
+      const hasFailed = members.states[id] === 'f';
+      context.strokeStyle = hasFailed ? colours.failed : colours.left;
+      context.lineWidth = hasFailed ? 2.5 : 1.5;
+      context.beginPath();
+      if (hasFailed) {
+        for (const slope of [half, -half]) {
+          context.moveTo(x - half, y - slope);
+          context.lineTo(x + half, y + slope);
+        }
+      } else context.rect(x - half, y - half, 2 * half, 2 * half);
+      context.stroke();
+    });
 
     context.fillStyle = colours.ink;
     context.font = `600 14px ${font}`;

@@ -21,7 +21,7 @@ const KINDS = {
 type Kind = keyof typeof KINDS;
 const MEMBERS_OF: Readonly<Record<Exclude<Kind, 'all'>, readonly LiveEventKind[]>> = {
   failures: ['suspected', 'answered', 'failed', 'conflict', 'critical', 'unavailable', 'available', 'lost'],
-  checks: ['passing', 'warning', 'critical', 'draining'],
+  checks: ['passing', 'warning', 'critical', 'draining', 'undrained'],
   moves: ['joined', 'left', 'updated'],
   applications: ['blocked', 'unblocked'],
   messages: ['message', 'log'],

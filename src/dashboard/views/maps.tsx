@@ -130,7 +130,7 @@ function Maps({ maps: all }: { readonly maps: readonly MapSummary[] }) {
               </td>
               <td class="num">{num(keys)}</td>
               <td class="num">{size(bytes)}</td>
-              <td class="num wide">{lastChangeAt > 0 ? `${age(now.value - lastChangeAt)} ago` : 'none'}</td>
+              <td class="num wide">{lastChangeAt > 0 ? `${age(now.value - lastChangeAt)} ago` : 'not known'}</td>
               <td>
                 <Copies compared={compared} same={same} />
               </td>

@@ -1,8 +1,9 @@
 import type { MemberDetails, Suspicion } from '../../agent/view/messages.ts';
+import { holdingsOf, type ShardsSummary } from '../../agent/view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { because } from '../parts/because.ts';
 import { Glyph, SHAPE_OF } from '../parts/glyph.tsx';
-import { describeEvent, describeMember } from '../parts/words.ts';
+import { describeEvent, describeState } from '../parts/words.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
 import { go } from '../state/shell.ts';
@@ -22,6 +23,8 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
   const state = members.states[id] ?? 'a';
   // Asked again when its state changes.
   const details = useAnswer<MemberDetails>(`member/${encodeURIComponent(name)}`, () => 10_000, state);
+  const shards = useAnswer<readonly ShardsSummary[]>('shards', () => 10_000, state);
+  const tripMs = members.trips[id];
   const suspicion = picture.suspicions.get(id) ?? details.value?.suspicion;
   return (
     <>
@@ -33,7 +36,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
           </button>
         </div>
         <p>
-          <Glyph shape={SHAPE_OF[state]} /> {describeMember(picture, id, now.value)}
+          <Glyph shape={SHAPE_OF[state]} /> {describeState(picture, id, now.value)}
         </p>
       </section>
       {suspicion && (
@@ -49,7 +52,7 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
       )}
       <section>
         <Part what={`What is known of ${name}`} answer={details}>
-          {({ address, version, tripMs, incarnation, tags, services }) => (
+          {({ address, version, incarnation, tags, services }) => (
             <dl class="facts">
               <dt>Address</dt>
               <dd>{address}</dd>
@@ -75,6 +78,12 @@ export function MemberFacts({ picture, id }: { readonly picture: Picture; readon
                   <dd>
                     port {service.port}, {service.status}
                   </dd>
+                </>
+              ))}
+              {holdingsOf(shards.value ?? [], name).map(([of, text]) => (
+                <>
+                  <dt class="cut">{of}</dt>
+                  <dd>{text}</dd>
                 </>
               ))}
             </dl>

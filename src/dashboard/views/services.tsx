@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import type { CheckOutput, ServiceDetails, ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { Glyph, type Shape } from '../parts/glyph.tsx';
+import { segmentsOf } from '../parts/segments.ts';
 import type { Picture } from '../state/picture.ts';
 import { formatRoute } from '../state/route.ts';
 import { go, route } from '../state/shell.ts';
@@ -15,7 +16,6 @@ const STATUS: Readonly<Record<ServiceInstance['status'], readonly [Shape, string
   failed: ['failed', 'its member has failed'],
 };
 const SHOWN = 2;
-const MARKS_MAX = 12;
 const LISTED_MAX = 200;
 const COLOURS = { failed: 'failed', critical: 'failed', draining: 'left', warning: 'suspect', passing: 'alive' };
 
@@ -104,7 +104,6 @@ function Empty() {
 
 function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
   const hasZones = services.some(({ zones }) => zones.length > 0);
-  const most = Math.max(...services.map(({ instances }) => instances));
   return (
     <table>
       <thead>
@@ -120,7 +119,7 @@ function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
         {services
           .toSorted((a, b) => Number(b.isDown) - Number(a.isDown))
           .map((service) => (
-            <Row key={service.name} service={service} most={most} hasZones={hasZones} />
+            <Row key={service.name} service={service} hasZones={hasZones} />
           ))}
       </tbody>
     </table>
@@ -129,18 +128,14 @@ function Table({ services }: { readonly services: readonly ServiceSummary[] }) {
 
 interface RowProps {
   readonly service: ServiceSummary;
-  /** The most instances that any service has. */
-  readonly most: number;
   readonly hasZones: boolean;
 }
 
-function Row({ service, most, hasZones }: RowProps) {
+function Row({ service, hasZones }: RowProps) {
   const { name, isDown, instances, passing, problems, zones } = service;
   const isOpen = useSignal(false);
   const shown = isOpen.value ? problems : problems.slice(0, SHOWN);
   const failing = instances - passing;
-  // The marks after the bar need some space.
-  const width = (passing / most) * 86;
   return (
     <tr aria-selected={name === route.value.item}>
       <td>
@@ -154,12 +149,9 @@ function Row({ service, most, hasZones }: RowProps) {
       </td>
       <td class="wide">
         <svg width="100%" height="20" aria-hidden="true">
-          <rect y="5" width={`${width}%`} height="10" fill="var(--alive)" />
-          <svg x={`${width}%`} aria-hidden="true">
-            {problems.slice(0, MARKS_MAX).map(({ id, status }, i) => (
-              <rect key={id} x={4 + i * 6} y="5" width="4" height="10" fill={`var(--${COLOURS[status]})`} />
-            ))}
-          </svg>
+          {segmentsOf(service).map(({ status, x, width }) => (
+            <rect key={status} x={`${x}%`} y="5" width={`${width}%`} height="10" fill={`var(--${COLOURS[status]})`} />
+          ))}
         </svg>
       </td>
       <td>

@@ -87,3 +87,11 @@ test('the maps of a member are listed with their entries, and compared with thos
   const opened = await ask(server, '/v1/hearsay/maps/routes', { method: 'POST' });
   expect(JSON.parse(opened.text)).toMatchObject({ name: 'routes', keys: 1 });
 });
+
+test('the last change of a map is known when it was written before anybody looked', async () => {
+  const [a] = (await startNodes(['a'])) as [Cluster];
+  const map = a.map('flags');
+  map.set('beta', 'on');
+  const maps = JSON.parse((await ask(await serve(a), '/v1/hearsay/maps')).text) as MapSummary[];
+  expect(maps.find(({ name }) => name === 'flags')?.lastChangeAt).toBe([...map.records()][0]?.at);
+});

@@ -1,0 +1,30 @@
+import type { ServiceInstance, ServiceSummary } from '../../agent/view/messages.ts';
+
+/** One failed instance among thousands stays visible, %. */
+const WIDTH_MIN = 2;
+
+export interface Segment {
+  readonly status: ServiceInstance['status'];
+  /** In % of the bar. */
+  readonly x: number;
+  readonly width: number;
+}
+
+/** The bar of a service: each status has the share of its instances. */
+export function segmentsOf({ instances, passing, problems }: ServiceSummary): Segment[] {
+  const counts = new Map<Segment['status'], number>(passing > 0 ? [['passing', passing]] : []);
+  // The list of problems is cut off, and stands for all of them.
+  const weight = (instances - passing) / problems.length;
+  for (const { status } of problems) counts.set(status, (counts.get(status) ?? 0) + weight);
+  const shares = [...counts].map(([status, count]) => ({
+    status,
+    share: Math.max(WIDTH_MIN, (100 * count) / instances),
+  }));
+  const total = shares.reduce((sum, { share }) => sum + share, 0);
+  let end = 0;
+  return shares.map(({ status, share }) => {
+    const segment = { status, x: end, width: (100 * share) / total };
+    end += segment.width;
+    return segment;
+  });
+}
