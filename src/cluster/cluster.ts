@@ -239,7 +239,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * The members that are alive or suspect, as this node sees them now, this node included (`isSelf`). With
    * `{ all: true }` also the dead and left ones that it remembers. Cheap: it reads shared memory.
    */
-  members(options: { readonly all?: boolean } = {}): readonly Member[] {
+  members(options: { readonly all?: boolean | undefined } = {}): readonly Member[] {
     return this.#snapshot.of(this.#require().members(), options);
   }
 
@@ -280,7 +280,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   async send(
     to: Member | string,
     data: Uint8Array | string,
-    options: { readonly reliable?: boolean; readonly topic?: string } = {},
+    options: { readonly reliable?: boolean | undefined; readonly topic?: string | undefined } = {},
   ): Promise<void> {
     const { reliable, topic } = optionsArgument(options, { reliable: BOOLEAN, topic: AS_IS });
     const target = targetArgument('to', to);
@@ -308,7 +308,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   ask(
     members: readonly (Member | string)[],
     data: Uint8Array | string,
-    options?: { readonly timeoutMs?: number; readonly topic?: string },
+    options?: { readonly timeoutMs?: number | undefined; readonly topic?: string | undefined },
   ): Promise<Answers>;
   /** Asks all members at once. The answers are aggregated on the way back (scatter-gather). */
   ask<C extends Combine>(request: Uint8Array | string, options: CombineOptions<C>): Promise<Combined[C]>;
@@ -373,7 +373,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * packet per member and cycle each way. Without loss the error at 10,000 members is below 0.1 %. Only
    * hearsay members take part. Rejects with ERR_LAYER_FAILED when too many estimates run.
    */
-  async estimate(options: { readonly cycles?: number } = {}): Promise<number> {
+  async estimate(options: { readonly cycles?: number | undefined } = {}): Promise<number> {
     const { cycles } = readOptions('estimate()', options, { cycles: NUMBER });
     return await callLayer(this.#layers, 'averaging', 'estimate', { cycles });
   }
@@ -484,7 +484,9 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    * At most `capacity` events (default 1024) with 64 MiB of messages wait; then the oldest are dropped and
    * counted in `dropped`. Ends when the cluster stops, its thread is lost, or `signal` aborts.
    */
-  events(options: { readonly signal?: AbortSignal; readonly capacity?: number } = {}): EventBuffer<ClusterEvent> {
+  events(
+    options: { readonly signal?: AbortSignal | undefined; readonly capacity?: number | undefined } = {},
+  ): EventBuffer<ClusterEvent> {
     return this.#dispatch.streams.open(options, this.isStopped);
   }
 

@@ -1,6 +1,7 @@
 import type { ProfileName, TuningValues } from '../protocol/base/tuning.ts';
 import type { AliveFilter, MergeFilter } from '../protocol/base/types.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { Overrides } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import type { Logger } from './events/logger.ts';
 import type { LayerModule } from './input/layer-modules.ts';
@@ -9,7 +10,7 @@ import type { HostPort } from './input/resolve.ts';
 export type { ProfileName };
 
 /** Settings of the protocol that can be changed one by one, in addition to a profile (docs/tuning.md). */
-export type Tuning = Partial<TuningValues>;
+export type Tuning = Overrides<TuningValues>;
 
 export interface ClusterOptions {
   /**
@@ -17,7 +18,7 @@ export interface ClusterOptions {
    * added when it is not 7946, so that the processes of one host have different names. The address is added
    * when a living member on another machine has the same name.
    */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /**
    * Address to listen on, UDP and TCP: "host:port", "host", ":port", or its parts. Port 0 chooses a free one.
    * Default: port 7946 of all IPv4 addresses, and of all IPv6 addresses too when the seeds or the machine
@@ -25,59 +26,59 @@ export interface ClusterOptions {
    * "127.0.0.1:7946", unless a seed there has members on other machines. If another process has this port,
    * the next free one is used.
    */
-  readonly bind?: string | { readonly host?: string; readonly port?: number };
+  readonly bind?: string | { readonly host?: string | undefined; readonly port?: number | undefined } | undefined;
   /**
    * Address that others should use, "ip:port" or "ip", when it differs from `bind` (NAT, containers).
    * Default: the bound address, or the one from which this machine sends to its seeds.
    */
-  readonly advertise?: string;
+  readonly advertise?: string | undefined;
   /**
    * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried.
    * Names are resolved to all their addresses, anew whenever a seed is no living member. Our own address
    * among them is ignored.
    */
-  readonly seeds?: readonly string[];
+  readonly seeds?: readonly string[] | undefined;
   /**
    * True: resolve only when a seed lists this node, and reject with ERR_JOIN_FAILED when none does. Needs
    * `seeds`. A node that is its own only seed starts alone. Default false: keep trying in the background.
    */
-  readonly requireJoin?: boolean;
+  readonly requireJoin?: boolean | undefined;
   /**
    * With `requireJoin`: try the seeds again for this long before rejecting, ms. Nodes that wait for each
    * other join each other. Default 0: one try.
    */
-  readonly joinTimeoutMs?: number;
+  readonly joinTimeoutMs?: number | undefined;
   /**
    * Values for a kind of network (docs/tuning.md). Default 'fast'; 'lan' when `tuning` sets SWIM's detection
    * times and none of the ring's.
    */
-  readonly profile?: ProfileName;
+  readonly profile?: ProfileName | undefined;
   /** Overrides single values of the profile. docs/tuning.md lists them. */
-  readonly tuning?: Tuning;
+  readonly tuning?: Tuning | undefined;
   /** Metadata of this node, at most 512 bytes. A text is sent as UTF-8. */
-  readonly meta?: Uint8Array | string;
+  readonly meta?: Uint8Array | string | undefined;
   /**
    * Metadata of this node as pairs of texts: `{ role: 'web' }`. Replaces `meta`. Serf reads them as its tags.
    * At most 512 bytes when encoded.
    */
-  readonly tags?: Tags;
+  readonly tags?: Tags | undefined;
   /**
    * The zone of this node, usually its datacenter: one word, at most 64 letters, digits, dots, dashes and underscores.
    * Members probe and gossip only inside their zone, and the three oldest members of each zone relay updates to the
    * other zones (docs/datacenters.md). The others see it as the tag `zone`. Default none.
    */
-  readonly zone?: string;
+  readonly zone?: string | undefined;
   /**
    * Your own protocols over the cluster (docs/layers.md). Each module exports one as its default. It runs in
    * the engine's thread, so it continues while the application is busy. `options` must be plain data. All
    * members that take part need the layer.
    */
-  readonly layers?: readonly { readonly module: string | URL; readonly options?: unknown }[];
+  readonly layers?: readonly { readonly module: string | URL; readonly options?: unknown }[] | undefined;
   /**
    * AES keys of 16, 24 or 32 bytes, or their base64. The first one encrypts, all of them decrypt. Default
    * none: plain text.
    */
-  readonly keys?: readonly (Uint8Array | string)[];
+  readonly keys?: readonly (Uint8Array | string)[] | undefined;
   /**
    * Whether to refuse packets and streams that are not encrypted: true (default) refuses them, false accepts
    * them. Has no effect without `keys`.
@@ -88,70 +89,70 @@ export interface ClusterOptions {
    *   2. `verifyOutgoing: true` (or omitted): all nodes send encrypted messages;
    *   3. `verifyIncoming: true` (or omitted): from now on plain text is refused.
    */
-  readonly verifyIncoming?: boolean;
+  readonly verifyIncoming?: boolean | undefined;
   /** With `keys`: true (default) encrypts what is sent, false sends plain text (round 1 above). */
-  readonly verifyOutgoing?: boolean;
+  readonly verifyOutgoing?: boolean | undefined;
   /** Separates clusters that share a network, at most 255 bytes. Default none. */
-  readonly label?: string;
+  readonly label?: string | undefined;
   /**
    * "a.b.c.d/len" or IPv6: accept only members from these networks, and drop packets and streams from other
    * addresses. Default: accept all.
    */
-  readonly allowedCidrs?: readonly string[];
+  readonly allowedCidrs?: readonly string[] | undefined;
   /** Protocol version of memberlist, 1 to 5. Default 2. */
-  readonly protocolVersion?: number;
+  readonly protocolVersion?: number | undefined;
   /** Version range of the application. Default all 0; with `serfPool` those of Serf. */
-  readonly delegateVersions?: { readonly min: number; readonly max: number; readonly current: number };
+  readonly delegateVersions?: { readonly min: number; readonly max: number; readonly current: number } | undefined;
   /**
    * True: be a member of a pool of Serf or Consul agents. The node sends and understands Serf's join and
    * leave intents, so that leave() shows there as `left` (docs/interop.md). Default false.
    */
-  readonly serfPool?: boolean;
+  readonly serfPool?: boolean | undefined;
   /**
    * Where the engine runs. Default 'worker': in its own thread, so that others do not suspect a busy
    * application.
    */
-  readonly thread?: 'worker' | 'inline';
+  readonly thread?: 'worker' | 'inline' | undefined;
   /** The native addon or the JS fallback. Default: HEARSAY_BACKEND, else 'auto'. */
-  readonly backend?: 'auto' | 'native' | 'js';
+  readonly backend?: 'auto' | 'native' | 'js' | undefined;
   /**
    * Path or file URL of the file from which hearsay's threads start. Default: the one in the package. Only an
    * application that was bundled into one file needs this: copy the file that
    * `require.resolve('hearsay/worker')` names next to the bundle, and pass its path here. See
    * docs/production.md.
    */
-  readonly workerFile?: string | URL;
+  readonly workerFile?: string | URL | undefined;
   /**
    * How packets are sent: 'auto' (batched when the addon is available), 'dgram', 'batched', or your own
    * transport (only with thread 'inline').
    */
-  readonly transport?: 'auto' | 'dgram' | 'batched' | Transport;
+  readonly transport?: 'auto' | 'dgram' | 'batched' | Transport | undefined;
   /** Seed for every random choice. Default random. Not used for secrets: nonces come from node:crypto. */
-  readonly rngSeed?: number;
+  readonly rngSeed?: number | undefined;
   /**
    * Report this application as stalled when its event loop is blocked for this time, ms; 0 = never. Default
    * 1000. Only with thread 'worker'.
    */
-  readonly stallAfterMs?: number;
+  readonly stallAfterMs?: number | undefined;
   /**
    * How often to look for failed members and for seeds that are no members, ms; 0 = never. A seed that has
    * just gone is tried each second. Default 30000 (Serf's reconnect interval).
    */
-  readonly rejoinIntervalMs?: number;
+  readonly rejoinIntervalMs?: number | undefined;
   /** Stops the cluster (without a leave) when it aborts. During start(), this rejects with ERR_ABORTED. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** A logger like pino. Default: no log. */
-  readonly logger?: Logger;
+  readonly logger?: Logger | undefined;
   /** True: do not keep the process alive. Default false. */
-  readonly unref?: boolean;
+  readonly unref?: boolean | undefined;
   /** Return false to ignore an alive message. Only with thread 'inline'. */
-  readonly aliveFilter?: AliveFilter;
+  readonly aliveFilter?: AliveFilter | undefined;
   /** Return false to refuse a join. Only with thread 'inline'. */
-  readonly mergeFilter?: MergeFilter;
+  readonly mergeFilter?: MergeFilter | undefined;
   /** Bytes for the other side in a push/pull (memberlist's LocalState). Only with thread 'inline'. */
-  readonly localState?: (join: boolean) => Uint8Array;
+  readonly localState?: ((join: boolean) => Uint8Array) | undefined;
   /** Receives the bytes of the other side (memberlist's MergeRemoteState). Only with thread 'inline'. */
-  readonly mergeRemoteState?: (state: Uint8Array, join: boolean) => void;
+  readonly mergeRemoteState?: ((state: Uint8Array, join: boolean) => void) | undefined;
 }
 
 /** The checked and complete settings, as plain data for the engine's thread. */
@@ -167,7 +168,7 @@ export interface RuntimeSettings {
   readonly advertise: HostPort | undefined;
   readonly seeds: readonly string[];
   readonly profile: ProfileName;
-  readonly tuning: Tuning;
+  readonly tuning: Partial<TuningValues>;
   readonly meta: Uint8Array;
   /** '' = none. */
   readonly zone: string;

@@ -84,12 +84,12 @@ export interface LayerLimits {
   /** Most messages that the layer may send while it handles one. */
   readonly answers: number;
   /** Longest part of an ack, at most ACK_BYTES_MAX together with all other layers. Default 0. */
-  readonly ackBytes?: number;
+  readonly ackBytes?: number | undefined;
   /**
    * Also accepts messages from addresses without a known member. This is useful because only few members know
    * one that has just joined. All these addresses together count as one member. Default false.
    */
-  readonly takesStrangers?: boolean;
+  readonly takesStrangers?: boolean | undefined;
 }
 
 /** Describes and creates a layer. A module with a program's own layer exports this as its default. */
@@ -122,13 +122,13 @@ export interface SendOptions {
    * True: use a stream. The message arrives, or `done` gets the reason. Default false: one packet, which may
    * be lost.
    */
-  readonly isReliable?: boolean;
+  readonly isReliable?: boolean | undefined;
   /** Compression would not make it shorter, so a stream carries it as it is. Default false. */
-  readonly isDense?: boolean;
+  readonly isDense?: boolean | undefined;
   /** Do not add membership updates to the packet. Default false. */
-  readonly isBare?: boolean;
+  readonly isBare?: boolean | undefined;
   /** Called with the result. `problem` is undefined when the message was written. */
-  readonly done?: (problem: string | undefined) => void;
+  readonly done?: ((problem: string | undefined) => void) | undefined;
 }
 
 /** An update that this member has received recently. */

@@ -22,9 +22,9 @@ export type Check =
       | { readonly tcp: number }
     ) & {
       /** Pause between two checks, ms. Default 5000. */
-      readonly everyMs?: number;
+      readonly everyMs?: number | undefined;
       /** A check that takes longer fails, ms. Default 2000. */
-      readonly timeoutMs?: number;
+      readonly timeoutMs?: number | undefined;
     });
 
 const EXPECTED = "check: expected a function, { run: function }, { http: '/path' } or { tcp: port }";

@@ -1,4 +1,5 @@
 import type { Clock } from '../util/clock.ts';
+import { defined, type Resolved } from '../util/options.ts';
 import type { RegistryMember } from './directory.ts';
 import { IsolationCheck } from './isolation.ts';
 
@@ -8,11 +9,11 @@ import { IsolationCheck } from './isolation.ts';
  */
 export interface MassLossOptions {
   /** Share of the members that must disappear, 0 to 1. Default 0.5: more than half of them. */
-  readonly share?: number;
+  readonly share?: number | undefined;
   /** Time in which they must disappear, ms. Default 60,000. */
-  readonly withinMs?: number;
+  readonly withinMs?: number | undefined;
   /** How long the instances of these members stay in rotation, ms. Default 60,000. */
-  readonly keepMs?: number;
+  readonly keepMs?: number | undefined;
 }
 
 /** Smaller clusters can lose half of their members for ordinary reasons. */
@@ -47,7 +48,7 @@ export interface MassLossPort {
  * not answer a ping after the first suspicion.
  */
 export class MassLossGuard {
-  readonly #options: Required<MassLossOptions>;
+  readonly #options: Resolved<MassLossOptions>;
   readonly #port: MassLossPort;
   readonly #check: IsolationCheck;
   /** Without this node. */
@@ -65,7 +66,7 @@ export class MassLossGuard {
   #isStopped = false;
 
   constructor(options: MassLossOptions, port: MassLossPort) {
-    this.#options = { share: 0.5, withinMs: 60_000, keepMs: 60_000, ...options };
+    this.#options = { share: 0.5, withinMs: 60_000, keepMs: 60_000, ...defined(options) };
     this.#port = port;
     this.#check = new IsolationCheck({
       clock: port.clock,

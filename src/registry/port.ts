@@ -32,12 +32,12 @@ export interface ZonedPort extends RegistryPort {
 /** Selects instances of a service. */
 export interface InstanceFilter {
   /** Only instances with this tag. */
-  readonly tag?: string;
+  readonly tag?: string | undefined;
   /**
    * Nearest first, by estimated round trips. These are known some seconds after the start; until then the
    * order is the usual one.
    */
-  readonly near?: boolean;
+  readonly near?: boolean | undefined;
 }
 
 /** The part of a cluster's map that the registry uses. */

@@ -3,6 +3,7 @@ import { bytesOf } from '../util/bytes.ts';
 import { lacksDescriptors, NO_DESCRIPTORS } from '../util/descriptors.ts';
 import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
+import type { Overrides } from '../util/options.ts';
 import { type Check, Checker, planCheck } from './check.ts';
 import type { RegistryPort } from './port.ts';
 import {
@@ -41,21 +42,21 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
    * The IP address or host name that callers connect to, and that a certificate has to name. Default: the
    * address of this member.
    */
-  readonly host?: string;
+  readonly host?: string | undefined;
   /** For callers that want only certain instances: `['v2']`. */
-  readonly tags?: readonly string[];
+  readonly tags?: readonly string[] | undefined;
   /** Share of the calls for this instance, compared with others, 1 to 65535. Default 1. */
-  readonly weight?: number;
+  readonly weight?: number | undefined;
   /**
    * Checks regularly whether the instance works. While the check fails, the instance is out of rotation.
    * Default none: it works as long as this process runs.
    */
-  readonly check?: Check;
-} & (Record<string, never> extends M ? { readonly meta?: M } : { readonly meta: M });
+  readonly check?: Check | undefined;
+} & (Record<string, never> extends M ? { readonly meta?: M | undefined } : { readonly meta: M });
 
 /** What an agent announces for another program. */
 export type Announcement = Pick<ServiceRecord, 'name' | 'id'> &
-  Partial<Pick<ServiceRecord, 'host' | 'port' | 'tags' | 'meta' | 'weight'>>;
+  Overrides<Pick<ServiceRecord, 'host' | 'port' | 'tags' | 'meta' | 'weight'>>;
 
 /** What a registration needs from its registry. */
 interface Registrar {

@@ -25,7 +25,7 @@ export interface RegistryOptions {
    * When to suspect this node's own network instead of the other members, see docs/services.md. false =
    * never.
    */
-  readonly massLoss?: MassLossOptions | false;
+  readonly massLoss?: MassLossOptions | false | undefined;
 }
 
 const FILTER = { tag: AS_IS, near: BOOLEAN };
@@ -197,7 +197,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   async ready<N extends keyof S & string>(
     name: N,
-    options: InstanceFilter & { readonly atLeast?: number; readonly signal?: AbortSignal } = {},
+    options: InstanceFilter & { readonly atLeast?: number | undefined; readonly signal?: AbortSignal | undefined } = {},
   ): Promise<readonly Instance<S[N]>[]> {
     const forms = { ...FILTER, atLeast: NUMBER, signal: AS_IS };
     const { atLeast = 1, signal, ...filter } = readOptions('ready()', options, forms);
@@ -223,7 +223,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
    */
   watch<N extends keyof S & string>(
     name: N,
-    options: InstanceFilter & { readonly signal?: AbortSignal } = {},
+    options: InstanceFilter & { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<InstanceChange<S[N]>, void, undefined> {
     const { signal, ...filter } = readOptions('watch()', options, { ...FILTER, signal: AS_IS });
     return this.#watch(name, filter, signal);

@@ -28,9 +28,9 @@ export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
    * report their end. 'nearest': the nearest instances take turns, so calls stay in one data centre. All
    * respect weights. Default 'round-robin'.
    */
-  readonly pick?: (typeof PICKS)[number];
+  readonly pick?: (typeof PICKS)[number] | undefined;
   /** The scheme of url(). Default 'http'. */
-  readonly protocol?: (typeof PROTOCOLS)[number];
+  readonly protocol?: (typeof PROTOCOLS)[number] | undefined;
 }
 
 export interface PickOptions {
@@ -38,7 +38,7 @@ export interface PickOptions {
    * Calls with the same key go to the same instance, on every member of a zone, as long as it exists. Useful
    * for caches.
    */
-  readonly key?: string;
+  readonly key?: string | undefined;
 }
 
 /**

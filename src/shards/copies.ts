@@ -1,4 +1,5 @@
 import { bytesOf } from '../util/bytes.ts';
+import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
 import type { Host, View } from './hosts.ts';
 import { type Epoch, extend, type Lineage } from './lineage.ts';
@@ -21,7 +22,7 @@ const JOB_WORKED_MS = 300_000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
 export type Callbacks = Pick<SingletonOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
-  Required<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean };
+  Resolved<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean };
 
 /** Running calls that a closing shard waits for together. */
 class Batch {

@@ -70,36 +70,38 @@ export interface ShardLoss {
 
 export interface SingletonOptions<S = unknown> {
   /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
-  readonly quorum?: number;
+  readonly quorum?: number | undefined;
   /**
    * How long the shards of a silent host wait for it after it was declared dead, ms. Their calls wait or fail
    * meanwhile. After an observed crash nothing waits. At most 3,600,000. Default 1000.
    */
-  readonly takeoverMs?: number;
+  readonly takeoverMs?: number | undefined;
   /**
    * This host takes shards only after it has been a host for this long, unless no other can, ms. Default 0.
    */
-  readonly minUptimeMs?: number;
+  readonly minUptimeMs?: number | undefined;
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
-  readonly gain?: (gain: ShardGain) => Awaitable<S>;
+  readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
   /** Answers a call with at most 1 MiB. Calls run concurrently. */
-  // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
-  readonly answer?: (shard: S, call: ShardCall) => Awaitable<Uint8Array | string | number | undefined | void>;
+  readonly answer?: // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
+  ((shard: S, call: ShardCall) => Awaitable<Uint8Array | string | number | undefined | void>) | undefined;
   /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
-  readonly lose?: (shard: S) => Awaitable<Uint8Array | string | undefined | void>;
+  readonly lose?: ((shard: S) => Awaitable<Uint8Array | string | undefined | void>) | undefined;
   /**
    * Combines the states of two copies that have both answered calls, after a partition or a pause. Without
    * it, `loser` is discarded.
    */
-  readonly merge?: (winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict) => Awaitable<Uint8Array | string>;
+  readonly merge?:
+    | ((winner: Uint8Array, loser: Uint8Array, conflict: ShardConflict) => Awaitable<Uint8Array | string>)
+    | undefined;
   /** Gets each state that this host discards. A drain waits up to 10 s for it. */
-  readonly onLoss?: (loss: ShardLoss) => unknown;
+  readonly onLoss?: ((loss: ShardLoss) => unknown) | undefined;
 }
 
 export interface ShardsOptions<S = unknown> extends SingletonOptions<S> {
   /** Number of shards, the same on all hosts. At most 16,384. Default 256. */
-  readonly count?: number;
+  readonly count?: number | undefined;
 }
 
 /** What has become of the shards of a host that has drained. */

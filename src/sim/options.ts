@@ -1,6 +1,7 @@
 import type { BackendName } from '../kernels/contract.ts';
 import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 import type { LayerSetup } from '../protocol/layer.ts';
+import type { Overrides } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import type { NetworkOptions } from './network/network.ts';
 
@@ -9,61 +10,61 @@ export interface SimulationOptions {
    * Determines everything: network, nodes and order. Two runs with the same seed and the same calls do the
    * same, with either backend. Default 1.
    */
-  readonly seed?: number;
+  readonly seed?: number | undefined;
   /** Settings of all nodes. The default is that of a Cluster. */
-  readonly profile?: ProfileName;
+  readonly profile?: ProfileName | undefined;
   /** Changes of the profile for all nodes. */
-  readonly tuning?: Partial<EngineConfig>;
+  readonly tuning?: Overrides<EngineConfig> | undefined;
   /**
    * More layers for all nodes: your own (docs/layers.md) as `[{ kind, options }]`, and
    * `[{ kind: coordinates }]` for rtt() and nearest().
    */
-  readonly layers?: readonly LayerSetup[];
+  readonly layers?: readonly LayerSetup[] | undefined;
   /**
    * Which kernels to use: C++ for all nodes, TypeScript for all, or alternating. Default: HEARSAY_BACKEND.
    */
-  readonly backend?: BackendName | 'mixed';
+  readonly backend?: BackendName | 'mixed' | undefined;
   /** Latency, loss and bandwidth. Default NETWORK_DEFAULTS. */
-  readonly network?: Partial<NetworkOptions>;
+  readonly network?: Overrides<NetworkOptions> | undefined;
   /**
    * Number of events that are kept per node, for `events`, story() and messages(). The oldest are dropped.
    * Default 10,000. Use 0 for clusters of thousands.
    */
-  readonly history?: number;
+  readonly history?: number | undefined;
   /**
    * True, the default: all nodes keep names and metadata in one place, so that 10,000 of them fit into
    * memory. False: each has its own, and reuses the ids of forgotten members as a real process does.
    */
-  readonly shareKernels?: boolean;
+  readonly shareKernels?: boolean | undefined;
   /**
    * How often a node looks for failed members and missing seeds, as in a Cluster, ms; 0 = never. Default
    * 30,000.
    */
-  readonly rejoinIntervalMs?: number;
+  readonly rejoinIntervalMs?: number | undefined;
   /** Called with one line per event of a node, in fixed columns: time, node, event, member. */
-  readonly trace?: (line: string) => void;
+  readonly trace?: ((line: string) => void) | undefined;
   /**
    * Called for each ms that passes, to drive the fake timers of a test: `tick: (ms) => mock.timers.tick(ms)`
    * with node:test, `tick: (ms) => vi.advanceTimersByTime(ms)` with vitest. Default none.
    */
-  readonly tick?: (ms: number) => void;
+  readonly tick?: ((ms: number) => void) | undefined;
   /** Calls `tick` only once per this many ms, which is faster. Timers fire up to one step off. Default 1. */
-  readonly tickMs?: number;
+  readonly tickMs?: number | undefined;
 }
 
 export interface NodeOptions {
   /** Changes for this node only. */
-  readonly tuning?: Partial<EngineConfig>;
+  readonly tuning?: Overrides<EngineConfig> | undefined;
   /** Its metadata, as in the options of a Cluster. */
-  readonly meta?: Uint8Array;
+  readonly meta?: Uint8Array | undefined;
   /** Instead of `meta`, as in the options of a Cluster. */
-  readonly tags?: Tags;
+  readonly tags?: Tags | undefined;
   /** Its zone, as in the options of a Cluster. */
-  readonly zone?: string;
+  readonly zone?: string | undefined;
   /** Names or addresses of nodes. Each of its processes joins through them, as a Cluster does. Default none. */
-  readonly seeds?: readonly string[];
+  readonly seeds?: readonly string[] | undefined;
   /** Names of hearsay's own layers that this node does not have, like a node of an older version. */
-  readonly lacks?: readonly string[];
+  readonly lacks?: readonly string[] | undefined;
   /** Speed of its clock; 1.01 runs 1 % fast. Default 1. */
-  readonly clockRate?: number;
+  readonly clockRate?: number | undefined;
 }

@@ -12,6 +12,7 @@ import type { ReplicatedMap } from '../state/replicated-map.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { HASH_START, hash32 } from '../util/hash.ts';
+import { defined } from '../util/options.ts';
 import { Prng } from '../util/prng.ts';
 import { encodeTags } from '../wire/tags.ts';
 import { zoneTags } from '../wire/zone.ts';
@@ -116,7 +117,7 @@ export class Simulation {
     this.#flow = new Flow(this.#timeline, options.tick, options.tickMs);
     this.#engines = new EngineMaker(seed, options, () => this.nowMs);
     // The network has its own random numbers, so that an additional draw of an engine does not change them.
-    this.network = new Network({ ...NETWORK_DEFAULTS, ...options.network }, seed ^ 0x9e3779b9);
+    this.network = new Network({ ...NETWORK_DEFAULTS, ...defined(options.network) }, seed ^ 0x9e3779b9);
     this.#packets = new PacketCourier(this.#timeline, this.network);
     this.#streams = new StreamCourier(this.#timeline, this.network);
     this.#leaves = new SimLeaves(seed, this.#timeline, this.#packets, (address) => this.#nodeAt(address));
@@ -158,7 +159,7 @@ export class Simulation {
     const node = new SimNode(name, clockRate, history, new Prng(this.#seed ^ index), () => {
       const zoned = zone === undefined ? tags : { ...zoneTags(zone, Math.floor(this.nowMs / 1000)), ...tags };
       const meta = options.meta ?? (zoned && encodeTags(zoned));
-      const own = { ...tuning, ...(meta && { meta }) };
+      const own = { ...defined(tuning), ...(meta && { meta }) };
       const { engine, kernels, backend } = this.#engines.make(node, index, own, { lacks, hasZone: zone !== undefined });
       const world = new SimWorld(node, this.#outside, kernels.codec);
       const driver = new NodeDriver(engine, world);
@@ -290,7 +291,7 @@ export class Simulation {
    * Ends a process without notifying the others. By default it falls silent, as after a loss of power. With
    * `closeSockets` its system closes its connections, as after `kill -9`, so the others observe a crash.
    */
-  crash(name: string, options?: { readonly closeSockets?: boolean }): void {
+  crash(name: string, options?: { readonly closeSockets?: boolean | undefined }): void {
     const node = this.node(name);
     if (options?.closeSockets) for (const stream of node.streams) stream.end();
     node.end();
@@ -304,7 +305,10 @@ export class Simulation {
    */
   restart(
     name: string,
-    { incarnation = 0, elsewhere = false }: { readonly incarnation?: number; readonly elsewhere?: boolean } = {},
+    {
+      incarnation = 0,
+      elsewhere = false,
+    }: { readonly incarnation?: number | undefined; readonly elsewhere?: boolean | undefined } = {},
   ): SimNode {
     const node = this.node(name);
     node.end();

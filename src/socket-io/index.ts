@@ -7,9 +7,9 @@ import { Bus } from './bus.ts';
 
 export interface AdapterOptions {
   /** Servers with the same topic share their rooms. Default 'socket.io'. */
-  readonly topic?: string;
+  readonly topic?: string | undefined;
   /** Gets the warning HEARSAY_SOCKET_IO. Default: it is a warning of the process. */
-  readonly logger?: Pick<Logger, 'warn'>;
+  readonly logger?: Pick<Logger, 'warn'> | undefined;
 }
 
 /** The open buses of each cluster, by topic, and the Socket.IO server that each belongs to. */

@@ -1,6 +1,6 @@
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { BOOLEAN, choice, converted, MS, NUMBER } from '../util/options.ts';
+import { BOOLEAN, choice, converted, MS, NUMBER, type Overrides } from '../util/options.ts';
 import type { Strategy } from './reconcile/port.ts';
 import { CHECKSUM_FIRST, MERKLE, PEEL_BACK, RANGE, SCUTTLEBUTT } from './reconcile/strategies.ts';
 import type { ExchangeMode } from './replication/exchanges.ts';
@@ -23,55 +23,55 @@ export type StrategyName = keyof typeof STRATEGY_NAMES;
  */
 export interface MapOptions {
   /** Bounds on keys, values and the whole map. A write beyond them throws ERR_MAP_LIMIT. */
-  readonly limits?: Partial<MapLimits>;
+  readonly limits?: Overrides<MapLimits> | undefined;
   /**
    * Pause between two exchanges with a random member, ms. 0 = this node opens none. Default 10,000. After an
    * exchange that found differences the next one follows after about a second.
    */
-  readonly antiEntropyIntervalMs?: number;
+  readonly antiEntropyIntervalMs?: number | undefined;
   /**
    * How two nodes find their differences. docs/internals/reconciliation.md says which strategy is best for
    * what. Default 'checksumFirst'.
    */
-  readonly strategy?: StrategyName;
+  readonly strategy?: StrategyName | undefined;
   /**
    * Direction of the records in exchanges that this node opens. Default 'pushPull'. The others are for
    * comparison with the literature.
    */
-  readonly mode?: ExchangeMode;
+  readonly mode?: ExchangeMode | undefined;
   /** How often new records are sent to other members, ms. Default 200. */
-  readonly gossipIntervalMs?: number;
+  readonly gossipIntervalMs?: number | undefined;
   /** To how many members each time. Default 3. */
-  readonly gossipFanout?: number;
+  readonly gossipFanout?: number | undefined;
   /** Most bytes of state in one packet. Default 1,200. */
-  readonly packetBytes?: number;
+  readonly packetBytes?: number | undefined;
   /** How long the records of a node are kept after it is gone, ms. Default 60,000. */
-  readonly ownerTtlMs?: number;
+  readonly ownerTtlMs?: number | undefined;
   /**
    * How far the clock of another node may be ahead, ms. Records that are further ahead are refused. Default
    * 60,000.
    */
-  readonly clockDriftMaxMs?: number;
+  readonly clockDriftMaxMs?: number | undefined;
   /** How often nodes compare their tombstones, ms. Default 30,000. */
-  readonly certificateIntervalMs?: number;
+  readonly certificateIntervalMs?: number | undefined;
   /** How many members still keep a tombstone after all have seen it. Default 4. */
-  readonly retentionSites?: number;
+  readonly retentionSites?: number | undefined;
   /** How long they keep it, and how long the parts of a counter are kept apart, ms. Default seven days. */
-  readonly retentionMs?: number;
+  readonly retentionMs?: number | undefined;
   /** Most such tombstones that a member keeps. Default 100,000. */
-  readonly retentionMax?: number;
+  readonly retentionMax?: number | undefined;
   /**
    * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.
    * Otherwise they could choose keys with the same hash, which makes the map slow.
    */
-  readonly secret?: Uint8Array | string;
+  readonly secret?: Uint8Array | string | undefined;
   /** True: only members of the same zone share the map. Each zone then has its own. Default false. */
-  readonly isLocal?: boolean;
+  readonly isLocal?: boolean | undefined;
   /**
    * Prefers near members for exchanges. `of` returns the distance of a member (for example its round trip),
    * and `exponent` is the a in distance^-a, 1 to 2. Default: all members are equally likely.
    */
-  readonly distance?: { readonly exponent: number; readonly of: (member: string) => number };
+  readonly distance?: { readonly exponent: number; readonly of: (member: string) => number } | undefined;
 }
 
 export interface ResolvedMapOptions extends ReplicaOptions {

@@ -16,12 +16,12 @@ const TTL_MAX_MS = 31_536_000_000_000;
 
 export interface SetOptions {
   /** The value expires after this time, ms from now. Default never. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 export interface SnapshotOptions {
   /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
-  readonly keys?: Iterable<string>;
+  readonly keys?: Iterable<string> | undefined;
 }
 
 /** A change in a map. */
@@ -155,7 +155,7 @@ export class ReplicatedMap {
    * Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order.
    * Changes during the iteration may be missing.
    */
-  entries(options: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
+  entries(options: { readonly prefix?: string | undefined } = {}): IterableIterator<[key: string, value: Uint8Array]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     return this.#entries(prefix);
   }
@@ -187,7 +187,7 @@ export class ReplicatedMap {
     }
   }
 
-  keys(options: { readonly prefix?: string } = {}): IterableIterator<string> {
+  keys(options: { readonly prefix?: string | undefined } = {}): IterableIterator<string> {
     const { prefix = '' } = readOptions('map.keys()', options, { prefix: AS_IS });
     return this.#keys(prefix);
   }

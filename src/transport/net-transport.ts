@@ -21,7 +21,7 @@ export interface NetTransportOptions extends TcpOptions {
    * 'auto' (default) uses the batched socket when it is available. 'batched' throws ERR_BACKEND_UNAVAILABLE
    * when it is not.
    */
-  readonly udp?: 'auto' | 'dgram' | 'batched';
+  readonly udp?: 'auto' | 'dgram' | 'batched' | undefined;
   /** The socket class of the addon; undefined = there is none. Without this option it is searched for. */
   readonly native?: NativeUdpConstructor | undefined;
 }

@@ -14,15 +14,15 @@ const STREAM_UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface TcpOptions {
   /** A stream on which no byte moves for this long fails with ERR_STREAM_TIMEOUT. Default 10,000. */
-  readonly idleTimeoutMs?: number;
+  readonly idleTimeoutMs?: number | undefined;
   /** Default STREAMS_ACCEPTED_MAX. */
-  readonly streamsAcceptedMax?: number;
+  readonly streamsAcceptedMax?: number | undefined;
   /**
    * Most streams that one host may have open to us. A host is an IPv4 address, or all addresses that share 64
    * bits of IPv6. Default STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because whole
    * clusters run on one machine. A number given here is valid for them too.
    */
-  readonly streamsPerHostMax?: number;
+  readonly streamsPerHostMax?: number | undefined;
 }
 
 export interface TcpStats {

@@ -10,6 +10,12 @@ type Form = (value: unknown) => unknown;
 /** The form of each option. */
 export type Forms<T> = { readonly [K in keyof T]-?: Form };
 
+/** Like Partial, but a property may also be given as undefined, which means its default. */
+export type Overrides<T> = { [K in keyof T]?: T[K] | undefined };
+
+/** Options after their defaults were filled in. */
+export type Resolved<T> = { [K in keyof T]-?: Exclude<T[K], undefined> };
+
 const WARNING: WarningCode = 'HEARSAY_UNKNOWN_OPTION';
 /** Keys may come from data, so the memory of warnings is bounded. */
 const WARNED_MAX = 256;
@@ -57,6 +63,11 @@ export function readOptions<T>(method: string, options: T, forms: Readonly<Recor
       if (!Object.hasOwn(forms, key) && options[key] !== undefined) warnOnce(method, forms, key);
   } else if (options !== undefined) warnOnce(method, forms, undefined);
   return converted(options, forms);
+}
+
+/** The options that have a value, for spreading over defaults. */
+export function defined<T extends object>(options: T | undefined): Partial<Resolved<T>> {
+  return Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined)) as never;
 }
 
 /** Forms that convert nothing. */

@@ -37,13 +37,14 @@ export function complaintsOf(
   compiler: 'typescript' | 'typescript-5',
   settings: { readonly module: string; readonly moduleResolution: string; readonly target: string },
   extension: string,
+  program = PROGRAM,
 ): string {
   const project = mkdtempSync(join(tmpdir(), 'hearsay-types-'));
   try {
     mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
     symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');
     symlinkSync(join(root, 'node_modules/@types/node'), join(project, 'node_modules/@types/node'), 'junction');
-    writeFileSync(join(project, `main.${extension}`), PROGRAM);
+    writeFileSync(join(project, `main.${extension}`), program);
     const compilerOptions = { ...settings, strict: true, noEmit: true, types: ['node'], skipLibCheck: false };
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: [`main.${extension}`] }));
     execFileSync(process.execPath, [join(root, 'node_modules', compiler, 'bin', 'tsc'), '-p', project]);

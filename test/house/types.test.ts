@@ -1,4 +1,5 @@
 // @module-tag slow
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { complaintsOf } from './compile.ts';
@@ -19,3 +20,37 @@ test.each(sweep(SETTINGS.slice(0, 2), SETTINGS))(
     expect(complaintsOf('typescript', { module, moduleResolution, target }, extension)).toBe('');
   },
 );
+
+/** The checks that `tsc --init` turns on, beside `strict`. */
+const INIT = {
+  module: 'nodenext',
+  moduleResolution: 'nodenext',
+  target: 'esnext',
+  noUncheckedIndexedAccess: true,
+  exactOptionalPropertyTypes: true,
+  verbatimModuleSyntax: true,
+  isolatedModules: true,
+  noUncheckedSideEffectImports: true,
+  moduleDetection: 'force',
+};
+
+/** A type `never` unless an optional property of T refuses undefined. The compiler's message names it. */
+const REFUSING = `
+type Refusing<T> = { [K in keyof T]-?: {} extends Pick<T, K> ? ({ [P in K]: undefined } extends Pick<T, K> ? never : K) : never }[keyof T];
+type None<_ extends never> = true;
+`;
+
+test("the README's first program compiles under the checks of tsc --init, and every option accepts undefined", () => {
+  const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+  const first = /```(?:js|ts)\n(.*?)```/s.exec(read('README.md'))?.[1];
+  expect(first).toContain('Cluster.start(');
+  const entries = { hearsay: 'src/index.ts', 'hearsay/sim': 'src/sim/index.ts' };
+  const types = Object.entries(entries).flatMap(([entry, path]) =>
+    [...read(path).matchAll(/\b(\w+Options|Tuning|InstanceFilter)\b(?! as)/g)].map(
+      ([name]) => `import('${entry}').${name}`,
+    ),
+  );
+  expect(types.length).toBeGreaterThan(25);
+  const checks = types.map((type, i) => `export type Check${i} = None<Refusing<${type}>>;`);
+  expect(complaintsOf('typescript', INIT, 'mts', [first, REFUSING, ...checks].join('\n'))).toBe('');
+});

@@ -6,16 +6,16 @@ export interface LeaveOptions {
    * Stop waiting for the update to spread after this time, ms; 0 = never. Default 5000. The node stops in any
    * case.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * After the update was sent, continue to answer probes for this time, ms. So members that get it late
    * do not suspect us first. Default 0.
    */
-  readonly lingerMs?: number;
+  readonly lingerMs?: number | undefined;
   /**
    * True: reject with ERR_STATE_LOST, after leaving, when shards have lost their state. Default: only warn.
    */
-  readonly rejectOnLoss?: boolean;
+  readonly rejectOnLoss?: boolean | undefined;
 }
 
 export function stopped(): HearsayError {

@@ -8,12 +8,12 @@ import { invalidValue } from '../input/describe.ts';
 
 export interface BroadcastOptions extends TopicOptions {
   /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
-  readonly ack?: boolean;
+  readonly ack?: boolean | undefined;
   /**
    * `sender`: each member gets this node's messages with this option in the order in which they were sent.
    * Default `none`: a message does not wait for an earlier one.
    */
-  readonly order?: 'none' | 'sender';
+  readonly order?: 'none' | 'sender' | undefined;
 }
 
 /** How the engine sends a broadcast. With `hasTopic` the data is a frame of the layer `topics`. */

@@ -12,7 +12,7 @@ export interface KeyChangeOptions {
    * Go on without members that have failed or do not answer. They are cut off until they start with the new
    * key. Default false.
    */
-  readonly force?: boolean;
+  readonly force?: boolean | undefined;
 }
 
 /** The result of a key change. */

@@ -73,27 +73,27 @@ export interface Reachability {
 
 export interface AskOptions {
   /** How many random members to ask. */
-  readonly ask?: number;
+  readonly ask?: number | undefined;
   /** How long to wait for answers, in ms. Default 2000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 export interface DrainOptions {
   /** Only the instances of this service. Default: all. */
-  readonly service?: string;
+  readonly service?: string | undefined;
   /** Put them back. */
-  readonly undo?: boolean;
+  readonly undo?: boolean | undefined;
 }
 
 export interface PruneOptions {
   /** Only these members. Default: all that have failed. */
-  readonly names?: readonly (Member | string)[];
+  readonly names?: readonly (Member | string)[] | undefined;
   /** Only members that failed at least this long ago, in ms. Default 0. */
-  readonly olderThanMs?: number;
+  readonly olderThanMs?: number | undefined;
   /** Stops the work. Members that were already pruned stay so. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Called as members are pruned. */
-  readonly onProgress?: (progress: { readonly done: number; readonly total: number }) => void;
+  readonly onProgress?: ((progress: { readonly done: number; readonly total: number }) => void) | undefined;
 }
 
 const KINDS = {
@@ -132,7 +132,9 @@ export class ClusterAdmin {
    * Do all members see the same members? Asks random members that run hearsay (64, unless `ask` is given),
    * and compares. With `ask: 'all'` all members answer at once, over the tree that carries broadcasts.
    */
-  async agreement(options: Omit<AskOptions, 'ask'> & { readonly ask?: number | 'all' } = {}): Promise<Agreement> {
+  async agreement(
+    options: Omit<AskOptions, 'ask'> & { readonly ask?: number | 'all' | undefined } = {},
+  ): Promise<Agreement> {
     const { ask, ...others } = options;
     const isForAll = ask === 'all';
     const request = askArguments(isForAll ? others : (options as AskOptions), ASK_DEFAULT);

@@ -22,9 +22,9 @@ export interface CombineOptions<C extends Combine = Combine> extends TopicOption
    */
   readonly combine: C;
   /** Most answers of `top` and `first`, up to 100. Default 10. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** How long members have to answer, ms. Default 5000, at most 8000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Counts of the members that answered a request to all. */

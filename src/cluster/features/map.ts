@@ -37,13 +37,13 @@ export interface RestoreResult extends RestoredSnapshot {
 
 export interface SubscribeOptions {
   /** Only changes of keys with this prefix. Default all. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
   /** Ends the iteration. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Most changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
    */
-  readonly capacity?: number;
+  readonly capacity?: number | undefined;
 }
 
 export interface ClusterMapEvents {
@@ -132,7 +132,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   /** Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order. */
-  entries(options?: { readonly prefix?: string }): IterableIterator<[key: string, value: Uint8Array]> {
+  entries(options?: { readonly prefix?: string | undefined }): IterableIterator<[key: string, value: Uint8Array]> {
     return this.#map.entries(options);
   }
 
@@ -143,7 +143,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.records();
   }
 
-  keys(options?: { readonly prefix?: string }): IterableIterator<string> {
+  keys(options?: { readonly prefix?: string | undefined }): IterableIterator<string> {
     return this.#map.keys(options);
   }
 
@@ -261,7 +261,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    * not answer are tried again or replaced by others. `signal` ends the wait. Rejects with ERR_ABORTED, and
    * with ERR_MAP_CLOSED when the map is closed in the meantime.
    */
-  synced(options: { readonly signal?: AbortSignal } = {}): Promise<number> {
+  synced(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<number> {
     const { signal } = readOptions('map.synced()', options, { signal: AS_IS });
     const compared = new Promise<number>((resolve, reject) => {
       const finish = (settle: () => void): void => {

@@ -13,7 +13,7 @@ import { zoneNameOf } from './zone-name.ts';
 
 export interface NearestOptions {
   /** Selects members, for example `({ tags }) => tags.role === 'cache'`. */
-  readonly filter?: (member: Member) => boolean;
+  readonly filter?: ((member: Member) => boolean) | undefined;
 }
 
 /** Chooses the nearest of some members, as far as their distances are known. */

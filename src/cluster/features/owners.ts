@@ -8,14 +8,14 @@ import { withTags } from './zones.ts';
 
 export interface OwnersOptions {
   /** Only members with these tags: `{ role: 'cache' }`. Default: all. */
-  readonly tag?: Tags;
+  readonly tag?: Tags | undefined;
   /**
    * Only members that offer an instance of this service, so not those that drain. The first is the member of
    * the instance that `upstream(service).pick({ key })` chooses.
    */
-  readonly service?: string;
+  readonly service?: string | undefined;
   /** Number of members that are responsible for the key. Default 1. */
-  readonly copies?: number;
+  readonly copies?: number | undefined;
 }
 
 /** The parts of a Cluster that choose owners. */

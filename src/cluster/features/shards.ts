@@ -47,7 +47,7 @@ abstract class Owned {
    * it waits. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose `count` differs from that
    * of the oldest host.
    */
-  settled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+  settled(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('settled', options);
   }
 
@@ -55,7 +55,7 @@ abstract class Owned {
    * Resolves when a deployment may go on: the other hosts know this one, and it has opened its shards. Below
    * the quorum it does not wait for shards, so that the next host can start. Rejects as settled() does.
    */
-  ready(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+  ready(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('ready', options);
   }
 
@@ -76,7 +76,7 @@ abstract class Owned {
    * first. The remaining shards are dropped when no other host is left, or after `timeoutMs` (0 = no limit).
    * By default it goes on until no shard has moved for 30 s.
    */
-  async drain(options: { readonly timeoutMs?: number } = {}): Promise<Drained> {
+  async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<Drained> {
     const given = optionsArgument(options, { timeoutMs: MS }).timeoutMs;
     const timeoutMs = given === undefined ? undefined : msArgument('timeoutMs', given, 0);
     const { context, host } = running(this.group);

@@ -1,7 +1,7 @@
 import type { Registration } from '../../registry/registration.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { AS_IS, BOOLEAN, MS } from '../../util/options.ts';
+import { AS_IS, BOOLEAN, MS, type Resolved } from '../../util/options.ts';
 import type { LeaveOptions } from '../bridge/abort.ts';
 import { booleanArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { hasMethods } from '../input/checks.ts';
@@ -18,9 +18,9 @@ export type Closable = (() => unknown) | { close(done: (error?: Error) => void):
 
 export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
   /** What the program closes after draining, in this order. */
-  readonly close?: Closable | readonly Closable[];
+  readonly close?: Closable | readonly Closable[] | undefined;
   /** Time for all of `close`, ms; 0 = no limit. Default 10000. The node leaves in any case. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** What a shutdown needs from its node. */
@@ -56,7 +56,7 @@ export function shutdownArguments(options: ShutdownOptions): ShutdownPlan {
 }
 
 /** Throws ERR_ARGUMENT_INVALID. */
-export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Required<LeaveOptions> {
+export function leaveArguments(options: LeaveOptions, defaultTimeoutMs: number): Resolved<LeaveOptions> {
   const given = optionsArgument(options, { timeoutMs: MS, lingerMs: MS, rejectOnLoss: BOOLEAN });
   return {
     timeoutMs: msArgument('timeoutMs', given.timeoutMs, defaultTimeoutMs),

@@ -5,7 +5,7 @@ import { invalidValue } from '../input/describe.ts';
 
 export interface TopicOptions {
   /** Keeps the traffic of one module apart from that of others. At most 255 bytes. */
-  readonly topic?: string;
+  readonly topic?: string | undefined;
 }
 
 /** A message that was sent with a topic. */

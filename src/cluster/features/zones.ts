@@ -38,9 +38,9 @@ export interface ZoneLinkTraffic {
 
 export interface OldestOptions {
   /** Only members with these tags: `{ role: 'web' }`. Default: all. */
-  readonly tag?: Tags;
+  readonly tag?: Tags | undefined;
   /** Only members of this zone. Default: all. */
-  readonly zone?: string;
+  readonly zone?: string | undefined;
 }
 
 function wantedTags(tag: unknown = {}): [name: string, value: unknown][] {

@@ -323,7 +323,7 @@ class OptionReader {
   }
 
   /** The tuning without values of the wrong type. */
-  #tuning(): Tuning {
+  #tuning(): RuntimeSettings['tuning'] {
     const tuning = this.#given['tuning'];
     if (tuning === undefined) return {};
     if (!isRecord(tuning)) {

@@ -211,7 +211,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
   async ask(
     members: readonly string[],
     data: Uint8Array | string,
-    options: { readonly timeoutMs?: number } = {},
+    options: { readonly timeoutMs?: number | undefined } = {},
   ): Promise<Answers> {
     const timeoutMs = msArgument('timeoutMs', optionsArgument(options, { timeoutMs: MS }).timeoutMs, ASK_TIMEOUT_MS);
     const request = { do: 'ask', members: targetsArgument('members', members), timeoutMs } as const;

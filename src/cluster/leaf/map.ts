@@ -32,14 +32,18 @@ export class LeafMap {
     return value && JSON.parse(textOf(value));
   }
 
-  async set(key: string, value: Uint8Array | string, options: { readonly ttlMs?: number } = {}): Promise<void> {
+  async set(
+    key: string,
+    value: Uint8Array | string,
+    options: { readonly ttlMs?: number | undefined } = {},
+  ): Promise<void> {
     const { ttlMs } = optionsArgument(options, { ttlMs: MS });
     const request = { do: 'set', map: this.name, key } as const;
     const data = dataArgument('value', value);
     await this.#ask(ttlMs === undefined ? request : { ...request, ttlMs: msArgument('ttlMs', ttlMs, 0) }, data);
   }
 
-  async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number }): Promise<void> {
+  async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number | undefined }): Promise<void> {
     await this.set(key, bytesOf(JSON.stringify(value)), options);
   }
 
@@ -49,7 +53,7 @@ export class LeafMap {
   }
 
   /** At most 1 MiB of keys and values, optionally only keys that begin with `prefix`. */
-  async entries(options: { readonly prefix?: string } = {}): Promise<[key: string, value: Uint8Array][]> {
+  async entries(options: { readonly prefix?: string | undefined } = {}): Promise<[key: string, value: Uint8Array][]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     const { head, bytes } = parseMixed(await this.#ask({ do: 'entries', map: this.name, prefix }));
     const lengths = head as [key: string, length: number][];

@@ -12,25 +12,25 @@ import { invalidValue } from '../input/describe.ts';
 /** A leaf is a node without a list of members (docs/leaves.md). */
 export interface LeafOptions {
   /** `Cluster.start()` needs it, `Leaf.start()` does not. */
-  readonly role?: 'leaf';
+  readonly role?: 'leaf' | undefined;
   /** Some core members, or leaves with a `port`, "host:port" each. The default port is 7946. */
   readonly seeds: readonly string[];
   /** UDP port, so that other leaves can have this one as a seed. Default 0: any free one. */
-  readonly port?: number;
+  readonly port?: number | undefined;
   /** Name of this leaf, unique in the cluster. Others send to it. Default: `leaf-` and random letters. */
-  readonly name?: string;
+  readonly name?: string | undefined;
   /** The same keys as the core members have. Default none. */
-  readonly keys?: readonly (Uint8Array | string)[];
+  readonly keys?: readonly (Uint8Array | string)[] | undefined;
   /** The same label as the core members have. Default none. */
-  readonly label?: string;
+  readonly label?: string | undefined;
   /** True: reject with ERR_JOIN_FAILED when no core member answers at the start. Default false. */
-  readonly requireJoin?: boolean;
+  readonly requireJoin?: boolean | undefined;
   /** Stops the leaf when it aborts. During start(), this rejects with ERR_ABORTED. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** True: do not keep the process alive. Default false. */
-  readonly unref?: boolean;
+  readonly unref?: boolean | undefined;
   /** A pino logger or `console`. It gets the start, the stop, and changes of core members. Default none. */
-  readonly logger?: Logger;
+  readonly logger?: Logger | undefined;
 }
 
 /** True when the options are those of a leaf. JavaScript callers may pass anything. */

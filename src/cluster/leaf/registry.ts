@@ -21,7 +21,10 @@ export class LeafRegistry {
   }
 
   /** The instances that accept calls. */
-  async instances<M = Meta>(service: string, options: { readonly tag?: string } = {}): Promise<Instance<M>[]> {
+  async instances<M = Meta>(
+    service: string,
+    options: { readonly tag?: string | undefined } = {},
+  ): Promise<Instance<M>[]> {
     const { tag } = readOptions('instances() of a leaf', options, { tag: AS_IS });
     return parseMixed(await this.#ask({ do: 'instances', service, tag })).head as Instance<M>[];
   }

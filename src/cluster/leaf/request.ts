@@ -5,7 +5,7 @@ import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
 /** A service that a leaf offers. */
 export interface LeafService extends Omit<ServiceOptions<string, Meta>, 'check'> {
   /** Where it listens. Default: the address from which the leaf speaks to its core members. */
-  readonly host?: string;
+  readonly host?: string | undefined;
 }
 
 /** What a leaf asks the program of its core member. Values and data are bytes behind it. */

@@ -52,7 +52,7 @@ export class MemberReader {
    * Like Cluster.members(): alive and suspected members, or all with `{ all: true }`. Copies nothing until
    * something changes.
    */
-  members(options: { readonly all?: boolean } = {}): readonly Member[] {
+  members(options: { readonly all?: boolean | undefined } = {}): readonly Member[] {
     return this.#snapshot.of(this.#reader.read(), options);
   }
 }

@@ -14,7 +14,7 @@ export class MemberSnapshot {
   }
 
   /** What members() returns for its options. With `all` it is the same array for the same `infos`. */
-  of(infos: readonly MemberInfo[], options: { readonly all?: boolean }): readonly Member[] {
+  of(infos: readonly MemberInfo[], options: { readonly all?: boolean | undefined }): readonly Member[] {
     const { all } = readOptions('members()', options, { all: BOOLEAN });
     if (infos !== this.#infos) this.#convert(infos);
     return all ? this.#all : this.#living.slice();

@@ -6,6 +6,7 @@ import { type EngineConfig, type EngineOptions, PROFILES, type ProfileName } fro
 import { profileFor } from '../../protocol/base/tuning.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import type { LayerSetup } from '../../protocol/layer.ts';
+import { defined } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import type { SimulationOptions } from '../options.ts';
 import type { SimNode } from './sim-node.ts';
@@ -55,7 +56,7 @@ export class EngineMaker {
     this.#random = new Prng(seed);
     this.#backends = backend === 'mixed' ? [chooseBackend('native'), chooseBackend('js')] : [chooseBackend(backend)];
     this.#profile = profile;
-    this.#tuning = tuning;
+    this.#tuning = defined(tuning);
   }
 
   /** There will be at least this many nodes. */

@@ -1,4 +1,4 @@
-import { asIs, readOptions } from '../../util/options.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { MajorityChecker } from '../checkers/majority.ts';
@@ -58,10 +58,10 @@ export function drawCut(seed: number): Cut {
  */
 export async function runCutTrial(
   seed: number,
-  options: TrialOptions & { readonly cut?: Partial<Cut> } = {},
+  options: TrialOptions & { readonly cut?: Overrides<Cut> | undefined } = {},
 ): Promise<TrialReport> {
   readOptions('runCutTrial()', options, asIs(['backend', 'trace', 'cut']));
-  const cut = { ...drawCut(seed), ...options.cut };
+  const cut = { ...drawCut(seed), ...defined(options.cut) };
   const { members: nodes, profile } = cut;
   const { simulation, outcomeOf } = stage({ seed, profile, history: 0 }, options);
   const trial = new CutTrial(simulation, cut, new Prng(seed));

@@ -12,7 +12,7 @@ import { type Playable, play } from './play.ts';
 
 export interface MapTrialOptions extends TrialOptions {
   /** True: n0 forges state about the writes of the others. Default: with every third seed. */
-  readonly hasLiar?: boolean;
+  readonly hasLiar?: boolean | undefined;
 }
 
 const MAP = 'trial';

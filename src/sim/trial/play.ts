@@ -66,9 +66,9 @@ export function play<Trial extends Playable>(
 
 export interface TrialOptions {
   /** Which kernels to use. Default: HEARSAY_BACKEND. */
-  readonly backend?: BackendName | 'mixed';
+  readonly backend?: BackendName | 'mixed' | undefined;
   /** Called with every line of the trace. */
-  readonly trace?: (line: string) => void;
+  readonly trace?: ((line: string) => void) | undefined;
 }
 
 /** The result of a trial. */

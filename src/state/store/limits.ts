@@ -1,5 +1,5 @@
 import { HearsayError } from '../../util/errors.ts';
-import { converted, NUMBER } from '../../util/options.ts';
+import { converted, defined, NUMBER, type Overrides } from '../../util/options.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../reconcile/port.ts';
 import { VALUE_HEAD_BYTES } from './record.ts';
 
@@ -42,8 +42,8 @@ const LIMITS_MAX: MapLimits = {
 const FORMS = Object.fromEntries(Object.keys(MAP_LIMITS).map((name) => [name, NUMBER]));
 
 /** Throws ERR_ARGUMENT_INVALID. */
-export function checkLimits(limits: Partial<MapLimits> = {}): MapLimits {
-  const checked = { ...MAP_LIMITS, ...converted(limits, FORMS) };
+export function checkLimits(limits: Overrides<MapLimits> = {}): MapLimits {
+  const checked = { ...MAP_LIMITS, ...defined(converted(limits, FORMS)) };
   for (const [name, value] of Object.entries(checked)) {
     const max = LIMITS_MAX[name as keyof MapLimits];
     if (max === undefined) {

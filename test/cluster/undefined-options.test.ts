@@ -1,0 +1,73 @@
+// An option that is given as undefined has its default.
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { TUNING } from '../../src/protocol/base/tuning.ts';
+import { NETWORK_DEFAULTS, Simulation } from '../../src/sim/index.ts';
+
+const unset = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, undefined]));
+
+/** Every optional property of a type, as undefined. */
+function all(file: string, type: string): object {
+  const source = readFileSync(new URL(`../../src/${file}.ts`, import.meta.url), 'utf8');
+  const body = new RegExp(`^export \\w+ ${type}\\b[^]*?^\\}`, 'm').exec(source)?.[0] ?? '';
+  const names = [...body.matchAll(/^ {2}readonly (\w+)\?:/gm)].map(([, name]) => name);
+  expect(names.length, type).toBeGreaterThan(0);
+  return unset(names);
+}
+
+const tuning = unset(Object.keys(TUNING));
+
+test('the options of a Cluster resolve as if they were absent', () => {
+  const fixed = { name: 'a', rngSeed: 1 };
+  const given = { ...all('cluster/options', 'ClusterOptions'), ...fixed };
+  const { settings } = resolveOptions(fixed);
+  expect(resolveOptions(given).settings).toEqual(settings);
+  expect(resolveOptions({ ...given, tuning, bind: unset(['host', 'port']) }).settings).toEqual(
+    resolveOptions({ ...fixed, bind: {} }).settings,
+  );
+});
+
+test('a simulation, maps, services, shards and messages work with undefined options', async () => {
+  const network = unset(Object.keys(NETWORK_DEFAULTS));
+  const sim = new Simulation({ ...all('sim/options', 'SimulationOptions'), tuning, network });
+  for (const name of ['a', 'b']) sim.addNode(name, { ...all('sim/options', 'NodeOptions'), tuning });
+  sim.joinAll();
+  const [a, b] = [sim.cluster('a'), sim.cluster('b')];
+
+  const limits = unset(['keyBytes', 'valueBytes', 'records', 'ownRecords', 'totalBytes']);
+  const map = a.map('m', { ...all('state/map-options', 'MapOptions'), limits });
+  map.setJson('k', 1, { ttlMs: undefined });
+  map.subscribe(all('cluster/features/map', 'SubscribeOptions'));
+  expect([...map.keys({ prefix: undefined })]).toEqual(['k']);
+
+  const registry = a.registry({ massLoss: all('registry/mass-loss', 'MassLossOptions') });
+  await registry.register({
+    name: 'web',
+    port: 80,
+    meta: undefined,
+    ...all('registry/registration', 'ServiceOptions'),
+  });
+  expect(await registry.ready('web', { ...all('registry/port', 'InstanceFilter'), atLeast: undefined })).toHaveLength(
+    1,
+  );
+  registry.upstream('web', all('registry/upstream', 'UpstreamOptions'));
+
+  const singleton = all('shards/types', 'SingletonOptions');
+  const shards = a.shards('s', { ...singleton, count: undefined, gain: () => 0, answer: () => 'ok' });
+  const reply = await shards.ask('k', '', all('cluster/features/shards', 'ShardCallOptions'));
+  expect(Buffer.from(reply).toString()).toBe('ok');
+  b.shards('s', singleton);
+  b.singleton('one', singleton);
+
+  await a.send('b', 'x', unset(['reliable', 'topic']));
+  const delivery = await a.broadcast('x', { topic: undefined, ...all('cluster/bridge/delivery', 'BroadcastOptions') });
+  expect(delivery.delivered).toBe(1);
+  await a.admin.agreement(all('cluster/features/admin', 'AskOptions'));
+  await a.admin.prune(all('cluster/features/admin', 'PruneOptions'));
+  await a.admin.drain('a', all('cluster/features/admin', 'DrainOptions'));
+  expect(a.oldest(all('cluster/features/zones', 'OldestOptions'))).toEqual(a.oldest());
+  expect(a.owners('k', all('cluster/features/owners', 'OwnersOptions'))).toEqual(a.owners('k'));
+  await b.leave(all('cluster/bridge/abort', 'LeaveOptions'));
+  await a.shutdown(all('cluster/features/shutdown', 'ShutdownOptions'));
+});
