@@ -1,6 +1,8 @@
 import type { Latency } from '../util/latency.ts';
 
 type Awaitable<T> = T | PromiseLike<T>;
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
+type Answer = Uint8Array | string | number | undefined | void;
 
 /** What `gain` is told about a shard that this host now owns. */
 export interface ShardGain {
@@ -83,8 +85,7 @@ export interface SingletonOptions<S = unknown> {
   /** Opens a shard. Its result is passed to `answer` and `lose`. A member without `gain` only calls. */
   readonly gain?: ((gain: ShardGain) => Awaitable<S>) | undefined;
   /** Answers a call with at most 1 MiB. Calls run concurrently. */
-  readonly answer?: // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
-  ((shard: S, call: ShardCall) => Awaitable<Uint8Array | string | number | undefined | void>) | undefined;
+  readonly answer?: ((shard: S, call: ShardCall) => Awaitable<Answer>) | undefined;
   /** Closes a shard after its last call, and returns its state for the next owner: at most 16 MiB. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must be accepted
   readonly lose?: ((shard: S) => Awaitable<Uint8Array | string | undefined | void>) | undefined;

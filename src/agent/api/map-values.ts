@@ -103,8 +103,10 @@ class ProgramMaps {
       map.close();
       if (isSynced) throw new HttpError(404, `No member has a map ${quoted}. A program opens it with cluster.map().`);
     }
-    if (!isSynced)
-      throw new HttpError(503, `Map ${quoted} is not synchronized after ${SYNC_MS / 1000} s. Nothing was changed.`);
+    if (!isSynced) {
+      const advice = 'Nothing was changed. Try again, unless the map has a `secret`: the agent cannot share such a map';
+      throw new HttpError(503, `Map ${quoted} is not synchronized after ${SYNC_MS / 1000} s. ${advice}.`);
+    }
     return map;
   }
 }
