@@ -94,12 +94,16 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       summary: 'read and write the replicated KV store',
       load: async () => (await import('./operator/kv.ts')).kvCommand(),
     },
+    map: {
+      summary: "read and write a program's replicated map",
+      load: async () => (await import('./operator/map.ts')).mapCommand(),
+    },
     debug: {
       summary: 'collect what a bug report needs into one archive',
       load: async () => (await import('./operator/debug.ts')).debugCommand(),
     },
     broadcast: {
-      summary: 'broadcast a text to all members',
+      summary: 'broadcast a text to all members, or to a topic',
       load: async () => (await import('./operator/actions.ts')).broadcastCommand(),
     },
     keygen: {
@@ -119,7 +123,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       load: async () => (await import('./operator/health.ts')).healthCommand(),
     },
   },
-  'Demonstrations, each with real nodes on this machine or simulated ones:': {
+  'Demonstrations and measurements, on this machine:': {
     gossip: {
       summary: 'run a cluster: joining, a rumor, a crash, recovery',
       load: async () => (await import('./demos/gossip.ts')).gossipCommand(),
@@ -131,6 +135,10 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     'anti-entropy': {
       summary: 'show a replicated map that repairs itself: writes, a partition, divergence, healing',
       load: async () => (await import('./demos/anti-entropy.ts')).antiEntropyCommand(),
+    },
+    bench: {
+      summary: 'measure the native kernels beside their TypeScript versions',
+      load: async () => (await import('./bench.ts')).benchCommand(),
     },
     loadtest: {
       summary: 'start thousands of nodes, kill some, and measure when all others know',

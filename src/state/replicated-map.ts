@@ -16,12 +16,12 @@ const TTL_MAX_MS = 31_536_000_000_000;
 
 export interface SetOptions {
   /** The value expires after this time, ms from now. Default never. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
 }
 
 export interface SnapshotOptions {
   /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
-  readonly keys?: Iterable<string>;
+  readonly keys?: Iterable<string> | undefined;
 }
 
 /** A change in a map. */
@@ -72,6 +72,8 @@ export interface MapStats extends StoreStats, ReplicaStats {
 export interface Namespace {
   readonly owner: string;
   get(key: string): Uint8Array | undefined;
+  /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
+  getJson(key: string): unknown;
   entries(): IterableIterator<[key: string, value: Uint8Array]>;
 }
 
@@ -127,8 +129,7 @@ export class ReplicatedMap {
 
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
   getJson(key: string): unknown {
-    const value = this.get(key);
-    return value && JSON.parse(textOf(value));
+    return parsed(this.get(key));
   }
 
   has(key: string): boolean {
@@ -154,7 +155,7 @@ export class ReplicatedMap {
    * Keys and copies of their values, optionally only keys that begin with `prefix`, in no special order.
    * Changes during the iteration may be missing.
    */
-  entries(options: { readonly prefix?: string } = {}): IterableIterator<[key: string, value: Uint8Array]> {
+  entries(options: { readonly prefix?: string | undefined } = {}): IterableIterator<[key: string, value: Uint8Array]> {
     const { prefix = '' } = readOptions('map.entries()', options, { prefix: AS_IS });
     return this.#entries(prefix);
   }
@@ -186,7 +187,7 @@ export class ReplicatedMap {
     }
   }
 
-  keys(options: { readonly prefix?: string } = {}): IterableIterator<string> {
+  keys(options: { readonly prefix?: string | undefined } = {}): IterableIterator<string> {
     const { prefix = '' } = readOptions('map.keys()', options, { prefix: AS_IS });
     return this.#keys(prefix);
   }
@@ -208,6 +209,7 @@ export class ReplicatedMap {
    */
   readonly own = {
     get: (key: string): Uint8Array | undefined => this.#get(SPACE.own, this.#nodeBytes, key),
+    getJson: (key: string): unknown => parsed(this.own.get(key)),
     set: (key: string, value: Uint8Array | string, options: SetOptions = {}): void =>
       this.#set(SPACE.own, this.#nodeBytes, key, value, options),
     setJson: (key: string, value: unknown, options: SetOptions = {}): void => this.own.set(key, jsonOf(value), options),
@@ -225,6 +227,7 @@ export class ReplicatedMap {
     return {
       owner,
       get: (key) => this.#get(SPACE.own, group, key),
+      getJson: (key) => parsed(this.#get(SPACE.own, group, key)),
       *entries() {
         for (const slot of [...store.group(SPACE.own, group)]) {
           const value = store.table.has(slot) ? store.valueAt(slot) : undefined;
@@ -477,6 +480,10 @@ function toMapChange({ key, type, payload, previous, node, isLocal }: StoreChang
     node,
     isLocal,
   };
+}
+
+function parsed(value: Uint8Array | undefined): unknown {
+  return value && JSON.parse(textOf(value));
 }
 
 function jsonOf(value: unknown): string {

@@ -32,7 +32,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
   const watch = (map: ClusterMap): Watched => {
     const known = watched.get(map);
     if (known) return known;
-    const fresh = { lastChangeAt: 0, comparedAt: Number.NEGATIVE_INFINITY, compared: 0, same: 0 };
+    const fresh = { lastChangeAt: lastWriteAt(map), comparedAt: Number.NEGATIVE_INFINITY, compared: 0, same: 0 };
     map.on('change', () => {
       fresh.lastChangeAt = clock.wallMs();
     });
@@ -70,8 +70,7 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
         refusing(async () => {
-          if (cluster.mapNames().length >= OPENED_MAX)
-            throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
+          checkRoom(cluster);
           const map = cluster.map(params['name'] as string);
           // It is shown with what it has, when the others are slow.
           await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
@@ -90,6 +89,19 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       },
     },
   ];
+}
+
+/** Throws an HttpError when this member may open no more maps. */
+export function checkRoom(cluster: Cluster): void {
+  if (cluster.mapNames().length >= OPENED_MAX)
+    throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
+}
+
+/** For the time before this member watched the map, by the clock of the writer. 0: it has no values. */
+function lastWriteAt(map: ClusterMap): number {
+  let last = 0;
+  for (const { at } of map.records()) last = Math.max(last, at);
+  return last;
 }
 
 function openMap(cluster: Cluster, name: string): ClusterMap {
