@@ -16,8 +16,8 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 /** After a link could not be opened, requests to that member fail at once for this time, ms. */
 const REDIAL_MS = 50;
 /**
- * Messages and questions can also travel without a link. They are given back when their link has not opened,
- * or no message has moved, for this time, ms. A link that was not used for this time is verified first.
+ * Messages and requests can also travel without a link. They are given back when their link has not opened, or no
+ * message has moved, for this time, ms. A link that was not used for this time is verified first.
  */
 const LINK_TIMEOUT_MS = 1000;
 const SWEEP_MS = 250;

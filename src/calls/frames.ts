@@ -18,7 +18,7 @@ export const FRAME = {
 } as const;
 
 export const FRAME_HEAD_BYTES = 10;
-/** Longest body: the state of a shard, and room for its offer. */
+/** Longest body: the state of a shard, plus the header of its offer. */
 export const FRAME_BYTES_MAX = 16 * 1024 * 1024 + 64 * 1024;
 
 const SHORT_PIECE_BYTES = 1024;

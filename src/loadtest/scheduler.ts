@@ -23,7 +23,7 @@ const CRC_BYTES = 5;
  * Decides which node of a shard runs next, as an operating system does for processes. The order matters only
  * when the thread cannot keep up:
  *
- *   1. work that other members wait for: answers, the steps of a verdict, the packets of leaders
+ *   1. work that other members wait for: answers, the steps of a dead declaration, the packets of leaders
  *   2. nodes with unread updates; each reads all of its packets in one turn
  *   3. periodic work
  *

@@ -99,7 +99,7 @@ export class Copies {
   /** Calls of `onLoss` that have not ended. A drain waits for them, because the process may exit after it. */
   pendingLosses = 0;
   readonly losses: Losses;
-  /** Tells the host to look at a shard again. */
+  /** Makes the host reevaluate a shard. */
   readonly onChange: (id: number) => void;
   readonly #context: Context;
   readonly #callbacks: Callbacks;
@@ -362,7 +362,7 @@ export class Copies {
     });
   }
 
-  /** Resolves when a job has ended. One that fails before it is told to end is started again. */
+  /** Resolves when a job has ended. One that fails before it is aborted is started again. */
   async #watch(copy: Copy, job: unknown, signal: AbortSignal, abandon: () => void): Promise<void> {
     const { clock } = this.#context;
     const beganMs = clock.now();

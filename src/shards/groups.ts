@@ -17,9 +17,7 @@ export const SHARD_NAMES_MAX = 1024;
 /** How long an overview waits for the first comparison, ms. */
 const OVERVIEW_SYNC_MS = 2000;
 
-/**
- * The handlers of a member that has opened no shards. It tells hosts that an old record of its name is void.
- */
+/** The handlers of a member that has opened no shards. It notifies hosts that an old record of its name is void. */
 export function absentHandler(service: number, bootId: number): Handler | undefined {
   return service === SERVICE.shardControl ? (_, __, reply) => reply(encodeReply(callerRecord(bootId), {})) : undefined;
 }

@@ -11,7 +11,7 @@ const OFFER_PAUSE_MS = 100;
 const REFUSALS_MS = 3000;
 /** A shard that was not taken stays for a time that doubles up to this, ms. Each try calls `lose`. */
 const STAY_MAX_MS = 60_000;
-/** A handoff that has waited this long for running calls makes room for another, ms. */
+/** A handoff that has waited this long for running calls frees its slot for another, ms. */
 const SLOW_CALLS_MS = 250;
 /** A drain gives up an offer after this much silence, ms, plus the time for its bytes on a slow link. */
 const SILENCE_MS = 5000;
@@ -63,7 +63,7 @@ export class Handoffs {
     }
   }
 
-  /** Starts the handoffs for which there is room. */
+  /** Starts handoffs, up to the concurrency limit. */
   start(): void {
     const active = [...this.#receivers.values()].filter(
       ({ running, queue, doubtQueue }) => running + queue.length + doubtQueue.length > 0,

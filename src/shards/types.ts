@@ -2,7 +2,7 @@ import type { Latency } from '../util/latency.ts';
 
 type Awaitable<T> = T | PromiseLike<T>;
 
-/** What `gain` is told about a shard that this host now owns. */
+/** The argument of `gain`: a shard that this host now owns. */
 export interface ShardGain {
   /** From 0 to `count - 1`. Always 0 for a singleton. */
   readonly id: number;
@@ -45,7 +45,7 @@ export interface InterceptedCall {
 /** Runs around a call. next() makes the call, and rejects with its error. The returned value is ignored. */
 export type CallInterceptor = (call: InterceptedCall, next: () => Promise<unknown>) => unknown;
 
-/** What `merge` is told about two copies of a shard. */
+/** The third argument of `merge`: how two copies of a shard relate. */
 export interface ShardConflict {
   /** The shard. */
   readonly id: number;

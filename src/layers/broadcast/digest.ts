@@ -7,7 +7,7 @@ import { PARTS_MAX } from './windows.ts';
 /**
  * Which messages of the last seconds a member has, on the acks to probes: for each sender
  *
- *   life u32 | count of the last message u32 | how many before it u8 | age of the oldest u8, 0.1 s
+ *   boot id u32 | count of the last message u32 | how many before it u8 | age of the oldest u8, 0.1 s
  */
 const ENTRY_BYTES = 10;
 /** Senders with the latest messages. */

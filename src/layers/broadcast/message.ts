@@ -14,7 +14,7 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  *   ack      1 | id (8 bytes) | level
  *   report   2 | id (8 bytes) | level | delivered u32 | unconfirmed u32 | silent u32
  *              | count u8 | count x (length u16 | name) | combined answers
- *   question 3 | id (8 bytes) | level           "Have all reported to you?"
+ *   request  3 | id (8 bytes) | level           "Have all reported to you?"
  *   want     4 | id (8 bytes) | level           "I lack this message"
  */
 export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as const;

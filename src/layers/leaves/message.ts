@@ -11,10 +11,10 @@ export const LEAVES_LAYER = 7;
  *
  *   kind u8 | number f64 | words u32 x n | bytes
  *
- *   hello    cookie  | life, attempt, away | name   "I want to attach"; the cookie is 0 at first
+ *   hello    cookie  | bootId, attempt, away | name "I want to attach"; the cookie is 0 at first
  *   proof    cookie  | core            "Say that again with this cookie": it proves the address
  *   welcome  session | position
- *   refused  life    | why
+ *   refused  bootId  | why
  *   beat     session | position, flags  every 2 s; the position is that of the last pulse
  *   pulse    session | position, ids    the ids of the next broadcasts, and the position of the last one
  *   gone     session                    "I do not know you"
@@ -22,7 +22,7 @@ export const LEAVES_LAYER = 7;
  *   got      session | frame, index
  *   bye      session
  *
- * `life` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
+ * `bootId` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
  * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
  * has received. An id takes two words, and a part has at most 1,200 bytes.
  */

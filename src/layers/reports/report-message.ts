@@ -5,12 +5,12 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
 /**
  * What members say in the layer `reports` (docs/internals/wire.md §15), all little-endian:
  *
- *   question  0 | id f64 | time f64 | about u8 | ago u32 | text
+ *   request   0 | id f64 | time f64 | subject u8 | ago u32 | text
  *   answer    1 | id f64 | time f64 | three u32
  *   rumor     2 | id f64
  *
- * `time` is what the asker's clock said when it sent the question. The answer repeats it, so the round trip
- * is known also when the question was sent twice. A member gossips a rumor when it first receives it.
+ * `time` is what the asker's clock said when it sent the request. The answer repeats it, so the round trip
+ * is known also when the request was sent twice. A member gossips a rumor when it first receives it.
  */
 export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 

@@ -5,8 +5,8 @@ import { bytesOf, textOf } from '../../util/bytes.ts';
 /**
  * What members say in the layer `zones` (docs/internals/wire.md §17), all little-endian:
  *
- *   question  0 | time u32 | digest u32 x 2 | heard u32 x n
- *   answer    1 | the same, with the time of the question
+ *   request   0 | time u32 | digest u32 x 2 | heard u32 x n
+ *   answer    1 | the same, with the time of the request
  *   state     2 | turn u32 | name of a zone
  *   ask       3                                  "How are the lines to the other zones?"
  *   lines     4 | (hash of a zone's name u32 | REPORT_FIELDS f32 x 7, -1 = unknown) x n

@@ -117,7 +117,7 @@ interface Asked {
  *   in them are full, so nobody looks for neighbours, and no shuffle ever leaves them.
  * - We remember contacts and failed neighbours for as long as we live, and exchange members with them. So
  *   two groups merge that began separately or were cut off from each other.
- * - Neighbours send each other signs of life, because packets have no connection that could break.
+ * - Neighbours send each other heartbeats, because packets have no connection that could break.
  */
 export class HyParView {
   readonly #port: ViewPort;

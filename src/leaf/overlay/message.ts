@@ -14,7 +14,7 @@ import type { Announcement } from './plumtree.ts';
  *   join, heartbeat, prune             nothing
  *   walk                          steps u8 | member
  *   ask                           1 if urgent u8
- *   answer                        1 if accepted u8 | the member that made room, or nothing
+ *   answer                        1 if accepted u8 | the member that was evicted, or nothing
  *   part                          1 if leaving u8 | entries
  *   shuffle                       steps u8 | entries
  *   exchange                      entries

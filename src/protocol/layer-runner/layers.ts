@@ -13,7 +13,7 @@ import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
 import { type ZoneActions, zoneViewOf } from './zone-view.ts';
 
-/** Most payload bytes of our acks. More would leave no room for updates. */
+/** Most payload bytes of our acks. More would leave no space for updates. */
 export const ACK_BYTES_MAX = 512;
 /** Layers of programs have ids from here on. Lower ids are hearsay's own. */
 const PROGRAM_ID_MIN = 16;
@@ -192,9 +192,7 @@ export class Layers {
     else this.#call(nowMs, running, (layer) => layer.written?.(nowMs, this.#refs.at(slot), done));
   }
 
-  /**
-   * Notes a change of a member. The layers are told at the end of the turn, when the table no longer changes.
-   */
+  /** Notes a change of a member. The layers are notified at the end of the turn, when the table no longer changes. */
   noteChange(slot: number, change: MemberChange): void {
     this.#hasChanged = true;
     if (this.#wantsChanges) this.#changed.set(this.#context.members.name(slot), change);
@@ -205,7 +203,7 @@ export class Layers {
     if (this.#wantsChanges) for (const slot of slots) this.noteChange(slot, change);
   }
 
-  /** Tells the layers about the noted changes. */
+  /** Notifies the layers of the noted changes. */
   reportChanges(nowMs: number): void {
     if (!this.#hasChanged) return;
     this.#hasChanged = false;
