@@ -102,6 +102,9 @@ describe('the npm package', () => {
   test('installing the npm package runs no script', () => {
     // npm runs `prepare` only for an installation from git, which needs it to build the package.
     for (const name of ['preinstall', 'install', 'postinstall']) expect(manifest.scripts).not.toHaveProperty(name);
+    expect(manifest.scripts).toHaveProperty('prepare');
+    expect(readFileSync(join(app, 'node_modules/hearsay/package.json'), 'utf8')).not.toContain('"prepare"');
+    expect(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))).toEqual(manifest);
     expect(installOutput).toContain('added 1 package');
     expect(installOutput).not.toMatch(/^> /m);
     expect(readFileSync(join(root, 'package.json'), 'utf8')).toContain('"gypfile": false');
