@@ -173,6 +173,7 @@ describe('a call that is refused does not run', () => {
 describe('without a store', () => {
   const addAll = (caller, keys = KEYS) => Promise.all(keys.map((key) => caller.get(key).add()));
 
+  // Guarantee actor-2
   test('a rolling restart and a pause of 5 s lose nothing', async () => {
     const { sim, caller, host, logs } = await startActors(3, COUNTERS);
     await addAll(caller);
@@ -186,6 +187,7 @@ describe('without a store', () => {
     expect(logs.filter(({ code }) => code === 'HEARSAY_SHARD_LOST')).toEqual([]);
   });
 
+  // Guarantee actor-3
   test('after a long cut each key keeps its state, and one that both sides have written is reported', async () => {
     const lost = [];
     const world = await startActors(2, { ...COUNTERS, count: 1, onLoss: (...loss) => lost.push(loss) });

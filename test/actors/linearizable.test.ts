@@ -75,6 +75,7 @@ async function trial(seed, wrap = (store) => store) {
   return { problems, acknowledged: operations.filter(({ position }) => position).length };
 }
 
+// Guarantee actor-1
 test("each key's history is linearizable", SWEEP, async () => {
   const seeds = seedsTo(Number(process.env['SEEDS'] ?? sweep(8, 200)));
   let acknowledged = 0;

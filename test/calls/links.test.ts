@@ -123,6 +123,7 @@ describe('questions and messages on a link', () => {
     expect(got.map((line) => line.split(' ').at(-1))).toEqual(['before', 'after']);
   });
 
+  // Guarantee call-6
   test('a message is not written to an idle link that a partition has broken', async () => {
     const { sim, a, got } = pair();
     await a.send('b', 'before', { reliable: true });

@@ -30,6 +30,7 @@ async function start(name: string, ...flags: string[]) {
 const startSaving = (name: string, ...flags: string[]) => start(name, '--data-dir', inFolder(name), ...flags);
 
 describe('an acknowledged KV write', () => {
+  // Guarantee agent-1
   it('is at another agent that nobody has asked for a key, when its agent is killed at once', async () => {
     const a = await start('a');
     const b = await startSaving('b', '--join', a.address);
@@ -41,6 +42,7 @@ describe('an acknowledged KV write', () => {
     expect(await b.get('/v1/kv/app/limit?raw')).toBe('100');
   });
 
+  // Guarantee agent-3
   it('has a warning when no other agent confirms it, and is there when that one runs again', async () => {
     // With this profile the paused agent stays a member for some seconds.
     const a = await start('a', '--profile', 'lan');
@@ -56,6 +58,7 @@ describe('an acknowledged KV write', () => {
     await vi.waitUntil(async () => (await b.get('/v1/kv/key?raw')) === 'v', POLL);
   });
 
+  // Guarantee agent-2
   it('and a deletion are on disk when the only agent is killed at once, twice in a row', async () => {
     let a = await startSaving('a');
     for (const key of ['gone', 'kept']) await a.ask('PUT', `/v1/kv/${key}`, 'v');
@@ -72,6 +75,7 @@ describe('an acknowledged KV write', () => {
   });
 });
 
+// Guarantee agent-2
 it('an acknowledged registration, check status and maintenance survive kill -9', async () => {
   const config = machine.write('services.json', '{ "service": { "name": "db", "port": 5432 } }');
   const a = await startSaving('a', '--config', config);
@@ -87,6 +91,7 @@ it('an acknowledged registration, check status and maintenance survive kill -9',
   });
 });
 
+// Guarantee agent-4
 it('a save that fails is shown in health and in the answer, and is repeated until it succeeds', async () => {
   const a = await startSaving('a');
   await a.get('/v1/kv/first');
@@ -109,6 +114,7 @@ it('a save that fails is shown in health and in the answer, and is repeated unti
   ]);
 });
 
+// Guarantee agent-5
 it('a clean stop saves what a failed save has left', async () => {
   const a = await startSaving('a');
   await a.get('/v1/kv/first');
@@ -131,6 +137,7 @@ describe('files that the agent cannot load', () => {
     return { health, output: a.program.output };
   }
 
+  // Guarantee release-5
   it('of a newer version are named as such, and are never overwritten', async () => {
     const files = { 'services.json': '{"format": 2}', 'kv.snapshot': 'hearsay map 2\n' };
     const { health, output } = await runWith(files);
@@ -144,6 +151,7 @@ describe('files that the agent cannot load', () => {
     expect(refused.output).toContain('is from a newer version of hearsay (format 2; this version reads 1)');
   });
 
+  // Guarantee agent-6
   it('because they are damaged are kept as a copy', async () => {
     const { health } = await runWith({ 'services.json': '{"format": 1, "serv', 'kv.snapshot': 'hearsay map 1\ncut' });
     const copies = readdirSync(inFolder('a')).filter((name) => name.includes('.damaged-'));
@@ -155,6 +163,7 @@ describe('files that the agent cannot load', () => {
   });
 });
 
+// Guarantee key-1
 it('a key rotation is complete only when every agent has the new key on disk', async () => {
   const [a, b] = ['a', 'b'].map((name) => {
     mkdirSync(inFolder(name));

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
 
+// Guarantee member-3
 it('a service that crashed and restarted at another port is a member for all when start() resolves', async () => {
   const [a, b, c] = await startNodes(['a', 'b', 'c'], { profile: 'fast' });
   await b?.stop();

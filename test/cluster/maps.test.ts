@@ -116,6 +116,7 @@ describe('a map', () => {
     });
   });
 
+  // Guarantee map-2
   it(`a process killed in the middle of saving leaves the old or the new snapshot, ${KILLS} times`, SWEEP, async () => {
     const reader = (await startNode('reader')).map('m');
     const script = fileURLToPath(new URL('../helpers/snapshot-writer.mjs', import.meta.url));

@@ -64,6 +64,7 @@ describe('the messages of a program', () => {
     expect(named('send')).toHaveLength(16);
   });
 
+  // Guarantee call-7
   it('are refused beyond the limit of memory, until earlier ones have settled', async () => {
     const { link, named } = paced(2 * (CALL_BYTES + 1));
     const [first] = times(2, () => link.call('broadcast', BYTE, { wantsReport: true }));

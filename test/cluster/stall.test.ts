@@ -9,6 +9,7 @@ import { nextEvent, startNode, untilMembers } from '../helpers/clusters.ts';
 const BLOCK_MS = 5000;
 const REPEATS = 8;
 
+// Guarantee member-4
 it('a node whose program blocks for 5 s is shown as stalled, then as recovered, and is never suspected', async () => {
   const watchers = [await startNode('w1'), await startNode('w2')] as const;
   await watchers[1].join([watchers[0].self.address]);

@@ -1,38 +1,39 @@
-// Each guarantee of docs/guarantees.md is a row of a table, beside the file and title of a test.
-import { existsSync, readFileSync } from 'node:fs';
+// Each guarantee of docs/guarantees.md is a table row with an id. A comment above a test names the id that it checks.
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
-/** The titles of the tests in a file, as they are written there. */
-function titlesIn(source: string): string[] {
-  return [...source.matchAll(/(?:\b(?:it|test)|\))\(\s*(['"`])((?:\\.|(?!\1).)+)\1,/g)].map(
-    ([, , title]) => title ?? '',
-  );
+const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+
+function problemsOf(page: string, tests: string): string[] {
+  const rows = page
+    .slice(page.indexOf('\n## '))
+    .split('\n')
+    .filter((line) => !/^(#|$|\| id \||\|---)/.test(line));
+  // A line without an id stands for itself, so no test can name it.
+  const ids = rows.map((row) => /^\| ([a-z]+-\d+) \|/.exec(row)?.[1] ?? row);
+  const named = [
+    ...tests.matchAll(/^ *\/\/ Guarantee (\S+)(?=\n(?: *\/\/.*\n)* *(?:it|test)(?!\.skip\b|\.todo)[.(])/gm),
+  ].map(([, id = '']) => id);
+  return [
+    ...ids.filter((id) => !named.includes(id)).map((id) => `no test: ${id}`),
+    ...ids.filter((id, i) => ids.indexOf(id) !== i).map((id) => `used twice: ${id}`),
+    ...named.filter((id) => !ids.includes(id)).map((id) => `no guarantee: ${id}`),
+  ];
 }
 
-function complaintsAbout(page: string): string[] {
-  const lines = page.slice(page.indexOf('\n## ')).split('\n');
-  return lines.flatMap((line) => {
-    if (/^(#|$|\| under \||\|---)/.test(line)) return [];
-    const [, , sentence, tests] = line.split(/(?:^| )\|(?: |$)/);
-    if (sentence === undefined || tests === undefined) return [`not a row of a table: ${line}`];
-    const named = [...tests.matchAll(/`(\S+)` "(.+?)"(?:, |$)/g)];
-    if (named.length === 0) return [`no test: ${sentence}`];
-    return named.flatMap(([, path = '', title = '']) => {
-      const file = new URL(`../${path}.test.ts`, import.meta.url);
-      return existsSync(file) && titlesIn(readFileSync(file, 'utf8')).includes(title)
-        ? []
-        : [`${path} has no "${title}"`];
-    });
-  });
-}
-
-it('each sentence of docs/guarantees.md names a test that exists', () => {
-  expect(complaintsAbout(readFileSync(new URL('../../docs/guarantees.md', import.meta.url), 'utf8'))).toEqual([]);
+it('each guarantee has a test, and each id that a test names exists', () => {
+  const files = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' });
+  const tests = files.filter((file) => file.endsWith('.test.ts')).map((file) => read(`test/${file}`));
+  expect(problemsOf(read('docs/guarantees.md'), tests.join('\n'))).toEqual([]);
 });
 
-it('the check finds prose, a missing test and a wrong title', () => {
-  const name = (title: string): string => `\`house/guarantees\` "${title}"`;
-  const right = name('each sentence of docs/guarantees.md names a test that exists');
-  const rows = ['All is well.', '| crash | One. | none |', `| crash | One. | ${name('x')} |`];
-  expect(complaintsAbout(['', '## A', ...rows, `| crash | One. | ${right} |`].join('\n'))).toHaveLength(3);
+it('the check finds prose, a missing test, a repeated id and an unknown id', () => {
+  const page = '\n## A\nAll is well.\n| a-1 | crash | One. |\n| a-1 | crash | Two. |\n| a-2 | crash | Three. |';
+  const tests = "// Guarantee a-1\nit('x');\n// Guarantee a-2\nit.skip('y');\n// Guarantee a-3\nit('z');";
+  expect(problemsOf(page, tests)).toEqual([
+    'no test: All is well.',
+    'no test: a-2',
+    'used twice: a-1',
+    'no guarantee: a-3',
+  ]);
 });

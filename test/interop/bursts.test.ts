@@ -30,6 +30,7 @@ describe.runIf(process.platform === 'linux')('a burst on one core causes no susp
   });
   afterAll(() => Promise.all(members.map((member) => stopChild(member))));
 
+  // Guarantee broadcast-8
   it.each([
     { kind: 'broadcast', count: 10_000, delivered: 20_000, arrives: 'messages' },
     { kind: 'reliable', count: 2000, delivered: 0, arrives: 'messages' },

@@ -159,6 +159,7 @@ class Agent {
   }
 }
 
+// Guarantee release-3
 it('an upgrade from the last two releases under load loses no member, write, instance or broadcast', async () => {
   const programs: Program[] = [];
   const agents: Agent[] = [];

@@ -70,6 +70,7 @@ describe('a burst of broadcasts', () => {
 });
 
 describe('every call of broadcast() settles', () => {
+  // Guarantee broadcast-4
   it('when the sender is paused for longer than members keep a message', async () => {
     const sim = together(5);
     sim.rule(oneWay(['n4'], ['n0']));
@@ -80,6 +81,7 @@ describe('every call of broadcast() settles', () => {
     expect(delivered + silent).toBe(4);
   });
 
+  // Guarantee broadcast-4
   it('under 30 % loss, with broken streams', async () => {
     const sim = together(5);
     sim.network.options = { ...sim.network.options, loss: 0.3, brokenStreams: 0.3 };
@@ -92,6 +94,7 @@ describe('every call of broadcast() settles', () => {
 });
 
 describe('delivered', () => {
+  // Guarantee broadcast-7
   it('does not count a member that drops an ordered message because a later one has overtaken it', async () => {
     const sim = together(2);
     const cluster = sim.cluster('n0');
@@ -121,6 +124,7 @@ describe('delivered', () => {
 });
 
 describe('a long broadcast on slow links', () => {
+  // Guarantee broadcast-9
   it.each([3, 1])('of %d Mbit/s reaches all of four members with few extra copies', async (mbit) => {
     const sim = together(5, { network: { bandwidth: 125 * mbit } });
     let bytes = 0;
@@ -154,6 +158,7 @@ it('a question to all waits for a slow program at every member', async () => {
   expect(await asked).toMatchObject({ answered: 5, silent: 0 });
 });
 
+// Guarantee broadcast-7
 it("delivered does not count a member whose engine drops the message because its program's queue is full", async () => {
   const sim = together(1);
   const outbox = new EventOutbox(() => {}, { ...EVENT_LIMITS, messages: 2 });

@@ -47,6 +47,7 @@ describe('broadcast()', () => {
       expect([...messages].sort(), name).toEqual(all.filter((text) => text !== `message ${name.slice(1)}`));
   });
 
+  // Guarantee broadcast-3
   it.each(['fast', 'lan'] as const)('waits for a member that is delayed by 200 ms (%s)', async (profile) => {
     const sim = together(3, { profile });
     await sim.cluster('n0').broadcast('round trips are measured');
@@ -66,6 +67,7 @@ describe('broadcast()', () => {
     expect(tookMs.map((ms) => Math.round(ms / 500))).toEqual([2, 0]);
   });
 
+  // Guarantee broadcast-1
   it('names members that have died a moment ago, and reaches all others', async () => {
     const sim = together(100);
     for (let i = 50; i < 60; i++) sim.crash(`n${i}`);
@@ -132,6 +134,7 @@ describe('broadcast()', () => {
     expect(sim.node('n0').events.filter(({ type }) => type === 'layerStopped')).toEqual([]);
   });
 
+  // Guarantee broadcast-2
   it('is not repeated to a process that has started after it', async () => {
     const sim = together(20);
     await sim.cluster('n0').broadcast('restart now');
@@ -179,6 +182,7 @@ describe('the order of broadcasts', () => {
   }
   const sent = Array.from({ length: 40 }, (_, i) => `${i}`);
 
+  // Guarantee broadcast-6
   it('is that of the sender at each member when it is asked for, also when packets are lost and overtake others', async () => {
     for (const texts of await heardInTurn('sender')) expect(texts).toEqual(sent);
   });

@@ -105,6 +105,7 @@ describe.each(ROUTES)('%s', (_, to, call, fullCount) => {
   it(`confirms ${count} calls in a row, and each arrives once`, SWEEP, () => expectEachOnce(count, 1));
   it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
 
+  // Guarantee call-3
   it.each(Object.keys(FAULTS))('delivers nothing twice and reports no wrong outcome when a node %s', async (fault) => {
     for (const name of ['n0', 'n1', 'n2', 'phone']) {
       for (const ms of [4500, 12_000]) {

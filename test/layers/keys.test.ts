@@ -72,6 +72,7 @@ describe('keys.rotate()', () => {
     expect(keysOf(sim)).toEqual({ a: [textOf(NEXT)], b: [textOf(NEXT)], c: [textOf(NEXT)] });
   });
 
+  // Guarantee key-2
   it('a member that is declared dead while keys change comes back, and gets the new key with the next call', async () => {
     const sim = encrypted(['a', 'b', 'c'], {}, { profile: 'fast' });
     sim.pause('c', 20_000);
@@ -85,6 +86,7 @@ describe('keys.rotate()', () => {
     expect(keysOf(sim)).toEqual({ a: [textOf(NEXT)], b: [textOf(NEXT)], c: [textOf(NEXT)] });
   });
 
+  // Guarantee key-3
   it('keys.rotate() is not complete minutes into a partition, also on a member that has started since', async () => {
     const sim = encrypted(['a', 'b', 'c', 'd']);
     sim.partition(['c', 'd']);
@@ -102,6 +104,7 @@ describe('keys.rotate()', () => {
     expect(await sim.cluster('new').keys.rotate(NEXT)).toEqual({ isComplete: true, missing: [] });
   });
 
+  // Guarantee key-4
   it('keys.rotate() with force goes on without unreachable members, and names them', async () => {
     const sim = encrypted(['a', 'b', 'c', 'd'], {}, { profile: 'lan' });
     sim.crash('d');

@@ -165,6 +165,7 @@ describe('a message of send()', () => {
     expect(observed.messages('n1')).toEqual(['by stream']);
   });
 
+  // Guarantee call-5
   it('a message by stream arrives although its sender stops or leaves right after sending', async () => {
     const observed = new Observed();
     const { sim } = observed;

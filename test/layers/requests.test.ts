@@ -27,6 +27,7 @@ describe('ask()', () => {
     expect([errors.size, silent, unable]).toEqual([0, [], []]);
   });
 
+  // Guarantee call-2
   it('ask() repeats a question when packets are lost, and each program hears it once', async () => {
     const sim = together(30, { network: { loss: 0.4, duplication: 0.2 } });
     const heard: string[] = [];

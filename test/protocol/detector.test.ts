@@ -103,6 +103,7 @@ describe('repair', () => {
 });
 
 describe('a crash', () => {
+  // Guarantee member-1
   it.each([2, 3, 5, 100])('is known to all of %i members within 50 ms, and told from a silence', async (count) => {
     for (const [closeSockets, failure, limitMs] of [
       [true, 'crashed', 50],

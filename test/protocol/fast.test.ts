@@ -173,6 +173,7 @@ describe('beats', () => {
 });
 
 describe('the fast profile', () => {
+  // Guarantee member-2
   it.each([2, 3, 10, 100])('all of %i members know of a crash within a second', (n) => {
     const verdicts = kill(cluster(n), ['n1']);
     expect(verdicts).toHaveLength(n - 1);
@@ -249,6 +250,7 @@ describe('the fast profile', () => {
     }
   });
 
+  // Guarantee member-8
   it('a member that loses its packets never gets healthy members declared dead', () => {
     for (const rule of [flipFlop(['n3'], 20_000, 20_000), lossAt(['n3'], 0.8)]) {
       const sim = cluster(60);

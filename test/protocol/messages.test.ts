@@ -36,6 +36,7 @@ describe('a user message', () => {
     expect(b.messages()).toEqual([{ from: 'a', text: large, via: 'stream' }]);
   });
 
+  // Guarantee call-4
   it('sending by stream to a dead process fails with the reason', () => {
     const { group, a } = pair();
     group.crash('b');

@@ -16,6 +16,7 @@ function startRegistries(count: number, options?: RegistryOptions): { sim: Simul
 const ids = (registry: Registry, name = 'web'): string[] => registry.instances(name).map(({ id }) => id);
 
 describe('a registry', () => {
+  // Guarantee registry-1
   it('an instance is offered everywhere within a second, and removed within a second of a crash', async () => {
     const { sim, registries } = startRegistries(5);
     const [a, b] = registries as [Registry, Registry];
@@ -234,6 +235,7 @@ describe('a node that loses most members at once', () => {
     return { sim, registries, caller };
   }
 
+  // Guarantee registry-5
   it.each([7, 11])('a node that is cut off keeps all of %d instances for a minute, then forgets them', async (webs) => {
     const { sim, caller } = await startServices(webs);
     const heal = sim.partition(['n11']);
@@ -248,6 +250,7 @@ describe('a node that loses most members at once', () => {
     expect(caller.instances('web').some(({ isStale }) => isStale)).toBe(false);
   });
 
+  // Guarantee registry-5
   it('a node in a small minority keeps the instances of the majority', async () => {
     const { sim, caller } = await startServices(6);
     const counts = new Set<number>();

@@ -90,6 +90,7 @@ it('an old member gets a broadcast of 1,384 bytes', async () => {
   expect(sim.node('old').messages()).toEqual(['x'.repeat(1384)]);
 });
 
+// Guarantee release-4
 it('synced() does not wait for an old member, which is no peer', async () => {
   const sim = withOldMember();
   sim.cluster('n1').map('m');
@@ -99,6 +100,7 @@ it('synced() does not wait for an old member, which is no peer', async () => {
   expect(map.peers).toEqual(['n1']);
 });
 
+// Guarantee release-4
 it('an old member that cannot share maps causes one warning', () => {
   const warnings: string[] = [];
   const link = { hello: { backend: { name: 'js' } } } as unknown as Bridge;

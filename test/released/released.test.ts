@@ -37,23 +37,28 @@ describe.each(RELEASES)('release %s', (commit) => {
   const read = (file: string): string => readFileSync(pathOf(file), 'utf8');
   const linesOf = (file: string): string[] => read(file).trimEnd().split('\n');
 
+  // Guarantee release-1
   it('every export, method, option, event, stats field and error code is still there', () => {
     expect(linesOf('types.txt').filter((path) => !types.has(path))).toEqual([]);
   });
 
+  // Guarantee release-1
   it('every command, flag, setting, route, warning, metric and make target is still there', () => {
     expect(linesOf('names.txt').filter((name) => !names.has(name))).toEqual([]);
   });
 
+  // Guarantee release-2
   it('its map snapshot opens whole', async () => {
     expect(await readMap(ROOT, pathOf('map.snapshot'))).toEqual(JSON.parse(read('map.expected.json')));
   });
 
   if (existsSync(pathOf('agent'))) {
+    // Guarantee release-1
     it('every JSON field of its commands is still there', () => {
       expect(linesOf('json.txt').filter((field) => !jsonFields.has(field))).toEqual([]);
     });
 
+    // Guarantee release-2
     it('the files of its agent open whole', async () => {
       expect(await readAgent(ROOT, pathOf('agent'))).toEqual(JSON.parse(read('agent.expected.json')));
     });

@@ -21,6 +21,7 @@ async function cut(world: World, side: string[], meanwhile: () => unknown = () =
 }
 
 describe('a copy that was created empty', () => {
+  // Guarantee shard-5
   test('replaces nothing when one of three hosts was cut off', async () => {
     const world = await World.start(3);
     await world.callAll();
@@ -173,6 +174,7 @@ describe('takeover', () => {
     return world;
   }
 
+  // Guarantee shard-7
   test('a quorum takes over when the only member of a zone crashes', async () => {
     const world = await zoned('abc', 2);
     world.crash('h0');

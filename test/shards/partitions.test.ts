@@ -7,6 +7,7 @@ import { collectWarnings } from './warnings.ts';
 const SEEDS = Number(process.env['SEEDS'] ?? 3);
 collectWarnings();
 
+// Guarantee shard-4
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
   'a partition of any length, also during a join, never gives a shard two owners when there is a quorum (seed %i)',
   async (seed) => {

@@ -7,6 +7,7 @@ const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
 const SEEDS = Number(process.env['SEEDS'] ?? 4);
 const warnings = collectWarnings();
 
+// Guarantee shard-1
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST_SEED + i))(
   'a rolling restart under load loses no call, runs none twice and never has two owners (seed %i)',
   async (seed) => {

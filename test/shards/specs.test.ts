@@ -37,6 +37,7 @@ describe('joins and leaves', () => {
     expect(warnings).toEqual([]);
   });
 
+  // Guarantee shard-2
   test('when a host joins nine others, only shards for that host move', async () => {
     const world = await World.start(9, { count: 256 });
     world.load();
@@ -140,6 +141,7 @@ describe('joins and leaves', () => {
 
 describe('crashes', () => {
   // ClusterShardingSpec, ClusterShardCoordinatorDowning2Spec
+  // Guarantee shard-3
   test.each(sweep([1], [1, 2]))(
     'the shards of a crashed host answer again within 3 s, and no other moves (seed %i)',
     SWEEP,
@@ -246,6 +248,7 @@ describe('quorum and partitions', () => {
   });
 
   // SplitBrainResolverIntegrationSpec
+  // Guarantee shard-4
   test.each(sweep([2], [1, 2]))('with quorum 5, only the larger side of 5:4 serves (seed %i)', SWEEP, async (seed) => {
     const world = await World.start(9, { seed, quorum: 5 });
     const minority = hosts(4);
@@ -285,6 +288,7 @@ describe('quorum and partitions', () => {
     expect([world.gains.length, warnings]).toEqual([world.count, []]);
   });
 
+  // Guarantee shard-5
   test('without a quorum both sides serve, and one copy of each shard is discarded with a warning', async () => {
     const world = await World.start(4);
     const heal = world.sim.partition(hosts(2));

@@ -5,6 +5,7 @@ import type { LedgerEntry } from '../../src/sim/chaos/shards/ledger.ts';
 import { runShardTrial } from '../../src/sim/trial/shard-trial.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
+// Guarantee shard-6
 test.each(seedsTo(sweep(4, 16)))('no acknowledged write is lost without cause (seed %i)', SWEEP, async (seed) => {
   expect((await runShardTrial(seed)).problem).toBeUndefined();
 });

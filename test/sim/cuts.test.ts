@@ -5,6 +5,7 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasServices: false, hasDeath: false } as const;
 
+// Guarantee member-7
 it.each([
   { members: sweep(100, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
   { members: sweep(100, 300), share: 1 / 3, cutMs: 1000, times: 2 },

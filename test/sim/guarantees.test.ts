@@ -21,6 +21,7 @@ async function started() {
 }
 
 describe('membership', () => {
+  // Guarantee member-5
   it('a member that is paused for 20 s is declared dead, comes back by itself and gets rejoined', async () => {
     const { sim, at, viewOf, untilWhole } = await started();
     let rejoined = 0;
@@ -33,6 +34,7 @@ describe('membership', () => {
     await sim.untilAsync(() => rejoined > 0, 5000);
   });
 
+  // Guarantee member-6
   it('each side of a partition has its own members and leader, and they are one within a minute of healing', async () => {
     const { sim, at, viewOf, untilWhole } = await started();
     const heal = sim.partition(['d', 'e']);
@@ -57,6 +59,7 @@ describe('the registry', () => {
     return { ...cluster, registry, count: () => registry.instances('web').length };
   }
 
+  // Guarantee registry-2
   it('an instance of a crashed process does not return when its name starts again', async () => {
     const { sim, registry, count, untilWhole } = await withInstance();
     const { signal } = registry.upstream('web').pick();
@@ -70,6 +73,7 @@ describe('the registry', () => {
     }
   });
 
+  // Guarantee registry-3
   it('an instance of a paused process leaves the rotation and returns without a new registration', async () => {
     const { sim, count } = await withInstance();
     sim.pause('c', 20_000);
@@ -77,6 +81,7 @@ describe('the registry', () => {
     await sim.untilAsync(() => count() === 1, 30_000);
   });
 
+  // Guarantee registry-4
   it('an instance behind a partition of ten minutes leaves the rotation and returns after healing', async () => {
     const { sim, count } = await withInstance();
     const heal = sim.partition(['c', 'd']);
@@ -88,6 +93,7 @@ describe('the registry', () => {
 });
 
 describe('ask()', () => {
+  // Guarantee call-1
   it.each(['crash', 'pause', 'partition'])('ends before its timeout when a member is lost by a %s', async (fault) => {
     const { sim, at } = await started();
     for (const name of NAMES) at(name).answer(() => name);
@@ -102,6 +108,7 @@ describe('ask()', () => {
 });
 
 describe('broadcast()', () => {
+  // Guarantee broadcast-5
   it.each(['pause', 'partition'])('is not repeated to a member that was declared dead in a %s', async (fault) => {
     const { sim, at, untilWhole } = await started();
     const heal = fault === 'pause' ? void sim.pause('c', 30_000) : sim.partition(['c']);
@@ -116,6 +123,7 @@ describe('broadcast()', () => {
 });
 
 describe('maps', () => {
+  // Guarantee map-1
   it('a write is lost when its member crashes at once, and kept when it was exchanged before', async () => {
     const { sim, at } = await started();
     const [a, , c] = NAMES.map((name) => at(name).map('m'));
@@ -128,6 +136,7 @@ describe('maps', () => {
     expect([...(a?.keys() ?? [])]).toEqual(['exchanged']);
   });
 
+  // Guarantee map-7
   it('a member that was paused for ten minutes catches up on writes and deletions', async () => {
     const { sim, at } = await started();
     const [a, , c] = NAMES.map((name) => at(name).map('m'));

@@ -14,6 +14,7 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
 const SEEDS = [20, 23, 268, 415, 493];
 
 describe('a replicated map', () => {
+  // Guarantee map-10
   it.each(sweep(SEEDS.slice(1, 3), SEEDS))(
     'a replicated map keeps its promises under random faults (seed %i)',
     SWEEP,

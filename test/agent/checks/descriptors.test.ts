@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 
 const PROGRAM = fileURLToPath(new URL('../../helpers/no-descriptors.mjs', import.meta.url));
 
+// Guarantee agent-7
 it.runIf(process.platform !== 'win32')(
   'checks and streams that fail for lack of file descriptors log this cause',
   () => {

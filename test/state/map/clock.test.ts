@@ -26,6 +26,7 @@ const contentOf = (map: ReplicatedMap | undefined): Record<string, string> =>
   Object.fromEntries([...(map?.entries() ?? [])].map(([key, value]) => [key, textOf(value)]));
 
 describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by %d ms', (errorMs) => {
+  // Guarantee map-12
   it('from the start loses no overwrite and no deletion, before and after it is set right', () => {
     const { simulation, maps, late, setRight } = withWrongClock(errorMs);
     for (const key of ['w', 'd', 'later']) maps[0]?.set(key, 'old');
@@ -46,6 +47,7 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
     for (const map of [...maps, late]) expect(map.has('brief')).toBe(false);
   });
 
+  // Guarantee map-12
   it.each([2, 3, 12])('after a jump in a cluster of %d loses no write, and an own key is withdrawn', (count) => {
     const { simulation, maps } = mapCluster(count);
     const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
@@ -61,6 +63,7 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
     for (const map of maps) expect([contentOf(map), map.of('n0').get('web')]).toEqual([{ w: 'new' }, undefined]);
   });
 
+  // Guarantee map-12
   it('while its node is cut off keeps the order of its writes and those of the others', () => {
     const { simulation, maps } = mapCluster(3);
     const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
@@ -217,6 +220,7 @@ describe('a clock that is set back by an hour', () => {
 });
 
 describe('all clocks on one side of a partition are behind until it heals', () => {
+  // Guarantee map-12
   it('an overwrite and a deletion stay, although their writer has crashed', () => {
     const { simulation, maps } = mapCluster(3);
     const [writer, holder, other] = maps as [ReplicatedMap, ReplicatedMap, ReplicatedMap];

@@ -36,6 +36,7 @@ const states = (maps: readonly ReplicatedMap[]) =>
   maps.map((map) => [map.counter('hits').value, map.stats.records < 8]);
 
 describe('the parts that ended processes leave in a counter', () => {
+  // Guarantee map-6
   it('are replaced by their sum after the retention time, and the value never changes meanwhile', () => {
     const { sim, maps, first } = afterRestarts();
     const old = concatBytes([...first.snapshot()]);

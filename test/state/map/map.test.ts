@@ -38,6 +38,7 @@ describe('registers', () => {
     expect(maps[0]?.size).toBe(0);
   });
 
+  // Guarantee map-8
   it('after a partition both sides choose the same value and report the conflict', () => {
     const { simulation, maps } = mapCluster(4);
     const heard: MapConflict[][] = maps.map(() => []);
@@ -151,6 +152,7 @@ describe('owned entries', () => {
 });
 
 describe('counters, sets and registers', () => {
+  // Guarantee map-9
   it('counters add up what all nodes added, on both sides of a partition', () => {
     const { simulation, maps } = mapCluster(4);
     const heal = simulation.partition(['n0', 'n1']);

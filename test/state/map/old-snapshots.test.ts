@@ -38,6 +38,7 @@ async function afterDeletion() {
 }
 
 describe('deleted keys do not come back from an old snapshot', () => {
+  // Guarantee map-3
   it('when every member that took part in the deletion was replaced, one after the other', async () => {
     const { sim, map, file, start } = await afterDeletion();
     const seen: string[] = [];
@@ -63,6 +64,7 @@ describe('deleted keys do not come back from an old snapshot', () => {
 });
 
 describe('restore() says that deleted keys may be back', () => {
+  // Guarantee map-4
   it.each([0, 2])('when all members had stopped, and %d have started again without a snapshot', async (count) => {
     const { sim, file, start } = await afterDeletion();
     for (const name of STAYERS) sim.crash(name);
@@ -101,6 +103,7 @@ describe('a snapshot', () => {
     },
   );
 
+  // Guarantee release-5
   it('of a newer version is named as such, and is never overwritten', async () => {
     const sim = new Simulation();
     sim.addNode('a');

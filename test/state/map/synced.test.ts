@@ -64,6 +64,7 @@ describe('synced()', () => {
   });
 });
 
+// Guarantee map-5
 it('leave() hands over the writes of the last moment, also large ones and bursts', async () => {
   const { simulation } = mapCluster(3);
   const [map, other] = ['n0', 'n1', 'n2'].map((name) => simulation.cluster(name).map('last'));
@@ -96,6 +97,7 @@ describe('synced() on a bad network', () => {
     return all.sort((a, b) => a - b);
   }
 
+  // Guarantee map-11
   it('takes less than 2 s at p99 with 2 % loss', () => {
     expect(times({ loss: 0.02 })[198]).toBeLessThan(2000);
   });
