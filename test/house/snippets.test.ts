@@ -1,6 +1,6 @@
 // @module-tag slow
-// The code in the documents for users compiles against the published types, and runs. `make interop` does
-// both for docs/recipes.md, which needs other packages.
+// The code in the documents for users compiles against the published types, and runs. The recipes run in
+// recipes.test.ts, and in `make interop` where they need other packages.
 import { spawnSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -57,7 +57,8 @@ const PAGES = readdirSync(join(root, 'docs'))
 const RUN_APART = ['docs/start.md', 'docs/errors.md', 'docs/warnings.md', 'docs/dns.md'];
 
 test('every snippet of the README and the manual compiles under strict', () => {
-  const snippets = ['README.md', ...PAGES].flatMap(snippetsOf);
+  const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));
+  const snippets = [...['README.md', ...PAGES].flatMap(snippetsOf), ...recipes];
   expect(snippets.length).toBeGreaterThan(40);
   mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
   symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');

@@ -15,8 +15,14 @@ beforeAll(async () => {
     'web.ts',
     'call.ts',
     'chat.ts',
+    'fastify-chat.ts',
     'grpc-call.ts',
     'cache.ts',
+    'limit.ts',
+    'presence.ts',
+    'flags.ts',
+    'cron.ts',
+    'member.ts',
     'otel.ts',
   ]);
 }, 600_000);

@@ -46,22 +46,28 @@ export function describeRecipes(project: Project): void {
       expect(await endings([server])).toEqual([[0, expect.stringContaining('has not finished')]]);
     });
 
-    it('on Node 20, 22 and 24: the clients of three chat.ts share a room, and SIGTERM ends each with 0', async () => {
-      const ports = [await freePort(), await freePort(), await freePort()];
-      const servers = ports.map((PORT, i) => start(i, ['chat.js'], { PORT }));
-      await until(servers, 'serves the lobby');
-      const { io } = project.require('socket.io-client');
-      const clients = ports.map((port) => io(`http://127.0.0.1:${port}`, { forceNew: true, reconnection: false }));
-      const heard = clients.map(() => new Set<number>());
-      for (const [i, client] of clients.entries()) client.on('said', (from: number) => heard[i]?.add(from));
-      const sizes = (): number[] => {
-        for (const [i, client] of clients.entries()) client.emit('say', i);
-        return heard.map(({ size }) => size);
-      };
-      await expect.poll(sizes, POLL).toEqual([3, 3, 3]);
-      for (const { child } of servers) child.kill('SIGTERM');
-      expect(await endings(servers)).toEqual(MAJORS.map(() => [0, expect.stringMatching(/^\S+ serves the lobby\n$/)]));
-    });
+    const CHATS = ['chat.js', 'fastify-chat.js'];
+    it.each(CHATS)(
+      'on Node 20, 22 and 24: the clients of three %s chat, and SIGTERM ends each with 0',
+      async (file) => {
+        const ports = [await freePort(), await freePort(), await freePort()];
+        const servers = ports.map((PORT, i) => start(i, [file], { PORT }));
+        await until(servers, 'serves the lobby');
+        const { io } = project.require('socket.io-client');
+        const clients = ports.map((port) => io(`http://127.0.0.1:${port}`, { forceNew: true, reconnection: false }));
+        const heard = clients.map(() => new Set<number>());
+        for (const [i, client] of clients.entries()) client.on('said', (from: number) => heard[i]?.add(from));
+        const sizes = (): number[] => {
+          for (const [i, client] of clients.entries()) client.emit('say', i);
+          return heard.map(({ size }) => size);
+        };
+        await expect.poll(sizes, POLL).toEqual([3, 3, 3]);
+        for (const { child } of servers) child.kill('SIGTERM');
+        expect(await endings(servers)).toEqual(
+          MAJORS.map(() => [0, expect.stringMatching(/^\S+ serves the lobby\n$/)]),
+        );
+      },
+    );
 
     it('on Node 20, 22 and 24: gRPC calls are spread over the instances, and follow the registry', async () => {
       const grpc = project.require('@grpc/grpc-js');

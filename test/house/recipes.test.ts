@@ -1,0 +1,102 @@
+// The modules of docs/recipes.md that need no other package, as printed, against the built package.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Simulation } from 'hearsay/sim';
+import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const page = readFileSync(join(root, 'docs/recipes.md'), 'utf8');
+// Inside the repository, where `hearsay` resolves to dist/.
+mkdirSync(join(root, 'out'), { recursive: true });
+const folder = mkdtempSync(join(root, 'out', 'recipes-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+afterEach(() => vi.useRealTimers());
+
+let loads = 0;
+/** Evaluates a recipe anew. A member that it starts stays out of every other cluster on this machine. */
+function load(name: string) {
+  const code = page.split(`\`\`\`ts\n// ${name}\n`)[1]?.split('```')[0] ?? '';
+  const file = join(folder, `${loads++}-${name}`);
+  writeFileSync(file, code.replace("seeds: ['127.0.0.1']", "bind: '127.0.0.1:0'"));
+  return import(file);
+}
+
+/** Three members, with `Date` and `setTimeout` in virtual time. */
+function simulate() {
+  vi.useFakeTimers({ toFake: ['Date', 'setTimeout'], now: 1_800_000_000_000 });
+  const sim = new Simulation({ seed: 1, tick: (ms) => vi.advanceTimersByTime(ms) });
+  const names = sim.addNodes(3).map(({ name }) => name);
+  sim.joinAll();
+  return { sim, clusters: names.map((name) => sim.cluster(name)) };
+}
+
+test('the rate limit counts the requests of all members, per key and window', async () => {
+  const { rateLimiter } = await load('limit.ts');
+  const { sim, clusters } = simulate();
+  const limiters = clusters.map((cluster) => rateLimiter(cluster, 4, 5000));
+  await sim.runAsync(3000);
+  const allowed = [];
+  for (const isAllowed of [...limiters, ...limiters]) allowed.push(await isAllowed('ada'));
+  expect(allowed).toEqual([true, true, true, true, false, false]);
+  expect(await limiters[0]('bob')).toBe(true);
+  await sim.runAsync(5000);
+  expect(await limiters[0]('ada')).toBe(true);
+});
+
+test('presence follows connections, a partition and a crash', async () => {
+  const { presence } = await load('presence.ts');
+  const { sim, clusters } = simulate();
+  const [a, b, c] = clusters.map((cluster) => presence(cluster));
+  const until = (users: string, limitMs: number) => sim.until(() => [...a.online()].sort().join() === users, limitMs);
+  b.connect('1', 'ada');
+  b.connect('2', 'ada');
+  c.connect('1', 'bob');
+  until('ada,bob', 2000);
+  b.disconnect('1');
+  const heal = sim.partition(['n2']);
+  until('ada', 3000);
+  heal();
+  until('ada,bob', 30_000);
+  sim.crash('n1');
+  until('bob', 3000);
+});
+
+test('a member knows the feature flags once it has opened them, and sees changes', async () => {
+  const { featureFlags } = await load('flags.ts');
+  const { sim, clusters } = simulate();
+  const first = await featureFlags(clusters[0]);
+  first.set('beta', true);
+  await sim.runAsync(2000);
+  const second = await featureFlags(clusters[1]);
+  expect([second.isOn('beta'), second.isOn('other')]).toEqual([true, false]);
+  second.set('beta', false);
+  sim.until(() => !first.isOn('beta'), 2000);
+});
+
+test('cron runs once per period, and the next owner learns how many runs a crash has cost', async () => {
+  const { cron } = await load('cron.ts');
+  const { sim, clusters } = simulate();
+  const runs: { name: string; period: number; missed: number }[] = [];
+  let crashed: string | undefined;
+  for (const cluster of clusters)
+    cron(cluster, 'report', 1000, (missed: number) => {
+      // The timers of a crashed node live on in the simulator.
+      if (cluster.name === crashed) return new Promise(() => {});
+      return runs.push({ name: cluster.name, period: Math.floor(Date.now() / 1000), missed });
+    });
+  await sim.untilAsync(() => runs.length === 5, 20_000);
+  await sim.runAsync(400);
+  crashed = runs.at(-1)?.name;
+  sim.crash(crashed as string);
+  await sim.untilAsync(() => runs.length === 8, 20_000);
+  expect(runs[5]?.missed).toBeGreaterThan(0);
+  for (const [i, run] of runs.slice(1).entries()) expect(run.period - run.missed - 1).toBe(runs[i]?.period);
+});
+
+test('a hot reload stops the earlier member', async () => {
+  const first = await load('member.ts');
+  const second = await load('member.ts');
+  onTestFinished(() => second.cluster.stop());
+  expect([first.cluster.isStopped, second.cluster.isStopped]).toEqual([true, false]);
+});
