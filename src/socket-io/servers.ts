@@ -6,7 +6,7 @@ import type { Envelope } from './batch.ts';
 
 /**
  * The id of a server that uses it in all namespaces, and responds also for those that it does not have. The
- * servers of release 8f92703 have another id in each namespace, and are known only there.
+ * servers of version 0.1.2 have another id in each namespace, and are known only there.
  */
 const SERVER_ID = /^server-[\da-f]{8}$/;
 /** A server sends a heartbeat every 5 s. After this silence it has closed without our noticing, ms. */
