@@ -1,6 +1,7 @@
 /** hearsay/actors: an object for each key, with typed methods and state that can survive a crash. */
 import type { Shards } from '../index.ts';
-import { errorMessage, invalidArgument } from '../util/error-helpers.ts';
+import { invalidArgument } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { converted, MS } from '../util/options.ts';

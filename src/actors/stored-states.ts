@@ -1,5 +1,5 @@
 import type { ShardClock } from '../index.ts';
-import { errorMessage } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import type { Deadline } from './deadline.ts';
 import { StateCache } from './state-cache.ts';
 import type { Session, States } from './states.ts';

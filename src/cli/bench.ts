@@ -4,7 +4,7 @@ import { nanos, showRatio } from '../bench/format.ts';
 import { type CaseResult, measure, type Timing } from '../bench/harness.ts';
 import { casesWith, SUITES } from '../bench/suites.ts';
 import { chooseBackend } from '../kernels/backend.ts';
-import { errorMessage } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import { EXIT_FAILED, integer } from './options.ts';
 import { complain, printJson, printLines } from './output/output.ts';
 

@@ -8,7 +8,7 @@ import { checkMemory, estimateBytes, type Progress, runLoadTest, scenarioOf } fr
 import { killing, SCENARIOS, type Scenario } from '../loadtest/scenarios.ts';
 import { simulateLoadTest } from '../loadtest/simulated.ts';
 import type { ProfileName } from '../protocol/base/config.ts';
-import { errorMessage } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from './options.ts';
 import { pad, padLeft, seconds, Terminal } from './output/terminal.ts';

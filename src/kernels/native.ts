@@ -3,7 +3,7 @@ import nodeModule from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { markAsUntransferable } from 'node:worker_threads';
-import { errorMessage } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { type Abi, abiDifferences } from './abi.ts';
 import type { Arena } from './contract.ts';

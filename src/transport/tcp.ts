@@ -1,7 +1,7 @@
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
 import type { Address } from '../util/address.ts';
 import { formatAddress, formatIp, parseIp, socketHost } from '../util/address.ts';
-import { errorMessage } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { plainIp } from './address-cache.ts';
 import { bindError } from './packet-socket.ts';

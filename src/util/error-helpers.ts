@@ -8,8 +8,3 @@ export function invalidArgument(message: string): HearsayError {
 export function invalidConfig(message: string): HearsayError {
   return new HearsayError('ERR_CONFIG_INVALID', message);
 }
-
-/** The message of whatever was thrown. */
-export function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

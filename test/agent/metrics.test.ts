@@ -62,7 +62,11 @@ test("/v1/agent/metrics answers in Consul's shape, and in text to whoever asks f
   expect(Timestamp).toMatch(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+0000 UTC$/);
   expect(Gauges).toContainEqual({ Name: 'hearsay_members', Value: 3, Labels: { status: 'alive' } });
   expect(Counters).toContainEqual({ Name: 'hearsay_part_total', Count: 7, Sum: 7, Labels: {} });
-  expect(Samples).toMatchObject([{ Name: 'hearsay_probe_rtt_seconds' }]);
+  expect(Samples).toMatchObject([
+    { Name: 'hearsay_probe_rtt_seconds' },
+    { Name: 'hearsay_fetch_seconds' },
+    { Name: 'hearsay_shard_call_seconds' },
+  ]);
   expect(await get('/v1/agent/metrics?format=prometheus')).toMatch(/^# HELP /);
   expect(await get('/v1/agent/metrics', { accept: 'application/openmetrics-text,text/plain' })).toMatch(/^# HELP /);
 });

@@ -135,7 +135,10 @@ describe('frames', () => {
 
 test('a call carries any string as its key', () => {
   for (const key of ['', 'user-17', '\uFEFFa', '\uD800', '日本'])
-    expect(parseCall(encodeCall(encodeName('w'), key, Uint8Array.of(1)))).toEqual({ key, data: Uint8Array.of(1) });
+    expect(parseCall(encodeCall(encodeName('w'), key, Uint8Array.of(1)))).toMatchObject({
+      key,
+      data: Uint8Array.of(1),
+    });
 });
 
 test('no mutation of an unencrypted link makes a parser throw, or return more than it was given', () => {

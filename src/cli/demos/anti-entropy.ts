@@ -5,7 +5,7 @@ import type { ClusterMap } from '../../cluster/features/map.ts';
 import type { StrategyName } from '../../state/map-options.ts';
 import { partition } from '../../transport/faulty.ts';
 import { formatAddress } from '../../util/address.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
+import { errorMessage } from '../../util/error-message.ts';
 import { Prng } from '../../util/prng.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile } from '../options.ts';
 import { pad, padLeft, seconds, Terminal } from '../output/terminal.ts';

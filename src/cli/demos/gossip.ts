@@ -5,7 +5,7 @@ import type { ProfileName } from '../../cluster/options.ts';
 import { PROFILES } from '../../protocol/base/config.ts';
 import { DEFAULT_PROFILE } from '../../protocol/base/tuning.ts';
 import { loss } from '../../transport/faulty.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
+import { errorMessage } from '../../util/error-message.ts';
 import { Prng } from '../../util/prng.ts';
 import { EXIT_FAILED, EXIT_INTERRUPTED, integer, interruptSignal, outputFile, ratio } from '../options.ts';
 import { Terminal } from '../output/terminal.ts';

@@ -7,7 +7,7 @@ import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from '../../layers/messages/
 import { parseFrame } from '../../layers/topics/frame.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
-import { errorMessage } from '../../util/error-helpers.ts';
+import { errorMessage } from '../../util/error-message.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { AS_IS, MS } from '../../util/options.ts';
 import {
