@@ -1,17 +1,18 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
- * influence the next. First comes what a user's program gets ("program", "growth"), then the comparisons of
+ * influence the next. First comes what a user's program gets ("program", "growth", "idle"), then the comparisons of
  * the engine with alternatives ("versus/..."), then the kernels one by one ("kernels/..."), with
  * the cases of `hearsay bench`.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the tables of "program", "growth", "versus/maps" and "kernels" into docs/performance.md
+ * --write        put the tables of "program", "growth", "idle", "versus/maps" and "kernels" into docs/performance.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
  * --rounds N     rounds of "program" and "growth" (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
+
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -21,6 +22,7 @@ import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
 import { writeFigures } from './program/figures.ts';
 import { measureGrowth } from './program/growth.ts';
+import { measureIdle } from './program/idle.ts';
 import { measurePrograms } from './program/measure.ts';
 import { environment, report, setting } from './report.ts';
 import { VERSUS } from './versus/cases.ts';
@@ -61,14 +63,15 @@ async function runOne(id: string): Promise<void> {
 async function runAll(): Promise<void> {
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
-  const [hasProgram, hasGrowth] = ['program', 'growth'].map(
+  const [hasProgram, hasGrowth, hasIdle] = ['program', 'growth', 'idle'].map(
     (name) => name.includes(values.filter) && !smoke && process.platform === 'linux',
   );
-  if (chosen.length + versus.length === 0 && !hasProgram && !hasGrowth)
+  if (chosen.length + versus.length === 0 && !hasProgram && !hasGrowth && !hasIdle)
     throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
   const where = environment(`make bench${values.filter === '' ? '' : ` BENCH=${values.filter}`}`);
   const program = hasProgram ? await measurePrograms(Number(values.rounds)) : '';
   const growth = hasGrowth ? await measureGrowth(Number(values.rounds)) : '';
+  const idle = hasIdle ? await measureIdle() : '';
   const compared = versus.length === 0 ? undefined : compare(versus);
   const results = chosen.map(({ id }) => {
     const result = inChild(id) as CaseResult;
@@ -79,7 +82,7 @@ async function runAll(): Promise<void> {
   const head = setting(where, compared?.peers ?? []).join('\n');
   const comparison = versusReport(compared?.results ?? []);
   const tables = report(results);
-  process.stdout.write(`\n${[head, program, growth, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
+  process.stdout.write(`\n${[head, program, growth, idle, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
   if (values.json !== undefined) {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
@@ -87,7 +90,7 @@ async function runAll(): Promise<void> {
   if (!values.write) return;
   // A part of the cases, or a run without the addon, must not replace the whole comparison.
   const kernels = results.filter(({ ratio }) => ratio).length === cases.length ? tables.trimEnd() : '';
-  writeFigures({ bench: program, growth, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
+  writeFigures({ bench: program, growth, idle, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */

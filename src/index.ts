@@ -124,8 +124,9 @@ export {
 } from './transport/faulty.ts';
 export { NetTransport, type NetTransportOptions } from './transport/net-transport.ts';
 export type { StreamConnection, Transport, TransportHandlers, TransportStats } from './transport/transport.ts';
-export { type Address, formatAddress, parseAddress } from './util/address.ts';
+export { type Address, formatAddress } from './util/address.ts';
 export { ERROR_CODES, type ErrorCode, HearsayError } from './util/errors.ts';
 export type { EventBuffer } from './util/event-buffer.ts';
 export type { Latency } from './util/latency.ts';
+export { parseAddress } from './util/parse-address.ts';
 export type { Tags } from './wire/tags.ts';

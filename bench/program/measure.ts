@@ -132,7 +132,7 @@ export function buildProgram(name: string): string {
 }
 
 /** '' when it cannot be built. */
-function buildPeer(): string {
+export function buildPeer(): string {
   const binary = resolve('out/bench/program-memberlist');
   try {
     execFileSync('go', ['build', '-o', binary, './program'], { cwd: 'bench/drivers/memberlist-pool', stdio: 'pipe' });

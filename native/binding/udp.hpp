@@ -6,11 +6,13 @@
 //   send(memory, count) -> failed * 65536 + taken
 //   errors(ring) -> count of refusals
 //   watch(writable) -> 0 or -errno                    true: call onEvents when sending is possible
+//   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat board on a timer and on received datagrams
+//   planHeartbeats()                                  sets that timer again
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kClosed) follows when it is done
 //
 // onEvents(bits) is called once per readiness: 1 readable, 2 writable, 8 refusals are waiting, 16 closed, 32
-// broken.
+// broken, 64 an alarm of the board.
 #pragma once
 
 #include <napi.h>
@@ -19,6 +21,7 @@
 #include <cstring>
 #include <new>
 
+#include "../io/heartbeats.hpp"
 #include "../io/udp_batch.hpp"
 #include "handle.hpp"
 #include "uv.hpp"
@@ -30,6 +33,7 @@ class UdpSocket : public Handle<UdpSocket> {
   static constexpr uint32_t kClassId = class_id::udp_socket;
   static constexpr uint32_t kEventClosed = 16;
   static constexpr uint32_t kEventBroken = 32;
+  static constexpr uint32_t kEventAlarm = 64;
 
   explicit UdpSocket(const Napi::CallbackInfo& info) : Handle(info) {
     Args args(info);
@@ -56,7 +60,31 @@ class UdpSocket : public Handle<UdpSocket> {
     Args args(info);
     const auto ring = args.bytes(0, "ring");
     if (args.failed()) return {};
-    return number(info, is_open() ? state_->socket.receive(ring) : -EBADF);
+    if (!is_open()) return number(info, -EBADF);
+    const int count = state_->socket.receive(ring);
+    state_->heartbeats.take(ring, count);
+    return number(info, count);
+  }
+
+  Napi::Value keep_heartbeats(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const auto memory = args.bytes(0, "memory");
+    const uint32_t rows = args.u32(1, "rows");
+    const uint32_t packet_bytes = args.u32(2, "packetBytes");
+    const uint32_t first_ip = args.u32(3, "firstIp");
+    if (args.failed() || !is_open()) return {};
+    if (state_->heartbeats.is_attached() || !state_->heartbeats.attach(memory, rows, packet_bytes, first_ip)) {
+      args.reject("memory", "the first board of this socket, with space for its rows");
+      return {};
+    }
+    napi_create_reference(info.Env(), info[0], 1, &state_->board);
+    state_->plan();
+    return info.Env().Undefined();
+  }
+
+  Napi::Value plan_heartbeats(const Napi::CallbackInfo& info) {
+    if (is_open() && state_->heartbeats.is_attached()) state_->plan();
+    return info.Env().Undefined();
   }
 
   Napi::Value send(const Napi::CallbackInfo& info) {
@@ -110,11 +138,17 @@ class UdpSocket : public Handle<UdpSocket> {
   /// lifetime, and the callback frees it.
   struct State {
     io::UdpSocket socket;
+    io::Heartbeats heartbeats{socket};
+    uv_loop_s* loop = nullptr;
     napi_env env = nullptr;
     UdpSocket* owner = nullptr;
     napi_ref callback = nullptr;
+    /// Keeps the memory of the heartbeat board alive.
+    napi_ref board = nullptr;
     napi_async_cleanup_hook_handle hook = nullptr;
     void* memory = nullptr;
+    uv_timer_t* timer = nullptr;
+    int open_handles = 2;
     int events = 0;
     bool closing = false;
     /// The environment is shutting down, and JavaScript can no longer run.
@@ -122,6 +156,7 @@ class UdpSocket : public Handle<UdpSocket> {
 
     uv_poll_t* poll() const { return static_cast<uv_poll_t*>(memory); }
     uv_handle_t* handle() const { return reinterpret_cast<uv_handle_t*>(memory); }
+    uv_handle_t* timer_handle() const { return reinterpret_cast<uv_handle_t*>(timer); }
 
     static State* open(napi_env env, UdpSocket* owner, std::span<const uint8_t> ip, uint16_t port, int buffer_bytes,
                        napi_value callback) {
@@ -129,11 +164,10 @@ class UdpSocket : public Handle<UdpSocket> {
       state->env = env;
       state->owner = owner;
       int status = state->socket.open(ip, port, buffer_bytes);
-      uv_loop_s* loop = nullptr;
-      if (status == 0 && napi_get_uv_event_loop(env, &loop) != napi_ok) status = -ENOTSUP;
+      if (status == 0 && napi_get_uv_event_loop(env, &state->loop) != napi_ok) status = -ENOTSUP;
       if (status == 0) {
         state->memory = ::operator new(uv_handle_size(UV_POLL));
-        status = uv_poll_init(loop, state->poll(), state->socket.fd());
+        status = uv_poll_init(state->loop, state->poll(), state->socket.fd());
         if (status != 0) {
           ::operator delete(state->memory);
           state->memory = nullptr;
@@ -145,6 +179,10 @@ class UdpSocket : public Handle<UdpSocket> {
         return nullptr;
       }
       uv_handle_set_data(state->handle(), state);
+      state->timer = static_cast<uv_timer_t*>(::operator new(uv_handle_size(UV_TIMER)));
+      uv_timer_init(state->loop, state->timer);
+      uv_handle_set_data(state->timer_handle(), state);
+      uv_unref(state->timer_handle());
       napi_create_reference(env, callback, 1, &state->callback);
       // The hook must be an async one: Node runs the event loop until it is removed, and the loop of a worker
       // must have no open handle when it is destroyed.
@@ -165,6 +203,23 @@ class UdpSocket : public Handle<UdpSocket> {
       closing = true;
       uv_poll_stop(poll());
       uv_close(handle(), &on_closed);
+      uv_close(timer_handle(), &on_closed);
+    }
+
+    void plan() {
+      uv_update_time(loop);
+      // The loop's clock is rounded down, so without the extra ms the timer could fire too early.
+      uv_timer_start(timer, &on_timer, heartbeats.wait_ms() + 1, 0);
+    }
+
+    void tend() {
+      const bool is_alarm = heartbeats.tend();
+      plan();
+      if (is_alarm) notify(kEventAlarm);
+    }
+
+    static void on_timer(uv_timer_t* timer) {
+      static_cast<State*>(uv_handle_get_data(reinterpret_cast<uv_handle_t*>(timer)))->tend();
     }
 
     static void on_teardown(napi_async_cleanup_hook_handle, void* data) {
@@ -175,15 +230,18 @@ class UdpSocket : public Handle<UdpSocket> {
 
     static void on_closed(uv_handle_t* handle) {
       auto* state = static_cast<State*>(uv_handle_get_data(handle));
+      if (--state->open_handles > 0) return;
       state->socket.close();
       if (state->owner != nullptr) state->owner->state_ = nullptr;
       if (!state->teardown) {
         if (state->owner != nullptr) state->notify(kEventClosed);
         napi_delete_reference(state->env, state->callback);
+        if (state->board != nullptr) napi_delete_reference(state->env, state->board);
       }
       // At teardown the environment frees the reference itself. This call signals that we have finished.
       napi_remove_async_cleanup_hook(state->hook);
       ::operator delete(state->memory);
+      ::operator delete(state->timer);
       delete state;
     }
 
@@ -191,7 +249,11 @@ class UdpSocket : public Handle<UdpSocket> {
       auto* state = static_cast<State*>(uv_handle_get_data(reinterpret_cast<uv_handle_t*>(poll)));
       if (state->closing) return;
       if (status >= 0) {
-        state->notify(static_cast<uint32_t>(ready));
+        // A heartbeat moves the deadline for which the timer is set. The loop reports further datagrams again.
+        if (ready == UV_READABLE && state->heartbeats.take_next())
+          state->tend();
+        else
+          state->notify(static_cast<uint32_t>(ready));
         return;
       }
       // libuv stops a handle whose descriptor reports an error. For a datagram socket this is a refusal, or a
@@ -232,6 +294,8 @@ inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {
        UdpSocket::method<&UdpSocket::send>("send"), UdpSocket::method<&UdpSocket::errors>("errors"),
        UdpSocket::method<&UdpSocket::watch>("watch"), UdpSocket::method<&UdpSocket::ref>("ref"),
        UdpSocket::method<&UdpSocket::unref>("unref"), UdpSocket::method<&UdpSocket::kernel_drops>("kernelDrops"),
+       UdpSocket::method<&UdpSocket::keep_heartbeats>("keepHeartbeats"),
+       UdpSocket::method<&UdpSocket::plan_heartbeats>("planHeartbeats"),
        UdpSocket::method<&UdpSocket::close>("close")});
 }
 

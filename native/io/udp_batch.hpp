@@ -44,6 +44,7 @@ inline constexpr size_t local_ip = 40;
 inline constexpr size_t stride = 48;
 inline constexpr uint8_t flag_unreachable = 1;
 inline constexpr uint8_t flag_local_known = 2;
+inline constexpr uint8_t flag_taken = 4;
 }  // namespace udp_descriptor
 
 /// The most that a single node asks for; see SOCKET_BUFFER_BYTES.
@@ -183,6 +184,26 @@ class UdpSocket {
     }
     return received;
   }
+
+  /// Copies the next datagram, or its beginning, into `memory` behind the descriptors, and leaves it in the socket.
+  /// The first descriptor gets its whole length. Returns false when there is none.
+  bool peek(std::span<uint8_t> memory) {
+    if (memory.size() < kUdpDescriptorsBytes) return false;
+    sockaddr_storage from{};
+    socklen_t size = sizeof from;
+    const auto slot = memory.subspan(kUdpDescriptorsBytes);
+    const ssize_t length = ::recvfrom(fd_, slot.data(), slot.size(), MSG_PEEK | MSG_TRUNC | MSG_DONTWAIT,
+                                      reinterpret_cast<sockaddr*>(&from), &size);
+    if (length < 0) return false;
+    UdpDescriptor descriptor(memory.data(), 0);
+    descriptor.set<uint32_t>(udp_descriptor::offset, static_cast<uint32_t>(kUdpDescriptorsBytes));
+    descriptor.set<uint32_t>(udp_descriptor::length, static_cast<uint32_t>(length));
+    descriptor.set_peer(from);
+    return true;
+  }
+
+  /// Removes the next datagram.
+  void discard() { ::recv(fd_, nullptr, 0, MSG_DONTWAIT); }
 
   struct Sent {
     /// Descriptors that are done, counted from the first one. Fewer than requested when the system's buffer

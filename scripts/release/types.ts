@@ -15,7 +15,7 @@ import ts from 'typescript-5';
  */
 const INTERNAL = [
   /^hearsay ClusterMap \. \(/,
-  / (kernels|store|driver|rejoiner|link|beats|nonces|stopwatch|breaksStream)$/,
+  / (kernels|store|driver|rejoiner|link|beats|heartbeats|nonces|stopwatch|breaksStream)$/,
   /^hearsay\/sim SimNode # (maps|failed|isRejoining|isLeaving|note|wakeMs)$/,
   /^hearsay\/sim SimNode # engine (handlePackets|handleStream\w*|pollStream|streamReader|sendState)$/,
   /^hearsay\/sim RecordChecker # watch \(1\) (settle|changed|conflicted|writeMerged|isWatched)$/,

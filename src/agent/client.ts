@@ -1,5 +1,6 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { dirname } from 'node:path';
+import { formatHostPort, parseAddressParts } from '../util/address.ts';
 import { findAgents, HTTP_PORT, socketPath as socketOf } from './system/places.ts';
 
 /** How long an agent may take to begin its answer, ms. */
@@ -78,7 +79,7 @@ export class AgentClient {
 
   static async #ofAddress(address: string, token: string | undefined): Promise<AgentClient> {
     if (/^unix:/i.test(address)) return AgentClient.ofSocket(address.replace(/^unix:(\/\/(?=\/))?/i, ''));
-    const text = await urlOf(address);
+    const text = urlOf(address);
     if (!URL.canParse(text)) {
       throw new AgentUnreachable(`${JSON.stringify(address)} is not an agent address; expected one like 10.0.0.1:7380`);
     }
@@ -192,10 +193,8 @@ export class AgentClient {
 }
 
 /** Without a scheme, what the address leaves out is as for --http: this machine, and the agent's port. */
-export async function urlOf(address: string): Promise<string> {
+function urlOf(address: string): string {
   if (/^https?:\/\//i.test(address)) return address;
-  // This module loads the library, which a command that uses the unix socket does not need.
-  const { formatHostPort, parseAddressParts } = await import('../util/address.ts');
   const parts = parseAddressParts(address);
   return `http://${parts ? formatHostPort(parts.host || '127.0.0.1', parts.port ?? HTTP_PORT) : address}`;
 }

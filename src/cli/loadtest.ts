@@ -27,6 +27,7 @@ interface LoadTestCommandOptions {
   readonly start: 'acquainted' | 'join';
   readonly backend?: 'native' | 'js';
   readonly udp: 'auto' | 'dgram' | 'batched';
+  readonly keys?: boolean;
   readonly threads?: number;
   /** Deprecated alias of `threads`. */
   readonly shards?: number;
@@ -86,6 +87,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
       ]),
     )
     .addOption(new Option('--udp <kind>', 'sockets').choices(['auto', 'batched', 'dgram']).default('auto'))
+    .addOption(new Option('--keys', 'encrypt all traffic').conflicts('simulate'))
     .option('--threads <number>', 'threads (default: one per CPU core)', integer(1, 64))
     .option('--shards <number>', 'the same as --threads', integer(1, 64))
     .addOption(
@@ -121,7 +123,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   }
   const signal = interruptSignal();
   terminal.line(
-    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
+    `${bold('hearsay loadtest')}  ${options.nodes.toLocaleString('en-US')} nodes, profile ${options.profile}${options.keys ? ', encrypted' : ''}, ${options.simulate ? 'simulated' : `${threads} threads`}: ${scenario.what}`,
   );
   terminal.line(dim(`  backend ${backend.name === 'native' ? 'native' : `TypeScript: ${backend.reason}`}`));
   terminal.line(dim(`  about ${(estimateBytes(options.nodes) / 2 ** 30).toFixed(1)} GiB of memory`));
@@ -135,6 +137,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
       tuning: {},
       backend: options.backend,
       udp: options.udp,
+      keys: options.keys === true,
       scenario,
       start: options.start,
       durationMs: options.duration * 1000,

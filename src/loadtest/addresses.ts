@@ -5,6 +5,8 @@ import type { Address } from '../util/address.ts';
  * machine; loopback.ts serves other systems.
  */
 const FIRST = 64;
+/** The address of node 0 as a number. */
+export const FIRST_IP = (127 << 24) + (FIRST << 16) + 1;
 const ZERO = '0'.charCodeAt(0);
 
 export function ipOf(index: number, out = new Uint8Array(4)): Uint8Array {
@@ -20,12 +22,6 @@ export function ipOf(index: number, out = new Uint8Array(4)): Uint8Array {
 export function indexOf(ip: Uint8Array): number {
   if (ip.length !== 4 || ip[0] !== 127 || (ip[1] as number) < FIRST) return -1;
   return ((((ip[1] as number) - FIRST) << 16) | ((ip[2] as number) << 8) | (ip[3] as number)) - 1;
-}
-
-/** The same for an address whose 4 bytes were read as one number. */
-export function indexOfWord(word: number): number {
-  const isNode = (word & 255) === 127 && ((word >>> 8) & 255) >= FIRST;
-  return isNode ? (((((word >>> 8) & 255) - FIRST) << 16) | (((word >>> 16) & 255) << 8) | (word >>> 24)) - 1 : -1;
 }
 
 export function nameOf(index: number): string {

@@ -6,12 +6,11 @@ export function differencesOf(run: Pick<LoadTestReport, 'packets' | 'start'>, wa
   return [
     'threads: nodes share them, with codec, names and TCP listener; there is no application thread',
     isBatched && 'sockets: one UDP socket per thread',
-    isBatched && 'heartbeats: sent and compared outside the engines; silence is reported later under load',
     'layers: only broadcast',
     'events: only suspect, alive, dead and leave',
     'crashes: no watch connections, so every failure is silent',
     'pauses: not announced',
-    'scheduling: slice leaders and awaited timers run first',
+    'scheduling: slice leaders and awaited timers run first; under load, the longest silences are probed first',
     'compression: off',
     'digests: all nodes start with the same hash key',
     run.start === 'acquainted' && 'start: all nodes know each other without a join',

@@ -9,6 +9,8 @@ import { broadcast } from '../layers/broadcast/index.ts';
 import { type EngineConfig, PROFILES } from '../protocol/base/config.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import { GossipEngine } from '../protocol/engine.ts';
+import { HeartbeatBoard } from '../transport/heartbeat-board.ts';
+import { tendByTimer } from '../transport/heartbeat-timer.ts';
 import { nativeUdp } from '../transport/native.ts';
 import type { PacketHandlers, PacketSocket } from '../transport/packet-socket.ts';
 import { TcpEndpoint } from '../transport/tcp.ts';
@@ -19,15 +21,17 @@ import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import type { StreamConnection } from '../util/stream-connection.ts';
 import { STATUS } from '../wire/constants.ts';
-import { addressOf, indexOf, indexOfWord, ipOf, nameOf } from './addresses.ts';
+import { systemNonces } from '../wire/crypto.ts';
+import { Keyring } from '../wire/keyring.ts';
+import { addressOf, FIRST_IP, indexOf, ipOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { Faults } from './faults.ts';
-import { HeartbeatBoard, type HeartbeatWork } from './heartbeat-board.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { PortPerNode } from './loopback.ts';
 import { type ThreadWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
+import { Silences } from './silences.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
@@ -46,10 +50,8 @@ export class LoadThread {
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
   readonly #heartbeats: HeartbeatBoard;
-  readonly #heartbeatWork: HeartbeatWork = {
-    send: (index, to, packet) => this.#sockets[0]?.send(to, packet, ipOf(index, SOURCE_IP)),
-    onSilence: (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs),
-  };
+  readonly #silences: Silences;
+  #stopHeartbeats: (() => void) | undefined;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
   readonly #streams = new TcpEndpoint(
@@ -85,7 +87,13 @@ export class LoadThread {
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
     this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.threads), this.#now());
-    this.#heartbeats = new HeartbeatBoard(input.nodes);
+    this.#heartbeats = new HeartbeatBoard({
+      rows: input.nodes,
+      packetBytes: HEARTBEAT_BYTES,
+      firstIp: FIRST_IP,
+      stepMs: STEP_MS,
+    });
+    this.#silences = new Silences(this.#heartbeats);
     this.#backend = chooseBackend(input.backend);
     this.#luck = new Prng(input.seed ^ (input.index * 7919));
     this.#delay.enable();
@@ -147,9 +155,21 @@ export class LoadThread {
       this.#nodes.push(node);
       this.#byIndex[index] = node;
     }
+    this.#keepHeartbeats();
     // To create thousands of nodes takes long. So they start afterwards, and no timer is late.
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.start(now));
     this.#wake();
+  }
+
+  #keepHeartbeats(): void {
+    const alarm = (): void => {
+      this.#silences.mayHaveSome = true;
+    };
+    const heartbeats = { board: this.#heartbeats, now: () => this.#now(), alarm };
+    this.#heartbeats.setClock(this.#time.nowMs);
+    const [socket] = this.#sockets;
+    if (socket instanceof BatchedSocket) socket.keepHeartbeats(heartbeats);
+    else this.#stopHeartbeats = tendByTimer(heartbeats, (index, to, packet) => this.#world?.send(index, to, packet));
   }
 
   /** Creates the engine and the driver for a start or restart of a node. */
@@ -180,10 +200,9 @@ export class LoadThread {
     seed: number,
     shared: EngineKernels | undefined,
   ): { engine: GossipEngine; kernels: EngineKernels } {
-    const { nodes, profile, tuning } = this.#input;
+    const { key, nodes, profile, tuning } = this.#input;
     const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
     const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
-    const nonces = new Prng(rngSeed);
     const config: EngineConfig = PROFILES[profile]({
       // No compression: one listener serves all streams of a thread. Compressing the states of thousands of nodes on
       // two processors would take most of the time.
@@ -193,11 +212,12 @@ export class LoadThread {
       // Members agree on one key after some exchanges. Until then the nodes would replace each other's hashes
       // in the names that they share.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
-      beats: this.#sockets[0] instanceof BatchedSocket ? this.#heartbeats.keeper(index) : undefined,
+      heartbeats: this.#heartbeats.keeper(index),
+      keyring: key && Keyring.create([], key),
       ...tuning,
       memberEvents: COUNTED_EVENTS,
       startedMs: Date.now(),
-      nonces: (out) => nonces.fill(out),
+      nonces: NONCES,
       name: nameOf(index),
       address: addressOf(index, this.#ports),
       rngSeed,
@@ -230,12 +250,14 @@ export class LoadThread {
       others.map(({ kernels }) => kernels),
     );
     this.#time.stop(nowMs);
+    this.#heartbeats.setClock(nowMs, false);
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.tableWritten(now));
   }
 
   /** The clock runs again. Call this on all threads at the same time, or some members seem to be dead. */
   go(): void {
     this.#time.go();
+    this.#heartbeats.setClock(this.#time.nowMs);
   }
 
   /** Lets each node join through one of the seeds, `atOnce` at the same time. */
@@ -293,6 +315,7 @@ export class LoadThread {
 
   setFault(fault: Fault | undefined): void {
     this.#faults.set(fault);
+    this.#heartbeats.isBypassed = fault !== undefined;
     this.#tally.faulty = this.#faults.concerned;
   }
 
@@ -350,6 +373,7 @@ export class LoadThread {
     this.#stopped = true;
     clearTimeout(this.#timer);
     clearInterval(this.#rejoiner);
+    this.#stopHeartbeats?.();
     for (const { driver } of this.#nodes) driver.stop();
     await Promise.all([
       this.#streams.close(),
@@ -378,17 +402,9 @@ export class LoadThread {
 
   #handlers(index: number | undefined): PacketHandlers {
     return {
-      take: (packet) => {
-        const to = indexOfWord(packet.localIp);
-        if (this.#isLost(indexOfWord(packet.fromIp), to)) return true;
-        const isHeartbeat = this.#heartbeats.take(to, this.#arrivalMs(), packet);
-        if (isHeartbeat) this.#received++;
-        return isHeartbeat;
-      },
       packet: (from, bytes, localIp) => {
-        // Packets of a shared socket have been through take().
-        if (index === undefined) this.#receive(from, bytes, localIp ? indexOf(localIp) : -1);
-        else if (!this.#isLost(indexOf(from.ip), index)) this.#receive(from, bytes, index);
+        const to = index ?? (localIp ? indexOf(localIp) : -1);
+        if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck)) this.#receive(from, bytes, to);
       },
       turn: () => this.#turn(),
       error: () => undefined,
@@ -399,10 +415,6 @@ export class LoadThread {
   #arrivalMs(): number {
     this.#packetsMs ??= this.#now();
     return this.#packetsMs;
-  }
-
-  #isLost(from: number, to: number): boolean {
-    return this.#faults.isLost(this.#arrivalMs(), from, to, this.#luck);
   }
 
   #onSilence(node: LoadNode, dueMs: number): void {
@@ -417,7 +429,7 @@ export class LoadThread {
   #receive(from: Address, bytes: Uint8Array, index: number): void {
     this.#received++;
     const node = this.#byIndex[index];
-    if (!node?.isUp) return;
+    if (!node?.isUp || this.#heartbeats.take(index, this.#arrivalMs(), from, bytes)) return;
     this.#broadcasts.countPacket(bytes);
     this.#scheduler.receive(this.#arrivalMs(), node, from, bytes);
   }
@@ -499,7 +511,7 @@ export class LoadThread {
     this.#received = 0;
     if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
     this.#deferrals = 0;
-    this.#heartbeats.tend(now, this.#heartbeatWork);
+    this.#silences.report(now, (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs));
     return this.#scheduler.run(now);
   }
 
@@ -538,6 +550,9 @@ export class LoadThread {
 
 /** The sender of a packet. The socket copies it. */
 const SOURCE_IP = new Uint8Array(4);
+const NONCES = systemNonces();
+/** Space for a heartbeat between nodes with the longest names, encrypted. */
+const HEARTBEAT_BYTES = 136;
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
 const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;

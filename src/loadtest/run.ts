@@ -1,3 +1,4 @@
+import { randomFillSync } from 'node:crypto';
 import { freemem, totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -28,6 +29,8 @@ export interface LoadTestOptions {
   readonly settleMs: number;
   /** Let some nodes fail and restart before the measurement. Default no. */
   readonly rehearse?: boolean;
+  /** Encrypt all traffic. Default no. */
+  readonly keys?: boolean;
   /** Default 30,000, as in a Cluster. */
   readonly rejoinIntervalMs?: number;
   readonly seed: number;
@@ -302,6 +305,7 @@ class LoadFleet implements Stage {
   async #start(): Promise<void> {
     const { nodes, threads, profile, tuning, backend, udp, seed } = this.#options;
     const hasOneAddress = await hasOneLoopbackAddress();
+    const key = this.#options.keys ? randomFillSync(new Uint8Array(32)) : undefined;
     const ports: number[] = [];
     this.#waiting = threads;
     const bound = this.#ready();
@@ -315,6 +319,7 @@ class LoadFleet implements Stage {
         tuning,
         backend,
         udp,
+        key,
         seed,
         rejoinIntervalMs,
         hasOneAddress,

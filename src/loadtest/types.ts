@@ -4,7 +4,7 @@ import type { EngineConfig, ProfileName } from '../protocol/base/config.ts';
 /** Latencies are counted per millisecond, up to a minute. Longer ones are in the last group. */
 export const LATENCY_BUCKETS = 60_001;
 
-/** Input for the thread of a thread. */
+/** Input for one thread. */
 export interface ThreadInput {
   /** The system has no loopback address but 127.0.0.1. */
   readonly hasOneAddress: boolean;
@@ -15,6 +15,8 @@ export interface ThreadInput {
   readonly tuning: Partial<EngineConfig>;
   readonly backend: BackendName | undefined;
   readonly udp: 'auto' | 'dgram' | 'batched';
+  /** Encrypts all traffic. */
+  readonly key: Uint8Array | undefined;
   readonly seed: number;
   /** How often a node tries to reach a failed member, as in a Cluster, ms. */
   readonly rejoinIntervalMs: number;

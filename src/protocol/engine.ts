@@ -159,12 +159,12 @@ export class GossipEngine {
   /** Does everything that is due. Calling it too early does no harm. */
   handleTimeout(nowMs: number): void {
     this.#advance(nowMs);
-    this.#parts.ring.countHeartbeats();
+    this.#parts.ring.heartbeats.count();
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
       fireTimer(this.#parts, nowMs, timer);
   }
 
-  /** `config.beats` has not received the successor's heartbeat, which was due at `dueMs`. */
+  /** `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that time. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.onSilence(dueMs);
@@ -298,6 +298,7 @@ export class GossipEngine {
   /** The next datagram to send. */
   pollTransmit(): Transmit | undefined {
     this.#parts.layers.reportChanges(this.#parts.timers.nowMs);
+    this.#parts.ring.renewOutdatedHeartbeats();
     return this.#parts.outbox.poll();
   }
 
@@ -450,7 +451,7 @@ export class GossipEngine {
 
   /** Counters since the start. The object changes all the time: copy it to keep the present values. */
   get stats(): EngineStats {
-    this.#parts.ring.countHeartbeats();
+    this.#parts.ring.heartbeats.count();
     const { queue } = this.#parts.kernels;
     this.#parts.stats.broadcastsQueued = queueCounter(queue, 'totalQueued');
     this.#parts.stats.broadcastsEvicted = queueCounter(queue, 'totalEvicted');

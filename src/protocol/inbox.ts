@@ -41,13 +41,19 @@ export interface InboxParts {
   readonly ring: RingProber;
 }
 
-const allSenders = new WeakMap<PacketCodec, Address[]>();
+/** By datagram in the codec: its sender, and for a ping its bytes as they arrived. */
+interface Arrivals {
+  readonly froms: Address[];
+  readonly pings: (Uint8Array | undefined)[];
+}
 
-/** The senders belong to the datagrams in the codec, so engines that share the codec share them too. */
-function sendersOf(codec: PacketCodec): Address[] {
-  const senders = allSenders.get(codec) ?? [];
-  allSenders.set(codec, senders);
-  return senders;
+const allArrivals = new WeakMap<PacketCodec, Arrivals>();
+
+/** Engines that share the codec share these too. */
+function arrivalsOf(codec: PacketCodec): Arrivals {
+  const arrivals = allArrivals.get(codec) ?? { froms: [], pings: [] };
+  allArrivals.set(codec, arrivals);
+  return arrivals;
 }
 
 /**
@@ -62,8 +68,8 @@ export class Inbox {
   readonly #context: Context;
   readonly #record = new RecordView();
   #tags: SenderTags | undefined;
-  /** Senders of the collected datagrams. */
-  readonly #froms: Address[];
+  readonly #froms: Arrivals['froms'];
+  readonly #pings: Arrivals['pings'];
   /** Number of collected datagrams. Changing the length of an array is slow in V8. */
   #count = 0;
   #top = 0;
@@ -72,13 +78,11 @@ export class Inbox {
    * something to poll.
    */
   #wasFull = false;
-  /** True when the neighbour's heartbeat has come again with the same bytes. Then it need not be decoded. */
-  #hasRepeatedHeartbeat = false;
 
   constructor(parts: InboxParts) {
     this.#parts = parts;
     this.#context = parts.context;
-    this.#froms = sendersOf(parts.context.kernels.codec);
+    ({ froms: this.#froms, pings: this.#pings } = arrivalsOf(parts.context.kernels.codec));
   }
 
   /** Collects a datagram. When there is no space for it, the earlier ones are applied first. */
@@ -95,26 +99,20 @@ export class Inbox {
       this.#reject(plain, from);
       return;
     }
-    if (this.#parts.ring.isRepeatedHeartbeat(plain)) {
-      this.#hasRepeatedHeartbeat = true;
-      return;
-    }
+    if (this.#parts.ring.takeRepeatedHeartbeat(nowMs, plain, from, bytes)) return;
     this.#context.zoneTraffic?.count(from, 0, bytes.length);
     const index = this.#count++;
     codec.u8.set(plain, codec.inboxOffset + this.#top);
     addPacket(codec, index, this.#top, plain.length);
     this.#top += plain.length;
     this.#froms[index] = from;
+    this.#pings[index] = plain[0] === MESSAGE.ping ? Uint8Array.prototype.slice.call(bytes) : undefined;
   }
 
   /**
    * Validates and applies the collected datagrams. Returns false when there is nothing to poll afterwards.
    */
   flush(nowMs: number): boolean {
-    if (this.#hasRepeatedHeartbeat) {
-      this.#hasRepeatedHeartbeat = false;
-      this.#parts.ring.onRepeatedHeartbeat(nowMs);
-    }
     const count = this.#count;
     const isFollowed = count > 0 || this.#wasFull;
     this.#wasFull = false;
@@ -202,8 +200,10 @@ export class Inbox {
 
   #rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: number): void {
     const { codec } = this.#context.kernels;
-    if (recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
-    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, packetBytes(codec, packet));
+    const datagram = this.#pings[packet];
+    if (datagram === undefined || recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
+    const from = this.#froms[packet] as Address;
+    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, packetBytes(codec, packet), from, datagram);
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {

@@ -11,6 +11,10 @@ export interface NativeUdpSocket {
   errors(ring: Uint8Array): number;
   /** With 1, also reports when sending is possible. */
   watch(writable: number): number;
+  /** Runs the heartbeat board in this memory (heartbeat-layout.ts). Only once. */
+  keepHeartbeats(memory: Uint8Array, rows: number, packetBytes: number, firstIp: number): void;
+  /** Sets the board's timer again. */
+  planHeartbeats(): void;
   ref(): void;
   unref(): void;
   kernelDrops(): number;

@@ -1,6 +1,7 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
+import { type Heartbeats, tendByTimer } from './heartbeat-timer.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
@@ -45,6 +46,9 @@ export class NetTransport implements Transport {
   #streams: TcpEndpoint | undefined;
   #address: Address | undefined;
   #unrefed = false;
+  /** Only with node:dgram. */
+  #heartbeats: Heartbeats | undefined;
+  #stopHeartbeats: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   readonly #noPackets: PacketStats = newPacketStats();
 
@@ -119,6 +123,19 @@ export class NetTransport implements Transport {
     this.#packets?.send(to, bytes);
   }
 
+  /**
+   * From now on sends and takes the heartbeats of this board, which has one row. Call this after start().
+   * @internal
+   */
+  keepHeartbeats(heartbeats: Heartbeats): void {
+    if (this.#packets instanceof BatchedSocket) {
+      this.#packets.keepHeartbeats(heartbeats);
+      return;
+    }
+    this.#heartbeats = heartbeats;
+    this.#stopHeartbeats = tendByTimer(heartbeats, (_, to, packet) => this.send(to, packet));
+  }
+
   flush(): void {
     this.#packets?.flush();
   }
@@ -144,13 +161,16 @@ export class NetTransport implements Transport {
   }
 
   close(): Promise<void> {
+    this.#stopHeartbeats?.();
     this.#closing ??= Promise.all([this.#packets?.close(), this.#streams?.close()]).then(() => undefined);
     return this.#closing;
   }
 
   #newPacketSocket(bind: Address, handlers: TransportHandlers): PacketSocket {
     const forward: PacketHandlers = {
-      packet: (from, bytes) => handlers.packet(from, bytes),
+      packet: (from, bytes) => {
+        if (!this.#heartbeats?.board.take(0, this.#heartbeats.now(), from, bytes)) handlers.packet(from, bytes);
+      },
       turn: () => handlers.turn(),
       error: (error) => handlers.error(error),
       fault: (error) => handlers.fault?.(error),

@@ -1,6 +1,5 @@
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
-import type { RawPacket } from '../util/raw-packet.ts';
 
 export interface PacketHandlers {
   /**
@@ -9,11 +8,6 @@ export interface PacketHandlers {
    * 0.0.0.0.
    */
   packet(from: Address, bytes: Uint8Array, localIp: Uint8Array | undefined): void;
-  /**
-   * Called before packet(). True when nothing else has to be done for this datagram. Only batched sockets
-   * call it, for IPv4 peers.
-   */
-  take?(packet: RawPacket): boolean;
   /** Called after a batch of packet() calls. */
   turn(): void;
   /** The socket is broken, and no more packets will arrive. It stays open until close(). */

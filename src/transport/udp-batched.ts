@@ -1,7 +1,8 @@
+import { lend } from '../kernels/native.ts';
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
-import type { RawPacket } from '../util/raw-packet.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
+import type { Heartbeats } from './heartbeat-timer.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
 import {
   bindError,
@@ -10,12 +11,13 @@ import {
   PASS_MS,
   type PacketHandlers,
   type PacketSocket,
+  type PacketStats,
   SOCKET_BUFFER_BYTES,
   TURN_BYTES,
 } from './packet-socket.ts';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTOR_FLAG, DESCRIPTORS_BYTES, SLOT_BYTES } from './udp-layout.ts';
 
-const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32 } as const;
+const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, alarm: 64 } as const;
 /** Initial size for data in the send buffer. It grows when a batch needs more. */
 const SEND_BYTES_MIN = 16 * 1024;
 
@@ -33,8 +35,6 @@ class Ring {
  * the ring, and the next one makes another.
  */
 let threadRing: Ring | undefined;
-/** The current datagram. */
-const raw: RawPacket = { fromIp: 0, fromPort: 0, localIp: 0, bytes: new Uint8Array(0), offset: 0, length: 0 };
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
@@ -43,13 +43,14 @@ const localIp = new Uint8Array(4);
  */
 export class BatchedSocket implements PacketSocket {
   readonly kind = 'batched';
-  readonly stats = newPacketStats();
+  readonly #stats = newPacketStats();
   readonly #bind: Address;
   readonly #handlers: PacketHandlers;
   readonly #native: NativeUdpConstructor;
   readonly #bufferBytes: number;
   readonly #passPackets: number;
   #socket: NativeUdpSocket | undefined;
+  #heartbeats: Heartbeats | undefined;
   #ring: Ring | undefined;
   /** Number of datagrams in the ring, and how many of them were delivered. */
   #received = 0;
@@ -93,16 +94,30 @@ export class BatchedSocket implements PacketSocket {
     }
   }
 
+  get stats(): PacketStats {
+    this.#heartbeats?.board.moveCounters(this.#stats);
+    return this.#stats;
+  }
+
+  /** From now on the addon runs this board. Call this after open(). */
+  keepHeartbeats(heartbeats: Heartbeats): void {
+    const { board } = heartbeats;
+    const { rows, packetBytes, firstIp } = board.shape;
+    this.#heartbeats = heartbeats;
+    this.#socket?.keepHeartbeats(lend(board.memory.buffer as ArrayBuffer), rows, packetBytes, firstIp);
+    board.onEarlier = () => this.#socket?.planHeartbeats();
+  }
+
   send(to: Address, bytes: Uint8Array, sourceIp?: Uint8Array): void {
     if (this.#closing !== undefined || this.#socket === undefined) return;
     if (bytes.length > DATAGRAM_BYTES_MAX || to.port < 1 || to.port > 65535) {
-      this.stats.packetsDropped++;
+      this.#stats.packetsDropped++;
       return;
     }
     if (this.#outCount === BATCH_PACKETS) {
       this.flush();
       if (this.#outCount === BATCH_PACKETS) {
-        this.stats.packetsDropped++;
+        this.#stats.packetsDropped++;
         return;
       }
     }
@@ -128,12 +143,12 @@ export class BatchedSocket implements PacketSocket {
     const answer = socket.send(this.#out, this.#outCount);
     const taken = answer % 65536;
     const failed = Math.floor(answer / 65536);
-    this.stats.packetsSent += taken - failed;
-    this.stats.packetsDropped += failed;
+    this.#stats.packetsSent += taken - failed;
+    this.#stats.packetsDropped += failed;
     for (let i = 0; i < taken; i++) {
       const at = i * DESCRIPTOR.stride;
       if (failed === 0 || this.#outView.getInt32(at + DESCRIPTOR.result, true) === 0) {
-        this.stats.bytesSent += this.#outView.getUint32(at + DESCRIPTOR.length, true);
+        this.#stats.bytesSent += this.#outView.getUint32(at + DESCRIPTOR.length, true);
       }
     }
     const refused = failed === 0 ? [] : this.#refusedReceivers(taken);
@@ -185,6 +200,7 @@ export class BatchedSocket implements PacketSocket {
       this.#handlers.error(new Error('the UDP socket cannot be polled any more'));
       return;
     }
+    if ((bits & EVENT.alarm) !== 0) this.#heartbeats?.alarm();
     if ((bits & EVENT.refusals) !== 0) this.#drainRefusals();
     if ((bits & EVENT.writable) !== 0 && this.#blocked) {
       this.#blocked = false;
@@ -201,15 +217,15 @@ export class BatchedSocket implements PacketSocket {
    */
   #drain(isPolled: boolean): void {
     const endMs = performance.now() + PASS_MS;
-    const least = this.stats.packetsReceived + this.#passPackets;
+    let left = this.#passPackets;
     while (this.#closing === undefined) {
       if (this.#delivered === this.#received && !this.#receive()) return;
-      this.#deliverTurn();
+      left -= this.#deliverTurn();
       if (this.#closing !== undefined) return;
       this.#handlers.turn();
       const isBatchDone = this.#delivered === this.#received;
       if (isBatchDone && this.#received < BATCH_PACKETS) return;
-      if (this.stats.packetsReceived < least || performance.now() < endMs) continue;
+      if (left > 0 || performance.now() < endMs) continue;
       // The event loop will report datagrams that are still in the socket, but not those in the ring.
       if (!isBatchDone) this.#keepRing(isPolled);
       return;
@@ -237,24 +253,27 @@ export class BatchedSocket implements PacketSocket {
     return count > 0;
   }
 
-  #deliverTurn(): void {
+  /** Returns the number of datagrams. */
+  #deliverTurn(): number {
+    const first = this.#delivered;
     const ring = this.#ring as Ring;
     for (let bytes = 0; bytes < TURN_BYTES && this.#delivered < this.#received && this.#closing === undefined; ) {
       bytes += this.#deliver(ring, this.#delivered++ * DESCRIPTOR.stride);
     }
+    return this.#delivered - first;
   }
 
   /** Delivers one datagram and returns its length. */
   #deliver({ bytes, view }: Ring, at: number): number {
+    const flags = view.getUint8(at + DESCRIPTOR.flags);
+    if ((flags & DESCRIPTOR_FLAG.taken) !== 0) return 0;
     const offset = view.getUint32(at + DESCRIPTOR.offset, true);
     const length = view.getUint32(at + DESCRIPTOR.length, true);
-    this.stats.packetsReceived++;
-    this.stats.bytesReceived += length;
-    const isV4 = view.getUint8(at + DESCRIPTOR.peerIpLength) === 4;
-    if (isV4 && this.#handlers.take?.(rawAt(bytes, view, at))) return length;
+    this.#stats.packetsReceived++;
+    this.#stats.bytesReceived += length;
     const from = peerAt(bytes, view, at);
     if (from === undefined) return length;
-    const localKnown = (view.getUint8(at + DESCRIPTOR.flags) & DESCRIPTOR_FLAG.localKnown) !== 0;
+    const localKnown = (flags & DESCRIPTOR_FLAG.localKnown) !== 0;
     if (localKnown) for (let i = 0; i < 4; i++) localIp[i] = bytes[at + DESCRIPTOR.localIp + i] as number;
     this.#handlers.packet(from, bytes.subarray(offset, offset + length), localKnown ? localIp : undefined);
     return length;
@@ -311,17 +330,6 @@ export class BatchedSocket implements PacketSocket {
     this.#out = bigger;
     this.#outView = new DataView(bigger.buffer);
   }
-}
-
-/** The datagram of a descriptor. Each call changes the same object. */
-function rawAt(memory: Uint8Array, view: DataView, at: number): RawPacket {
-  raw.fromIp = view.getInt32(at + DESCRIPTOR.peerIp, true);
-  raw.fromPort = view.getUint16(at + DESCRIPTOR.peerPort, true);
-  raw.localIp = view.getInt32(at + DESCRIPTOR.localIp, true);
-  raw.bytes = memory;
-  raw.offset = view.getUint32(at + DESCRIPTOR.offset, true);
-  raw.length = view.getUint32(at + DESCRIPTOR.length, true);
-  return raw;
 }
 
 /** The peer address in a descriptor. */

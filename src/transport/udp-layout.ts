@@ -13,6 +13,8 @@ export const DESCRIPTOR_FLAG = {
   unreachable: 1,
   /** localIp is known. */
   localKnown: 2,
+  /** The heartbeat board has taken the datagram. */
+  taken: 4,
 } as const;
 
 /** Most datagrams per receive or send call. */

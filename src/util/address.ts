@@ -1,4 +1,3 @@
-import { HearsayError } from './errors.ts';
 import { parseText } from './parse.ts';
 
 /**
@@ -68,20 +67,6 @@ export function socketHost(ip: Uint8Array): string {
 /** Parses the text of an IPv4 (4 bytes) or IPv6 (16 bytes) address; undefined when it is neither. */
 export function parseIp(text: string): Uint8Array | undefined {
   return text.includes(':') ? parseV6(text) : parseV4(text);
-}
-
-/** Parses `ip:port` or `[ip]:port`; throws ERR_ARGUMENT_INVALID with the expected form. */
-export function parseAddress(text: string): Address {
-  const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
-  const ip = match ? parseIp((match[1] ?? match[2]) as string) : undefined;
-  const port = match ? Number(match[3]) : -1;
-  if (!ip || port < 0 || port > 65535) {
-    throw new HearsayError(
-      'ERR_ARGUMENT_INVALID',
-      `address: expected "ip:port" or "[ipv6]:port", got ${JSON.stringify(text)}`,
-    );
-  }
-  return { ip, port };
 }
 
 /** The parts that an address names. */

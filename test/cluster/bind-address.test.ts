@@ -4,7 +4,8 @@ import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { bindCandidates, hasLocalSeeds, isSelf } from '../../src/cluster/runtime/advertise.ts';
 import { knowsOtherMachines } from '../../src/cluster/runtime/local-seeds.ts';
 import { findSeeds } from '../../src/cluster/runtime/seeds.ts';
-import { formatAddress, parseAddress } from '../../src/util/address.ts';
+import { formatAddress } from '../../src/util/address.ts';
+import { parseAddress } from '../../src/util/parse-address.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 
 const NOT_SELF = (): boolean => false;

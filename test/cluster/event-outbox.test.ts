@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { EventOutbox } from '../../src/cluster/bridge/event-outbox.ts';
 import { MergedEvents } from '../../src/cluster/bridge/merge-events.ts';
 import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
-import { parseAddress } from '../../src/util/address.ts';
 import { EventBuffer } from '../../src/util/event-buffer.ts';
+import { parseAddress } from '../../src/util/parse-address.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 
 const ADDRESS = parseAddress('127.0.0.1:7946');

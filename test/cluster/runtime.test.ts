@@ -9,8 +9,9 @@ import { OperatorWarnings } from '../../src/cluster/runtime/operator-warnings.ts
 import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import type { StreamConnection, Transport, TransportHandlers } from '../../src/transport/transport.ts';
-import { type Address, formatAddress, parseAddress } from '../../src/util/address.ts';
+import { type Address, formatAddress } from '../../src/util/address.ts';
 import { HearsayError } from '../../src/util/errors.ts';
+import { parseAddress } from '../../src/util/parse-address.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeAlive } from '../../src/wire/messages.ts';

@@ -1,7 +1,8 @@
-// Members of the fast profile whose beats are kept by a board: their engines do not run for each beat.
+// Members of the fast profile whose heartbeats are kept by a board: their engines do not run for each heartbeat.
 import { describe, expect, it } from 'vitest';
-import { HeartbeatBoard } from '../../src/loadtest/heartbeat-board.ts';
+import { Silences } from '../../src/loadtest/silences.ts';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
+import { HeartbeatBoard, ONE_ROW } from '../../src/transport/heartbeat-board.ts';
 import type { Address } from '../../src/util/address.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { Group, type TestNode } from '../helpers/pair.ts';
@@ -13,19 +14,18 @@ class KeptGroup extends Group {
   handed = 0;
   readonly #rows: TestNode[];
 
-  constructor(count: number, options: Partial<EngineConfig> = {}) {
+  constructor(count: number, options: Partial<EngineConfig> = {}, key?: Uint8Array) {
     super({ preset: fast });
-    this.board = new HeartbeatBoard(count);
+    this.board = new HeartbeatBoard({ ...ONE_ROW, rows: count });
     this.#rows = Array.from({ length: count }, (_, row) =>
-      this.add(`n${row}`, { ...options, beats: this.board.keeper(row) }),
+      this.add(`n${row}`, { ...options, keyring: key && Keyring.create([], key), heartbeats: this.board.keeper(row) }),
     );
     this.joinAll();
     this.run(5000);
   }
 
   override inject(from: Address, to: TestNode, bytes: Uint8Array): void {
-    const packet = { fromIp: wordOf(from.ip), fromPort: from.port, localIp: 0, bytes, offset: 0, length: bytes.length };
-    if (this.board.take(this.#rows.indexOf(to), this.nowMs, packet)) return;
+    if (this.board.take(this.#rows.indexOf(to), this.nowMs, from, bytes)) return;
     this.handed++;
     super.inject(from, to, bytes);
   }
@@ -33,14 +33,15 @@ class KeptGroup extends Group {
   override run(ms: number): void {
     for (let i = 0; i < ms; i++) {
       super.run(1);
-      this.board.tend(this.nowMs, {
-        send: (row, to, packet) => {
-          const target = this.#rows.find(({ address }) => address.port === to.port && `${address.ip}` === `${to.ip}`);
-          if (target?.isUp) this.inject((this.#rows[row] as TestNode).address, target, packet);
-        },
-        onSilence: (row, dueMs) =>
-          this.act(this.#rows[row] as TestNode, (engine, nowMs) => engine.handleSilence(nowMs, dueMs)),
+      this.board.tend(this.nowMs, (row, to, packet) => {
+        const target = [...this.nodes.values()].find(
+          ({ address }) => address.port === to.port && `${address.ip}` === `${to.ip}`,
+        );
+        if (target?.isUp) this.inject((this.#rows[row] as TestNode).address, target, packet);
       });
+      for (const [row, node] of this.#rows.entries())
+        if (this.board.endSilence(row, this.nowMs))
+          this.act(node, (engine, nowMs) => engine.handleSilence(nowMs, nowMs));
     }
   }
 
@@ -58,20 +59,20 @@ class KeptGroup extends Group {
     return this.nowMs - fromMs;
   }
 
-  sum(count: 'ringBeatsSent' | 'ringBeatsReceived' | 'packetsReceived' | 'suspicionsStarted'): number {
+  sum(
+    count: 'ringBeatsSent' | 'ringBeatsReceived' | 'packetsReceived' | 'suspicionsStarted' | 'ringProbesSent',
+  ): number {
     return this.#rows.reduce((sum, { engine }) => sum + engine.stats[count], 0);
   }
 }
 
-function wordOf(ip: Uint8Array): number {
-  return new DataView(ip.buffer, ip.byteOffset).getInt32(0, true);
-}
-
+const KEY = new Uint8Array(16).fill(1);
+const NEXT_KEY = new Uint8Array(16).fill(2);
 const NO_PROBES = { probeIntervalMs: 3_600_000, gossipIntervalMs: 0, pushPullIntervalMs: 0 };
 
-describe('a board of beats', () => {
-  it('beats are sent, taken and counted, and engines see none of them', () => {
-    const group = new KeptGroup(4, NO_PROBES);
+describe('a board of heartbeats', () => {
+  it.each([undefined, KEY])('heartbeats are sent, taken and counted, and engines see none of them (%#)', (key) => {
+    const group = new KeptGroup(4, NO_PROBES, key);
     const before = { sent: group.sum('ringBeatsSent'), all: group.sum('packetsReceived') };
     group.handed = 0;
     group.run(20_000);
@@ -92,7 +93,7 @@ describe('a board of beats', () => {
     );
   });
 
-  it('a member that stops expecting a beat gets it from its socket as usual', () => {
+  it('a member that stops expecting a heartbeat gets it from its socket as usual', () => {
     const group = new KeptGroup(2, NO_PROBES);
     group.handed = 0;
     group.board.stop(0);
@@ -100,39 +101,88 @@ describe('a board of beats', () => {
     expect(group.handed).toBeGreaterThan(0);
   });
 
-  it('beats tell the neighbour within a protocol period that their sender has stalled', () => {
+  it('heartbeats tell the neighbour at once that their sender has stalled', () => {
     const group = new KeptGroup(2, { gossipIntervalMs: 0, pushPullIntervalMs: 0 });
     group.act(group.node('n1'), (engine, nowMs) => engine.setStalled(nowMs, true));
-    group.run(1100);
+    group.run(20);
     expect(group.node('n0').engine.member('n1')?.stalled).toBe(true);
   });
 
-  it('with keys no two packets are equal, so the engines deal with beats', () => {
-    const group = new KeptGroup(2, { ...NO_PROBES, keyring: Keyring.create([], new Uint8Array(16)) });
-    group.handed = 0;
+  it('heartbeats follow a key rotation at once', () => {
+    const group = new KeptGroup(3, NO_PROBES, KEY);
+    for (const [step, key] of [
+      ['add', NEXT_KEY],
+      ['use', NEXT_KEY],
+      ['remove', KEY],
+    ] as const)
+      for (const node of group.nodes.values()) group.act(node, (engine) => engine.config.keyring?.[step](key));
+    const probes = group.sum('ringProbesSent');
     group.run(1000);
-    expect(group.handed).toBeGreaterThanOrEqual(8);
+    group.handed = 0;
+    group.run(5000);
+    expect([group.handed, group.sum('ringProbesSent')]).toEqual([0, probes]);
   });
 
-  it('a member of another profile sends no beats to members of the fast one', () => {
+  it('heartbeats with a removed key no longer count', () => {
+    const group = new KeptGroup(3, NO_PROBES, KEY);
+    for (const [step, key] of [
+      ['add', NEXT_KEY],
+      ['use', NEXT_KEY],
+      ['remove', KEY],
+    ] as const)
+      for (const name of ['n0', 'n1']) group.act(group.node(name), (engine) => engine.config.keyring?.[step](key));
+    group.run(2000);
+    expect([group.node('n0').status('n2'), group.node('n0').status('n1')]).toEqual([2, 0]);
+  });
+
+  it('a member without a board accepts repeated encrypted heartbeats, and its own are heard', () => {
+    const group = new KeptGroup(1, NO_PROBES, KEY);
+    const plain = group.add('plain', { ...NO_PROBES, keyring: Keyring.create([], KEY) });
+    group.act(plain, (engine, nowMs) => engine.join(nowMs, [group.node('n0').address]));
+    group.run(3000);
+    const count = () => [plain.engine.stats.ringProbesSent, group.sum('ringProbesSent')];
+    const before = count();
+    group.run(10_000);
+    expect([plain.engine.aliveCount, count()]).toEqual([2, before]);
+  });
+
+  it('the longer timeout after a bad phase ends', () => {
+    const group = new KeptGroup(4, { gossipIntervalMs: 0, pushPullIntervalMs: 0 });
+    const marginMs = () => Math.max(...Array.from(group.board.dueMs)) - group.nowMs;
+    for (let i = 0; i < 8; i++) {
+      for (let row = 0; row < 4; row++) group.board.pause(row, group.nowMs + 400);
+      group.run(400);
+    }
+    group.run(1);
+    expect(marginMs()).toBeGreaterThan(280);
+    group.run(20_000);
+    for (let i = 0; i < 250; i++) {
+      group.run(1);
+      expect(marginMs()).toBeLessThanOrEqual(280);
+    }
+  });
+
+  it('a member of another profile sends no heartbeats to members of the fast one', () => {
     const group = new KeptGroup(3, NO_PROBES);
-    const board = new HeartbeatBoard(1);
-    const plain = group.add('plain', { ringIntervalMs: 0, beats: board.keeper(0) });
+    const board = new HeartbeatBoard(ONE_ROW);
+    const plain = group.add('plain', { ringIntervalMs: 0, heartbeats: board.keeper(0) });
     group.act(plain, (engine, nowMs) => engine.join(nowMs, [group.node('n0').address]));
     group.run(3000);
     expect(plain.engine.aliveCount).toBe(4);
-    let beats = 0;
-    board.tend(group.nowMs, { send: () => beats++, onSilence: () => {} });
-    expect(beats).toBe(0);
+    let heartbeats = 0;
+    board.tend(group.nowMs, () => heartbeats++);
+    expect(heartbeats).toBe(0);
   });
 });
 
-it('when a thousand beats are late at once, a board reports the longest silence first and few at a time', () => {
-  const board = new HeartbeatBoard(1000);
+it('when a thousand heartbeats are late at once, the load test probes the longest silence first, and few at a time', () => {
+  const board = new HeartbeatBoard({ ...ONE_ROW, rows: 1000 });
   const from = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
   for (let row = 0; row < 1000; row++) board.keeper(row).listen(Uint8Array.of(1), from, row === 700 ? 0 : 250, 280);
   const silent: number[] = [];
-  const tend = (): void => board.tend(1000, { send: () => {}, onSilence: (row) => silent.push(row) });
+  const silences = new Silences(board);
+  silences.mayHaveSome = true;
+  const tend = (): void => silences.report(1000, (row) => silent.push(row));
   tend();
   expect(silent).toEqual([700]);
   tend();

@@ -5,7 +5,7 @@ import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import { StreamBudget } from '../../src/driver/stream-budget.ts';
 import { NetTransport } from '../../src/transport/net-transport.ts';
-import { parseAddress } from '../../src/util/address.ts';
+import { parseAddress } from '../../src/util/parse-address.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 

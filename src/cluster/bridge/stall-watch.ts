@@ -8,8 +8,7 @@ export const STALL_WATCH_BYTES = 8;
 
 /**
  * Finds out from the engine's thread whether the application's thread is blocked. It asks, and the other
- * thread answers from its event loop. It asks only when the engine is awake for another reason, because
- * timers for this would cost as much as the rest of a member when idle.
+ * thread answers from its event loop.
  */
 export class StallWatch {
   readonly #shared: Int32Array;
@@ -18,10 +17,8 @@ export class StallWatch {
   readonly #ask: () => void;
   readonly #report: (isStalled: boolean) => void;
   #asked = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
-  /** The answer is late, and a last look is due. */
-  #isInDoubt = false;
   #isStalled = false;
+  #cancel: () => void;
 
   constructor(
     memory: SharedArrayBuffer,
@@ -35,22 +32,11 @@ export class StallWatch {
     this.#clock = clock;
     this.#ask = ask;
     this.#report = report;
+    this.#cancel = clock.after(0, () => this.#look());
   }
 
-  /** The engine is awake. */
-  look(nowMs: number): void {
-    if (this.#isStalled || this.#isInDoubt) return;
-    const waitedMs = nowMs - this.#askedMs;
-    if (this.#isAnswered()) {
-      if (waitedMs < this.#stallAfterMs * 0.75) return;
-      this.#asked++;
-      this.#askedMs = nowMs;
-      this.#ask();
-    } else if (waitedMs >= this.#stallAfterMs) {
-      // When the whole process was stopped, the application answers in a moment.
-      this.#isInDoubt = true;
-      this.#clock.after(this.#stallAfterMs / 4, () => this.#decide());
-    }
+  stop(): void {
+    this.#cancel();
   }
 
   /** The application has answered after it was reported as stalled. */
@@ -58,14 +44,26 @@ export class StallWatch {
     if (!this.#isStalled) return;
     this.#isStalled = false;
     this.#report(false);
+    this.#look();
+  }
+
+  #look(): void {
+    if (this.#isAnswered()) {
+      this.#asked++;
+      this.#ask();
+      this.#cancel = this.#clock.after(this.#stallAfterMs, () => this.#look());
+    } else {
+      // When the whole process was stopped, the application answers in a moment.
+      this.#cancel = this.#clock.after(this.#stallAfterMs / 4, () => this.#decide());
+    }
   }
 
   #decide(): void {
-    this.#isInDoubt = false;
     // The mark comes first: an answer that comes now either sees it, or is seen here.
     Atomics.store(this.#shared, OVERDUE, 1);
     if (this.#isAnswered()) {
       Atomics.store(this.#shared, OVERDUE, 0);
+      this.#look();
       return;
     }
     this.#isStalled = true;

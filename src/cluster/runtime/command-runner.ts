@@ -254,10 +254,10 @@ export class CommandRunner {
             'restart it with `keys`, and with verifyIncoming and verifyOutgoing false until all nodes have the key',
         );
       }
-      this.#driver.keyring.add(key);
+      this.#driver.turn(() => this.#driver.keyring.add(key));
     },
-    useKey: async (key) => void this.#driver.keyring.use(key),
-    removeKey: async (key) => void this.#driver.keyring.remove(key),
+    useKey: async (key) => void this.#driver.turn(() => this.#driver.keyring.use(key)),
+    removeKey: async (key) => void this.#driver.turn(() => this.#driver.keyring.remove(key)),
     keys: async () => this.#driver.keyring.keys,
     rotateKeys: async (next, isForced) => rotateKeys(next, this.#keyPort(), isForced),
     changeKeys: async (step, key, isForced) => {

@@ -11,9 +11,12 @@ import { workerFileProblem } from '../../pool/worker-file.ts';
 import { validateConfig } from '../../protocol/base/config.ts';
 import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
+import { HeartbeatBoard, ONE_ROW } from '../../transport/heartbeat-board.ts';
+import type { NetTransport } from '../../transport/net-transport.ts';
 import type { Transport, TransportHandlers } from '../../transport/transport.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import type { HeartbeatKeeper } from '../../util/heartbeat-keeper.ts';
 import type { LinkCommand } from '../../util/link-port.ts';
 import { Prng } from '../../util/prng.ts';
 import { Keyring } from '../../wire/keyring.ts';
@@ -137,7 +140,10 @@ export class NodeRuntime {
       this.#kernels = kernels;
       this.#changes?.attach(kernels.table);
       this.#jobs.start(backend.name, this.#settings.workerFile);
-      this.#engine = new GossipEngine({ ...config, memberLog: this.#changes }, kernels);
+      this.#engine = new GossipEngine(
+        { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats() },
+        kernels,
+      );
       this.#members = SharedTableReader.of(kernels);
       this.#driver = new NodeDriver(this.#engine, this.#world(), this.#streamBytesMax);
       this.#driver.watchesForCrashes = true;
@@ -177,6 +183,7 @@ export class NodeRuntime {
     if (!this.#stopped) {
       this.#stopped = true;
       clearTimeout(this.#timer);
+      this.#stallWatch?.stop();
       this.#rejoiner?.stop();
       this.#pool?.stop();
       this.#commands?.close();
@@ -260,6 +267,20 @@ export class NodeRuntime {
     if (!this.#shared) this.#driver.handlePackets();
   }
 
+  /** With the program's own transport the engine sends each heartbeat itself. */
+  #keepHeartbeats(): HeartbeatKeeper | undefined {
+    if (this.#hooks.transport) return undefined;
+    const board = new HeartbeatBoard(ONE_ROW);
+    board.setClock(performance.now() - this.#startedMs);
+    const alarm = (): void =>
+      this.#driver.turn((now) => {
+        board.endSilence(0, now);
+        this.#engine.handleSilence(now, board.alarmMs);
+      });
+    (this.#transport as NetTransport).keepHeartbeats({ board, now: () => this.#now(), alarm });
+    return board.keeper(0);
+  }
+
   #world(): NodeWorld {
     const { unref } = this.#settings;
     return {
@@ -279,10 +300,7 @@ export class NodeRuntime {
         // A timer may fire a fraction of a ms too early for the rounded clock. Then the engine simply asks
         // again.
         const inMs = Math.min(TIMER_MS_MAX, Math.max(0, dueMs - this.#now()));
-        this.#timer = setTimeout(() => {
-          this.#stallWatch?.look(this.#now());
-          this.#driver.wake(dueMs);
-        }, inMs);
+        this.#timer = setTimeout(() => this.#driver.wake(dueMs), inMs);
         if (unref) this.#timer.unref();
       },
       onTurnEnd: () => this.#onTurnEnd(),

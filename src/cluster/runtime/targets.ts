@@ -1,6 +1,7 @@
 import type { JoinProblem } from '../../driver/seed-watch.ts';
-import { type Address, parseAddress } from '../../util/address.ts';
+import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { parseAddress } from '../../util/parse-address.ts';
 
 /** Parses an address that was given instead of a member's name; undefined when it is none. */
 export function targetAddress(text: string): Address | undefined {

@@ -1,12 +1,12 @@
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
+import type { HeartbeatKeeper } from '../../util/heartbeat-keeper.ts';
 import { META_BYTES_MAX, NAME_BYTES_MAX, START_BYTES } from '../../wire/constants.ts';
 import type { NonceSource } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import type { LayerSetup } from '../layer.ts';
 import { parseCidr } from './cidr.ts';
-import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { type ProfileName, TUNING, type TuningName, type TuningValues, tuningOf, tuningProblem } from './tuning.ts';
 import type { AliveFilter, MergeFilter } from './types.ts';
 import { MEMBER_EVENTS, type MemberEventName, type RowEventName } from './types.ts';
@@ -106,7 +106,7 @@ export interface EngineConfig extends TuningValues {
    */
   readonly sharesProcess: boolean;
   /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
-  readonly beats: HeartbeatKeeper | undefined;
+  readonly heartbeats: HeartbeatKeeper | undefined;
   /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
   readonly memberLog?: MemberLog | undefined;
 }
@@ -159,7 +159,7 @@ const COMMON = {
   layers: [],
   stopwatch: undefined,
   sharesProcess: false,
-  beats: undefined,
+  heartbeats: undefined,
 } as const;
 
 const preset =
@@ -203,7 +203,7 @@ export function inOneShape(config: EngineConfig): EngineConfig {
     extensions: config.extensions,
     pingPayload: config.pingPayload,
     sharesProcess: config.sharesProcess,
-    beats: config.beats,
+    heartbeats: config.heartbeats,
     memberLog: config.memberLog,
     compression: config.compression,
     verifyOutgoing: config.verifyOutgoing,

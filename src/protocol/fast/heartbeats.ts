@@ -1,7 +1,8 @@
+import type { Address } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
+import type { HeartbeatKeeper } from '../../util/heartbeat-keeper.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { DIGEST_BYTES } from '../../wire/constants.ts';
-import type { HeartbeatKeeper } from '../base/heartbeat-keeper.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
@@ -14,6 +15,8 @@ import type { Context } from '../table/context.ts';
  */
 const LATENESS_TIMEOUTS_MAX = 3;
 const LOST_SHARE = 0.8;
+/** So many heartbeats on time make any lateness forgotten. */
+const ON_TIME_MAX = 32;
 
 /** A member in the table. The slot may be used again for another one. */
 export interface Neighbour {
@@ -30,40 +33,52 @@ interface Heartbeat extends Neighbour {
 /**
  * The heartbeats on the ring (protocol §24.1): our own to the predecessor, and those of the successor to us.
  * A heartbeat has the same bytes as the one before, until something about its sender changes. So it is
- * encoded and decoded only once. With a keeper (`config.beats`) the engine does not even run for each.
+ * encoded and decoded only once. With a keeper (`config.heartbeats`) the engine does not even run for each.
  */
 export class Heartbeats {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #keeper: HeartbeatKeeper | undefined;
+  /** The keys with which the keeper's datagrams were sealed and opened. */
+  #keys: readonly Uint8Array[] | undefined;
   #own: Heartbeat | undefined;
   /** The digest in it. */
   #ownDigest = 0;
   #heard: Heartbeat | undefined;
   /** True after the keeper has listened to the present successor. */
   #isTaken = false;
+  /** True while the keeper waits longer than usual. */
+  #isLenient = false;
   /** What count() has counted. */
   #sent = 0;
   #taken = 0;
+  /** Lengths of the keeper's datagrams. */
+  #sentBytes = 0;
+  #takenBytes = 0;
   /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
   #heardSlot = -1;
   #heardGeneration = 0;
   /** How late heartbeats usually are. We wait longer when they often are. */
-  #lateness = new RoundTrips();
+  readonly #lateness = new RoundTrips();
 
   constructor(context: Context, outbox: Outbox) {
-    const { beats: keeper, keyring } = context.config;
     this.#context = context;
     this.#outbox = outbox;
-    // An encrypted packet never has the same bytes as another one.
-    const isEncrypted = keyring !== undefined && keyring.size > 0;
-    this.#keeper = context.self.isFast && !isEncrypted ? keeper : undefined;
+    this.#keeper = context.self.isFast ? context.config.heartbeats : undefined;
+    this.#keys = context.config.keyring?.keys;
   }
 
   /** True when a keeper sends our heartbeats. Then call send() only when something may have changed. */
   get isKept(): boolean {
     return this.#keeper !== undefined;
+  }
+
+  /** True when the keeper's datagrams no longer fit our extension word or our keys. */
+  get isOutdated(): boolean {
+    if (this.#keeper === undefined) return false;
+    const { config, self } = this.#context;
+    return this.#keys !== config.keyring?.keys || (this.#own !== undefined && this.#own.ext !== self.ext);
   }
 
   /** Sends a heartbeat to our predecessor. */
@@ -87,13 +102,11 @@ export class Heartbeats {
       this.#outbox.commitKept(heartbeat.bytes, members.address(to.slot), SEND.extended);
     } else if (isNew) {
       this.count();
-      // All digests change at the same moment, so a new digest keeps the rhythm.
-      this.#keeper.send(
-        this.#outbox.sealed(heartbeat.bytes),
-        members.address(to.slot),
-        isDue ? nowMs : undefined,
-        config.ringIntervalMs,
-      );
+      // A repeated datagram is no second use of its nonce: the plaintext is the same.
+      const datagram = this.#outbox.sealed(heartbeat.bytes);
+      this.#sentBytes = datagram.length;
+      // All digests change at the same moment, so a new digest keeps the phase.
+      this.#keeper.send(datagram, members.address(to.slot), isDue ? nowMs : undefined, config.ringIntervalMs);
     }
   }
 
@@ -116,9 +129,8 @@ export class Heartbeats {
   }
 
   /** A heartbeat came that has these bytes and contains nothing else. */
-  remember(nowMs: number, from: Neighbour, ext: number, packet: Uint8Array): void {
+  remember(from: Neighbour, ext: number, packet: Uint8Array): void {
     this.#heard = { bytes: packet.slice(), slot: from.slot, generation: from.generation, ext };
-    this.listen(nowMs);
   }
 
   /**
@@ -137,8 +149,9 @@ export class Heartbeats {
     );
   }
 
-  /** One of our neighbours has changed. */
+  /** One of our neighbours has changed, or isOutdated. */
   forget(): void {
+    this.#keys = this.#context.config.keyring?.keys;
     this.#own = undefined;
     this.#heard = undefined;
     if (this.#isTaken) this.#keeper?.ignore();
@@ -168,15 +181,10 @@ export class Heartbeats {
     return this.#isTaken && this.#keeper?.isListening === true;
   }
 
-  /** No heartbeat has been late for long. */
-  forgetLateness(): void {
-    this.#lateness = new RoundTrips();
-  }
-
-  /** Adds to the statistics what the keeper has done since the last call. */
+  /** Accounts for what the keeper has sent and taken since the last call. */
   count(): void {
     if (this.#keeper === undefined) return;
-    const { awareness, stats } = this.#context;
+    const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.#keeper;
     const newSent = sent - this.#sent;
     const newTaken = taken - this.#taken;
@@ -184,21 +192,33 @@ export class Heartbeats {
     this.#taken = taken;
     stats.ringBeatsSent += newSent;
     stats.packetsSent += newSent;
-    stats.bytesSent += newSent * (this.#own?.bytes.length ?? 0);
+    stats.bytesSent += newSent * this.#sentBytes;
     stats.ringBeatsReceived += newTaken;
     stats.packetsReceived += newTaken;
-    stats.bytesReceived += newTaken * (this.#heard?.bytes.length ?? 0);
+    stats.bytesReceived += newTaken * this.#takenBytes;
+    if (newTaken === 0) return;
     awareness.apply(-newTaken);
+    reachability.onPinged();
+    if (!this.#isLenient) return;
+    // The keeper takes only heartbeats that are on time.
+    for (let i = 0; i < Math.min(newTaken, ON_TIME_MAX); i++) this.#lateness.add(0);
+    this.#keeper.setTimeoutMs(this.#nextTimeoutMs());
   }
 
-  /** From now on the keeper takes heartbeats like the last one. */
-  listen(nowMs: number): void {
-    const heartbeat = this.#heard;
-    if (heartbeat === undefined || this.#keeper === undefined || this.#keeper.isListening) return;
-    const { awareness, config, members } = this.#context;
-    const timeoutMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
-    this.#keeper.listen(this.#outbox.sealed(heartbeat.bytes), members.address(heartbeat.slot), nowMs, timeoutMs);
+  /** From now on the keeper takes datagrams like this one, which contained the last heartbeat. */
+  listen(nowMs: number, from: Address, datagram: Uint8Array): void {
+    if (this.#keeper === undefined) return;
+    this.count();
+    this.#takenBytes = datagram.length;
+    this.#keeper.listen(datagram, from, nowMs, this.#nextTimeoutMs());
     this.#isTaken = true;
+  }
+
+  #nextTimeoutMs(): number {
+    const { awareness, config } = this.#context;
+    const timeoutMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
+    this.#isLenient = timeoutMs > config.ringIntervalMs + Math.ceil(config.ringTimeoutMs / 2);
+    return timeoutMs;
   }
 
   /** Learns from the keeper when the last heartbeat came. */

@@ -105,7 +105,7 @@ export class ListRepair {
       return;
     }
     this.#differMs ??= nowMs;
-    const { heartbeatMs } = this.#ring;
+    const heartbeatMs = this.#ring.heartbeats.heardMs;
     // Look again just after the next heartbeat, which is not decoded if its digest is the same.
     this.#schedule(Math.max(nowMs + SETTLE_MS, heartbeatMs + config.ringIntervalMs + SETTLE_MS / 10));
     const isSettled = heartbeatMs > this.#settledMs || nowMs - this.#differMs >= UNSETTLED_MS;

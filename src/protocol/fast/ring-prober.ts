@@ -1,4 +1,5 @@
 import { PICK } from '../../kernels/contract.ts';
+import type { Address } from '../../util/address.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { ringDistance, ringPosition } from '../base/ring.ts';
@@ -49,10 +50,10 @@ const AWAITS_LIST_MS = 2000;
  * additional pings.
  */
 export class RingProber {
+  readonly heartbeats: Heartbeats;
   readonly #context: Context;
   readonly #membership: Membership;
   readonly #direct: DirectUpdates;
-  readonly #heartbeats: Heartbeats;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #pace: ProbePace;
@@ -84,7 +85,7 @@ export class RingProber {
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
-    this.#heartbeats = new Heartbeats(context, outbox);
+    this.heartbeats = new Heartbeats(context, outbox);
     this.#outbox = outbox;
     this.#sequences = sequences;
     this.#pace = pace;
@@ -104,26 +105,30 @@ export class RingProber {
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
-    if (!this.#heartbeats.isKept) {
+    if (!this.heartbeats.isKept) {
       this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
       this.#walked = 0;
     }
     if (this.#isStale) this.findNeighbours();
-    if (this.#predecessor.slot < 0) this.#heartbeats.rest();
-    else this.#heartbeats.send(nowMs, this.#predecessor);
+    if (this.#predecessor.slot < 0) this.heartbeats.rest();
+    else this.heartbeats.send(nowMs, this.#predecessor);
   }
 
-  /** A protocol period begins. Our extension word may have changed, and heartbeats carry it. */
+  /** A protocol period begins. */
   beginPeriod(nowMs: number): void {
     this.wake(nowMs);
     this.#polls.noteSize(nowMs);
-    if (this.#heartbeats.isKept) this.#walked = 0;
     this.refreshHeartbeat(nowMs);
   }
 
   /** Gives the keeper of heartbeats new bytes, if their content has changed. */
   refreshHeartbeat(nowMs: number): void {
-    if (this.#heartbeats.isKept && this.#tickToken === 0) this.tick(nowMs);
+    if (this.heartbeats.isKept && this.#tickToken === 0) this.tick(nowMs);
+  }
+
+  /** Call this in each turn. */
+  renewOutdatedHeartbeats(): void {
+    if (this.heartbeats.isOutdated) this.#forgetHeartbeats();
   }
 
   /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
@@ -132,7 +137,7 @@ export class RingProber {
     const { timers } = this.#context;
     this.#isAsleep = true;
     this.forgetNeighbours();
-    this.#heartbeats.rest();
+    this.heartbeats.rest();
     timers.cancel(this.#tickToken);
     timers.cancel(this.#watchToken);
     return true;
@@ -163,16 +168,6 @@ export class RingProber {
     return this.#successor.slot;
   }
 
-  /** When the last heartbeat of a successor came. */
-  get heartbeatMs(): number {
-    return this.#heartbeats.heardMs;
-  }
-
-  /** Adds to the statistics what the keeper of heartbeats has done. */
-  countHeartbeats(): void {
-    this.#heartbeats.count();
-  }
-
   /** The keeper of heartbeats has not heard the successor, which was due at `dueMs`. */
   onSilence(dueMs: number): void {
     this.#watchAt(dueMs, 0);
@@ -194,14 +189,14 @@ export class RingProber {
   checkSuccessor(nowMs: number, timer: Timer): void {
     if (this.#sleeps(nowMs)) return;
     const { awareness, config } = this.#context;
-    const { graceMs } = this.#heartbeats;
-    this.#heardMs = Math.max(this.#heardMs, this.#heartbeats.heardMs);
+    const { graceMs, isKept } = this.heartbeats;
+    if (isKept) this.#walked = 0;
+    this.#heardMs = Math.max(this.#heardMs, this.heartbeats.heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
     if (nowMs < dueMs) {
       // While a keeper receives the heartbeats, it reports missed ones.
-      if (this.#heartbeats.isTaken) this.#heartbeats.forgetLateness();
-      else this.#watchAt(dueMs, 0);
+      if (!this.heartbeats.isTaken) this.#watchAt(dueMs, 0);
     } else if (nowMs - timer.dueMs > graceMs && timer.subject === 0) {
       // We were late ourselves. Packets of the successor may be waiting in the socket.
       this.#watchAt(nowMs + graceMs, 1);
@@ -220,27 +215,33 @@ export class RingProber {
     this.#heartbeatMs = nowMs;
     const { slot, generation } = this.#successor;
     if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
-    if (this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.#heartbeats.hasHeard(this.#successor))
+    if (this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(this.#successor))
       this.#watchAt(nowMs, 0);
-    this.#heartbeats.onHeartbeat(nowMs, this.#successor);
+    this.heartbeats.onHeartbeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
     awareness.apply(-1);
   }
 
-  /** Remembers the packet of a heartbeat that contained nothing else. */
-  rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: Uint8Array): void {
-    if (slot === this.#successor.slot) this.#heartbeats.remember(nowMs, this.#successor, ext, packet);
+  /** Remembers the packet of a heartbeat that contained nothing else. `datagram` is its sealed form. */
+  rememberHeartbeat(
+    nowMs: number,
+    slot: number,
+    ext: number,
+    packet: Uint8Array,
+    from: Address,
+    datagram: Uint8Array,
+  ): void {
+    if (slot !== this.#successor.slot) return;
+    this.heartbeats.remember(this.#successor, ext, packet);
+    this.heartbeats.listen(nowMs, from, datagram);
   }
 
-  /** See Heartbeats.isRepeated(). */
-  isRepeatedHeartbeat(packet: Uint8Array): boolean {
-    return this.#heartbeats.isRepeated(packet, this.#successor);
-  }
-
-  /** Call this for a packet for which isRepeatedHeartbeat() was true. */
-  onRepeatedHeartbeat(nowMs: number): void {
+  /** Handles a packet if it equals the last heartbeat of our successor. Then it need not be decoded. */
+  takeRepeatedHeartbeat(nowMs: number, packet: Uint8Array, from: Address, datagram: Uint8Array): boolean {
+    if (!this.heartbeats.isRepeated(packet, this.#successor)) return false;
     this.onHeartbeat(nowMs, this.#successor.slot);
-    this.#heartbeats.listen(nowMs);
+    this.heartbeats.listen(nowMs, from, datagram);
+    return true;
   }
 
   /** Probes the next successor without waiting for the next interval. */
@@ -273,9 +274,9 @@ export class RingProber {
   #forgetHeartbeats(): void {
     const { config, timers } = this.#context;
     // The keeper would have reported a silent successor.
-    if (this.#heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
-    this.#heartbeats.forget();
-    if (this.#heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
+    if (this.heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
+    this.heartbeats.forget();
+    if (this.heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {
@@ -304,7 +305,7 @@ export class RingProber {
     if (
       probe.slot === this.#successor.slot &&
       this.#context.joinBurst.phase(nowMs) >= BURST.listExpected &&
-      !this.#heartbeats.hasHeard(probe)
+      !this.heartbeats.hasHeard(probe)
     )
       this.#watchAt(nowMs + AWAITS_LIST_MS, 0);
   }
@@ -419,7 +420,7 @@ export class RingProber {
   #isBeating(nowMs: number, { slot, startMs }: RingProbe): boolean {
     const { ringIntervalMs } = this.#context.config;
     if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
-    const { graceMs, heardMs } = this.#heartbeats;
+    const { graceMs, heardMs } = this.heartbeats;
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 

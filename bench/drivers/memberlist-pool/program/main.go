@@ -1,8 +1,10 @@
 // A user's program on hashicorp/memberlist. It takes the commands of bench/program/member.ts.
+// With a name as its argument it has a key, like bench/program/idle-member.ts.
 package main
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -28,6 +30,9 @@ func main() {
 	config := memberlist.DefaultLANConfig()
 	config.Name, config.BindAddr, config.BindPort = "contender", "127.0.0.1", 0
 	config.Events, config.Delegate, config.LogOutput = heard, heard, io.Discard
+	if len(os.Args) > 1 {
+		config.Name, config.SecretKey = os.Args[1], bytes.Repeat([]byte{7}, 32)
+	}
 	list, err := memberlist.Create(config)
 	if err != nil {
 		panic(err)
@@ -47,6 +52,13 @@ func main() {
 				panic(fmt.Sprint("members: ", len(members)))
 			}
 			fmt.Println(float64(time.Since(began).Microseconds()) / 1000)
+		case "meet":
+			if _, err := list.Join([]string{seed}); err != nil {
+				panic(err)
+			}
+			fallthrough
+		case "members":
+			fmt.Println(list.NumMembers())
 		case "updates":
 			fmt.Println(heard.updates.Load())
 		case "messages":

@@ -1,8 +1,8 @@
-import type { Address } from '../../util/address.ts';
+import type { Address } from './address.ts';
 
 /**
  * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
- * packets of a member when idle, and always have the same bytes. So a driver can deal with them without the
+ * packets of a member when idle, and repeat the same bytes, also with encryption. So a driver can deal with them without the
  * engine.
  */
 export interface HeartbeatKeeper {
@@ -17,6 +17,8 @@ export interface HeartbeatKeeper {
    * stops taking them and calls GossipEngine.handleSilence().
    */
   listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void;
+  /** Applies from the next packet on. */
+  setTimeoutMs(timeoutMs: number): void;
   /** Takes no more packets. */
   ignore(): void;
   readonly isListening: boolean;

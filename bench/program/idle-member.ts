@@ -1,0 +1,18 @@
+// A user's program that only is a member, with a key, on the packaged build. It prints its port, joins the seed
+// on its standard input, and prints how many members it sees at each further line.
+import { Cluster } from 'hearsay';
+
+const [name = '', features = ''] = process.argv.slice(2);
+const cluster = await Cluster.start({ name, bind: '127.0.0.1:0', keys: [new Uint8Array(32).fill(7)] });
+for (const event of ['join', 'update', 'suspect', 'alive', 'dead', 'leave'] as const) cluster.on(event, () => {});
+console.log(cluster.self.port);
+for await (const line of process.stdin) {
+  const [command, seed = '', count] = String(line).trim().split(' ');
+  if (command === 'meet') {
+    await cluster.join([seed]);
+    if (features !== '') await cluster.registry().register({ name: 'web', port: 80 });
+    if (features === 'shards') cluster.shards('keys', { quorum: Math.floor(Number(count) / 2) + 1, answer: () => '' });
+  }
+  console.log(cluster.members().length);
+}
+await cluster.stop();

@@ -1,0 +1,119 @@
+// Runs a heartbeat board on a UDP socket. No Node-API and no event loop. Linux only.
+#pragma once
+
+#include <cmath>
+#include <vector>
+
+#include "../kernels/heartbeat_board.hpp"
+#include "udp_batch.hpp"
+
+namespace hearsay::io {
+
+class Heartbeats {
+ public:
+  explicit Heartbeats(UdpSocket& socket) : socket_(socket) {}
+
+  /// Row i belongs to the local IPv4 address `first_ip` + i. With 0 there is one row, for all addresses.
+  bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes, uint32_t first_ip) {
+    if ((first_ip == 0 && rows != 1) || !board_.attach(memory, rows, packet_bytes)) return false;
+    first_ip_ = first_ip;
+    batch_.resize(kUdpDescriptorsBytes + std::min(rows, kUdpBatch) * packet_bytes + 1);
+    return true;
+  }
+
+  bool is_attached() const { return board_.rows() > 0; }
+
+  /// Marks the heartbeats among these received datagrams as taken.
+  void take(std::span<uint8_t> ring, int count) {
+    if (!is_taking()) return;
+    const double now_ms = std::floor(now());
+    for (int i = 0; i < count; i++) {
+      UdpDescriptor descriptor(ring.data(), static_cast<uint32_t>(i));
+      if (take_one(now_ms, descriptor, ring)) descriptor.set<uint8_t>(udp_descriptor::flags, udp_descriptor::flag_taken);
+    }
+  }
+
+  /// Takes the socket's next datagram if it is a heartbeat, and leaves any other one there. With many rows a batch
+  /// needs fewer system calls, so this does nothing.
+  bool take_next() {
+    if (!is_taking() || first_ip_ != 0 || !socket_.peek(batch_)) return false;
+    if (!take_one(std::floor(now()), UdpDescriptor(batch_.data(), 0), batch_)) return false;
+    socket_.discard();
+    return true;
+  }
+
+  /// See HeartbeatBoard::tend().
+  bool tend() {
+    const bool is_alarm =
+        board_.tend(std::floor(now()), [this](uint32_t row, const kernels::Datagram& datagram) { add(row, datagram); });
+    flush();
+    return is_alarm;
+  }
+
+  /// Time until the next tend(), at most an hour.
+  uint64_t wait_ms() const {
+    constexpr double kHourMs = 3'600'000;
+    const double ms = board_.get(kernels::board::wake_ms) - now();
+    return ms > 0 ? static_cast<uint64_t>(std::ceil(std::min(ms, kHourMs))) : 0;
+  }
+
+ private:
+  bool is_taking() const { return is_attached() && board_.get(kernels::board::is_bypassed) == 0; }
+
+  double now() const {
+    timespec time{};
+    ::clock_gettime(CLOCK_MONOTONIC, &time);
+    return board_.now(static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6);
+  }
+
+  bool take_one(double now_ms, UdpDescriptor descriptor, std::span<uint8_t> memory) {
+    const size_t offset = descriptor.get<uint32_t>(udp_descriptor::offset);
+    const size_t length = descriptor.get<uint32_t>(udp_descriptor::length);
+    if (length > board_.packet_bytes() || offset + length > memory.size()) return false;
+    const uint32_t row = first_ip_ == 0 ? 0 : ntohl(descriptor.get<uint32_t>(udp_descriptor::local_ip)) - first_ip_;
+    const size_t ip_length = descriptor.get<uint8_t>(udp_descriptor::peer_ip_length) == 4 ? 4 : 16;
+    const kernels::Datagram datagram{{descriptor.bytes(udp_descriptor::peer_ip), ip_length},
+                                     descriptor.get<uint16_t>(udp_descriptor::peer_port),
+                                     memory.subspan(offset, length)};
+    if (!board_.take(row, now_ms, datagram)) return false;
+    board_.add(kernels::board::packets_received, 1);
+    board_.add(kernels::board::bytes_received, static_cast<double>(length));
+    return true;
+  }
+
+  void add(uint32_t row, const kernels::Datagram& datagram) {
+    if (count_ == kUdpBatch) flush();
+    const auto offset = static_cast<uint32_t>(kUdpDescriptorsBytes + count_ * board_.packet_bytes());
+    UdpDescriptor descriptor(batch_.data(), count_++);
+    descriptor.set<uint32_t>(udp_descriptor::offset, offset);
+    descriptor.set<uint32_t>(udp_descriptor::length, static_cast<uint32_t>(datagram.bytes.size()));
+    descriptor.set<uint16_t>(udp_descriptor::peer_port, datagram.port);
+    descriptor.set<uint8_t>(udp_descriptor::peer_ip_length, static_cast<uint8_t>(datagram.ip.size()));
+    descriptor.set<uint32_t>(udp_descriptor::local_ip, first_ip_ == 0 ? 0 : htonl(first_ip_ + row));
+    std::ranges::copy(datagram.ip, descriptor.bytes(udp_descriptor::peer_ip));
+    std::ranges::copy(datagram.bytes, batch_.data() + offset);
+  }
+
+  /// A heartbeat that the system does not accept now is dropped, because the next one follows soon.
+  void flush() {
+    if (count_ == 0) return;
+    const auto sent = socket_.send(batch_, count_);
+    for (uint32_t i = 0; i < sent.taken; i++) {
+      const UdpDescriptor descriptor(batch_.data(), i);
+      if (descriptor.get<int32_t>(udp_descriptor::result) != 0) continue;
+      board_.add(kernels::board::bytes_sent, descriptor.get<uint32_t>(udp_descriptor::length));
+    }
+    board_.add(kernels::board::packets_sent, sent.taken - sent.failed);
+    board_.add(kernels::board::packets_dropped, count_ - sent.taken + sent.failed);
+    count_ = 0;
+  }
+
+  UdpSocket& socket_;
+  kernels::HeartbeatBoard board_;
+  uint32_t first_ip_ = 0;
+  /// Descriptors, then a slot for each datagram.
+  std::vector<uint8_t> batch_;
+  uint32_t count_ = 0;
+};
+
+}  // namespace hearsay::io

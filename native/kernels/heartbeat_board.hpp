@@ -1,0 +1,153 @@
+// Sends and recognises the heartbeats of one member, or of thousands. TypeScript writes the rows;
+// src/transport/heartbeat-board.ts describes them and is the twin.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+#include <span>
+
+namespace hearsay::kernels {
+
+/// Byte offsets. The same numbers as in src/transport/heartbeat-layout.ts; a test compares the memory that both
+/// sides write.
+namespace board {
+inline constexpr size_t origin_ms = 0;
+inline constexpr size_t stopped_ms = 8;
+inline constexpr size_t step_ms = 16;
+inline constexpr size_t wake_ms = 24;
+inline constexpr size_t alarm_ms = 32;
+inline constexpr size_t is_bypassed = 40;
+inline constexpr size_t packets_sent = 48;
+inline constexpr size_t bytes_sent = 56;
+inline constexpr size_t packets_received = 64;
+inline constexpr size_t bytes_received = 72;
+inline constexpr size_t packets_dropped = 80;
+inline constexpr size_t header_bytes = 128;
+inline constexpr double late_ms = 100;
+}  // namespace board
+
+namespace board_row {
+inline constexpr size_t every_ms = 0;
+inline constexpr size_t timeout_ms = 8;
+inline constexpr size_t heard_ms = 16;
+inline constexpr size_t sent = 24;
+inline constexpr size_t taken = 32;
+inline constexpr size_t datagrams = 40;
+}  // namespace board_row
+
+namespace board_datagram {
+inline constexpr size_t length = 0;
+inline constexpr size_t port = 2;
+inline constexpr size_t ip_length = 4;
+inline constexpr size_t ip = 8;
+inline constexpr size_t bytes = 24;
+}  // namespace board_datagram
+
+struct Datagram {
+  std::span<const uint8_t> ip;
+  uint16_t port;
+  std::span<const uint8_t> bytes;
+};
+
+/// Survives any bytes in its memory: the geometry is not stored there.
+class HeartbeatBoard {
+ public:
+  static constexpr double kNever = std::numeric_limits<double>::infinity();
+  static constexpr uint32_t kPacketBytesMax = 2048;
+
+  /// Returns false when the rows do not fit.
+  bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes) {
+    if (rows == 0 || packet_bytes > kPacketBytesMax) return false;
+    const uint64_t stride = board_row::datagrams + 2 * (board_datagram::bytes + packet_bytes);
+    if (board::header_bytes + rows * (2 * sizeof(double) + stride) > memory.size()) return false;
+    memory_ = memory.data();
+    rows_ = rows;
+    packet_bytes_ = packet_bytes;
+    stride_ = stride;
+    return true;
+  }
+
+  uint32_t rows() const { return rows_; }
+  uint32_t packet_bytes() const { return packet_bytes_; }
+
+  template <typename T = double>
+  T get(size_t at) const {
+    T value;
+    std::memcpy(&value, memory_ + at, sizeof value);
+    return value;
+  }
+  void set(size_t at, double value) { std::memcpy(memory_ + at, &value, sizeof value); }
+  void add(size_t at, double value) { set(at, get(at) + value); }
+
+  /// The board's time at this time of the monotonic clock.
+  double now(double monotonic_ms) const {
+    const double stopped_ms = get(board::stopped_ms);
+    return stopped_ms == kNever ? monotonic_ms - get(board::origin_ms) : stopped_ms;
+  }
+
+  /// True when the member of this row expects this datagram. Then there is nothing else to do for it.
+  bool take(uint32_t row, double now_ms, const Datagram& got) {
+    if (row >= rows_ || get(due_at(row)) == kNever) return false;
+    const size_t at = row_at(row);
+    const Datagram expected = datagram(at + board_row::datagrams);
+    if (expected.port != got.port || !std::ranges::equal(expected.bytes, got.bytes) ||
+        !std::ranges::equal(expected.ip, got.ip)) {
+      return false;
+    }
+    set(at + board_row::heard_ms, now_ms);
+    set(due_at(row), now_ms + get(at + board_row::timeout_ms));
+    add(at + board_row::taken, 1);
+    return true;
+  }
+
+  /// Calls send(row, datagram) for each heartbeat that is due, and plans the next call. Returns true when an
+  /// expected heartbeat is overdue, or when this call is late.
+  template <typename Send>
+  bool tend(double now_ms, Send&& send) {
+    const double planned_ms = get(board::wake_ms);
+    double send_ms = kNever;
+    double due_ms = kNever;
+    for (uint32_t row = 0; row < rows_; row++) {
+      if (get(send_at(row)) <= now_ms) send(row, next_heartbeat(row, now_ms));
+      send_ms = std::min(send_ms, get(send_at(row)));
+      due_ms = std::min(due_ms, get(due_at(row)));
+    }
+    set(board::wake_ms, std::max(std::min(send_ms, due_ms), now_ms + get(board::step_ms)));
+    const bool is_alarm = due_ms <= now_ms || now_ms - planned_ms >= board::late_ms;
+    if (is_alarm) set(board::alarm_ms, std::min(due_ms, planned_ms));
+    return is_alarm;
+  }
+
+ private:
+  size_t send_at(uint32_t row) const { return board::header_bytes + size_t{row} * sizeof(double); }
+  size_t due_at(uint32_t row) const { return send_at(rows_) + size_t{row} * sizeof(double); }
+  size_t row_at(uint32_t row) const { return due_at(rows_) + row * stride_; }
+
+  Datagram datagram(size_t at) const {
+    const size_t ip_length = get<uint8_t>(at + board_datagram::ip_length) == 4 ? 4 : 16;
+    const size_t length = std::min<size_t>(get<uint16_t>(at + board_datagram::length), packet_bytes_);
+    return {{memory_ + at + board_datagram::ip, ip_length},
+            get<uint16_t>(at + board_datagram::port),
+            {memory_ + at + board_datagram::bytes, length}};
+  }
+
+  Datagram next_heartbeat(uint32_t row, double now_ms) {
+    const size_t at = row_at(row);
+    const double every_ms = get(at + board_row::every_ms);
+    // Keep the phase, unless this is more than one interval late.
+    const double next_ms = get(send_at(row)) + every_ms;
+    set(send_at(row), next_ms > now_ms ? next_ms : now_ms + every_ms);
+    add(at + board_row::sent, 1);
+    return datagram(at + board_row::datagrams + board_datagram::bytes + packet_bytes_);
+  }
+
+  uint8_t* memory_ = nullptr;
+  uint32_t rows_ = 0;
+  uint32_t packet_bytes_ = 0;
+  size_t stride_ = 0;
+};
+
+}  // namespace hearsay::kernels

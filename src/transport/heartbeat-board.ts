@@ -1,0 +1,252 @@
+import { type Address, plainIp } from '../util/address.ts';
+import { assert } from '../util/assert.ts';
+import type { HeartbeatKeeper } from '../util/heartbeat-keeper.ts';
+import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
+import type { PacketStats } from './packet-socket.ts';
+
+const NEVER = Number.POSITIVE_INFINITY;
+const COUNTERS = ['packetsSent', 'bytesSent', 'packetsReceived', 'bytesReceived', 'packetsDropped'] as const;
+
+export interface BoardShape {
+  readonly rows: number;
+  /** Longest heartbeat, a multiple of 8. */
+  readonly packetBytes: number;
+  /** Row i belongs to the local IPv4 address `firstIp` + i. With 0 there is one row, for all addresses. */
+  readonly firstIp: number;
+  /** Heartbeats that are due within this time are sent together, ms. */
+  readonly stepMs: number;
+}
+
+/** One member, with the longest names, label and encryption. */
+export const ONE_ROW: BoardShape = { rows: 1, packetBytes: 2048, firstIp: 0, stepMs: 1 };
+
+/**
+ * Keeps the heartbeats of one member, or of thousands. Engines write their rows through a keeper. The addon's
+ * socket sends and recognises the heartbeats, so JavaScript runs only for an alarm. take() and tend() are the twin
+ * of that kernel, for node:dgram.
+ */
+export class HeartbeatBoard {
+  readonly shape: BoardShape;
+  readonly memory: Uint8Array;
+  /** Set by whoever calls tend(): `wakeMs` has become earlier. */
+  onEarlier: () => void = () => {};
+  readonly #f64: Float64Array;
+  readonly #u16: Uint16Array;
+  readonly #sendMs: Float64Array;
+  readonly #dueMs: Float64Array;
+  readonly #rowsAt: number;
+  readonly #stride: number;
+
+  constructor(shape: BoardShape) {
+    const { rows, packetBytes, stepMs } = shape;
+    this.shape = shape;
+    this.#rowsAt = BOARD.headerBytes + 16 * rows;
+    this.#stride = ROW.datagrams + 2 * (DATAGRAM.bytes + packetBytes);
+    const buffer = new ArrayBuffer(this.#rowsAt + rows * this.#stride);
+    this.memory = new Uint8Array(buffer);
+    this.#f64 = new Float64Array(buffer);
+    this.#u16 = new Uint16Array(buffer);
+    this.#sendMs = new Float64Array(buffer, BOARD.headerBytes, rows).fill(NEVER);
+    this.#dueMs = new Float64Array(buffer, BOARD.headerBytes + 8 * rows, rows).fill(NEVER);
+    this.#set(BOARD.stepMs, stepMs);
+    this.#set(BOARD.wakeMs, NEVER);
+  }
+
+  /** Sets the addon's clock to that of the engines. It stands at 0 until then. */
+  setClock(nowMs: number, isRunning = true): void {
+    this.#set(BOARD.originMs, Number(process.hrtime.bigint()) / 1e6 - nowMs);
+    this.#set(BOARD.stoppedMs, isRunning ? NEVER : nowMs);
+    this.onEarlier();
+  }
+
+  /** The time of the next tend(). */
+  get wakeMs(): number {
+    return this.#get(BOARD.wakeMs);
+  }
+
+  /** When the cause of the last alarm was due. */
+  get alarmMs(): number {
+    return this.#get(BOARD.alarmMs);
+  }
+
+  /** While this is set, the addon passes all datagrams on, so that the owner can drop some before take(). */
+  set isBypassed(isBypassed: boolean) {
+    this.#set(BOARD.isBypassed, Number(isBypassed));
+  }
+
+  /** Adds what the addon has sent and taken since the last call. */
+  moveCounters(stats: PacketStats): void {
+    for (const counter of COUNTERS) {
+      stats[counter] += this.#get(BOARD[counter]);
+      this.#set(BOARD[counter], 0);
+    }
+  }
+
+  /** The keeper for the engine of a row. Call this once per engine. */
+  keeper(row: number): HeartbeatKeeper {
+    this.stop(row);
+    this.#set(this.#rowAt(row) + ROW.sent, 0);
+    this.#set(this.#rowAt(row) + ROW.taken, 0);
+    return new HeartbeatBoard.#Keeper(this, row);
+  }
+
+  /** A class, because V8 keeps an object literal with getters as a slow table. */
+  static readonly #Keeper = class implements HeartbeatKeeper {
+    readonly #board: HeartbeatBoard;
+    readonly #row: number;
+    readonly #at: number;
+
+    constructor(board: HeartbeatBoard, row: number) {
+      this.#board = board;
+      this.#row = row;
+      this.#at = board.#rowAt(row);
+    }
+    send(packet: Uint8Array, to: Address, firstMs: number | undefined, everyMs: number): void {
+      const board = this.#board;
+      board.#write(board.#outgoingAt(this.#row), to, packet);
+      board.#set(this.#at + ROW.everyMs, everyMs);
+      if (firstMs !== undefined) board.#plan(board.#sendMs, this.#row, firstMs);
+    }
+    rest(): void {
+      this.#board.#sendMs[this.#row] = NEVER;
+    }
+    listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void {
+      const board = this.#board;
+      this.ignore();
+      if (packet.length > board.shape.packetBytes) return;
+      board.#write(this.#at + ROW.datagrams, from, packet);
+      board.#set(this.#at + ROW.heardMs, nowMs);
+      this.setTimeoutMs(timeoutMs);
+      board.#plan(board.#dueMs, this.#row, nowMs + timeoutMs);
+    }
+    setTimeoutMs(timeoutMs: number): void {
+      this.#board.#set(this.#at + ROW.timeoutMs, timeoutMs);
+    }
+    ignore(): void {
+      this.#board.#dueMs[this.#row] = NEVER;
+    }
+    get isListening(): boolean {
+      return this.#board.#dueMs[this.#row] !== NEVER;
+    }
+    get heardMs(): number {
+      return this.#board.#get(this.#at + ROW.heardMs);
+    }
+    get sent(): number {
+      return this.#board.#get(this.#at + ROW.sent);
+    }
+    get taken(): number {
+      return this.#board.#get(this.#at + ROW.taken);
+    }
+  };
+
+  /** Sends and takes nothing more for this row. */
+  stop(row: number): void {
+    this.#sendMs[row] = NEVER;
+    this.#dueMs[row] = NEVER;
+  }
+
+  /** Sends nothing for this row until then. */
+  pause(row: number, untilMs: number): void {
+    this.#sendMs[row] = Math.max(this.#sendMs[row] as number, untilMs);
+  }
+
+  /** By row, the time by which a heartbeat is expected. */
+  get dueMs(): ArrayLike<number> {
+    return this.#dueMs;
+  }
+
+  /** Stops listening for this row if its heartbeat was due by then. Call GossipEngine.handleSilence() next. */
+  endSilence(row: number, untilMs: number): boolean {
+    if ((this.#dueMs[row] as number) > untilMs) return false;
+    this.#dueMs[row] = NEVER;
+    return true;
+  }
+
+  /** True when the member of this row expects this datagram. Then there is nothing else to do for it. */
+  take(row: number, nowMs: number, from: Address, packet: Uint8Array): boolean {
+    if ((this.#dueMs[row] ?? NEVER) === NEVER) return false;
+    const at = this.#rowAt(row);
+    const expected = at + ROW.datagrams;
+    if (this.#u16[(expected + DATAGRAM.length) >>> 1] !== packet.length) return false;
+    if (this.#u16[(expected + DATAGRAM.port) >>> 1] !== from.port) return false;
+    const ip = plainIp(from.ip);
+    if (this.memory[expected + DATAGRAM.ipLength] !== ip.length || !this.#holds(expected + DATAGRAM.ip, ip))
+      return false;
+    if (!this.#holds(expected + DATAGRAM.bytes, packet)) return false;
+    this.#set(at + ROW.heardMs, nowMs);
+    this.#dueMs[row] = nowMs + this.#get(at + ROW.timeoutMs);
+    this.#set(at + ROW.taken, this.#get(at + ROW.taken) + 1);
+    return true;
+  }
+
+  /**
+   * Sends the heartbeats that are due, and plans the next call. Returns true, an alarm, when an expected
+   * heartbeat is overdue, or when this call is late.
+   */
+  tend(nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): boolean {
+    const plannedMs = this.wakeMs;
+    let sendMs = NEVER;
+    let dueMs = NEVER;
+    for (let row = 0; row < this.shape.rows; row++) {
+      if ((this.#sendMs[row] as number) <= nowMs) this.#send(row, nowMs, send);
+      sendMs = Math.min(sendMs, this.#sendMs[row] as number);
+      dueMs = Math.min(dueMs, this.#dueMs[row] as number);
+    }
+    this.#set(BOARD.wakeMs, Math.max(Math.min(sendMs, dueMs), nowMs + this.shape.stepMs));
+    const isAlarm = dueMs <= nowMs || nowMs - plannedMs >= LATE_MS;
+    if (isAlarm) this.#set(BOARD.alarmMs, Math.min(dueMs, plannedMs));
+    return isAlarm;
+  }
+
+  #send(row: number, nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): void {
+    const at = this.#rowAt(row);
+    const everyMs = this.#get(at + ROW.everyMs);
+    // Keep the phase, unless this is more than one interval late.
+    const nextMs = (this.#sendMs[row] as number) + everyMs;
+    this.#sendMs[row] = nextMs > nowMs ? nextMs : nowMs + everyMs;
+    this.#set(at + ROW.sent, this.#get(at + ROW.sent) + 1);
+    const out = this.#outgoingAt(row);
+    const part = (field: number, length = 0): Uint8Array => this.memory.slice(out + field, out + field + length);
+    const ip = part(DATAGRAM.ip, this.memory[out + DATAGRAM.ipLength]);
+    const port = this.#u16[(out + DATAGRAM.port) >>> 1] as number;
+    send(row, { ip, port }, part(DATAGRAM.bytes, this.#u16[(out + DATAGRAM.length) >>> 1]));
+  }
+
+  #plan(times: Float64Array, row: number, atMs: number): void {
+    times[row] = atMs;
+    if (atMs + this.shape.stepMs > this.wakeMs) return;
+    this.#set(BOARD.wakeMs, atMs);
+    this.onEarlier();
+  }
+
+  #write(at: number, peer: Address, packet: Uint8Array): void {
+    assert(packet.length <= this.shape.packetBytes, 'a heartbeat fits into its row');
+    const ip = plainIp(peer.ip);
+    this.#u16[(at + DATAGRAM.length) >>> 1] = packet.length;
+    this.#u16[(at + DATAGRAM.port) >>> 1] = peer.port;
+    this.memory[at + DATAGRAM.ipLength] = ip.length;
+    this.memory.set(ip, at + DATAGRAM.ip);
+    this.memory.set(packet, at + DATAGRAM.bytes);
+  }
+
+  #holds(at: number, bytes: Uint8Array): boolean {
+    for (let i = 0; i < bytes.length; i++) if (this.memory[at + i] !== bytes[i]) return false;
+    return true;
+  }
+
+  #rowAt(row: number): number {
+    return this.#rowsAt + row * this.#stride;
+  }
+
+  #outgoingAt(row: number): number {
+    return this.#rowAt(row) + ROW.datagrams + DATAGRAM.bytes + this.shape.packetBytes;
+  }
+
+  #get(at: number): number {
+    return this.#f64[at >>> 3] as number;
+  }
+
+  #set(at: number, value: number): void {
+    this.#f64[at >>> 3] = value;
+  }
+}

@@ -1,0 +1,32 @@
+// The memory of a heartbeat board, as byte offsets: a header, the time of each row's next heartbeat, the time by
+// which each row expects one, then the rows. native/kernels/heartbeat_board.hpp has the same numbers.
+
+/** All fields are doubles. */
+export const BOARD = {
+  /** The board's time is that of the monotonic clock minus `originMs`, or `stoppedMs` when that is finite. */
+  originMs: 0,
+  stoppedMs: 8,
+  /** Shortest time between two calls of tend(), and the time of the next one. */
+  stepMs: 16,
+  wakeMs: 24,
+  /** When the cause of the last alarm was due. */
+  alarmMs: 32,
+  /** With 1 the addon passes all datagrams on. */
+  isBypassed: 40,
+  /** What the addon has done since TypeScript last added these to the socket's statistics. */
+  packetsSent: 48,
+  bytesSent: 56,
+  packetsReceived: 64,
+  bytesReceived: 72,
+  packetsDropped: 80,
+  headerBytes: 128,
+} as const;
+
+/** Doubles, then two datagrams: the expected one, and the one to send. */
+export const ROW = { everyMs: 0, timeoutMs: 8, heardMs: 16, sent: 24, taken: 32, datagrams: 40 } as const;
+
+/** Two 16-bit numbers, one byte, the peer's address, then the content. */
+export const DATAGRAM = { length: 0, port: 2, ipLength: 4, ip: 8, bytes: 24 } as const;
+
+/** A call of tend() that is this late raises an alarm, because the process may have been paused, ms. */
+export const LATE_MS = 100;

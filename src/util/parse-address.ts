@@ -1,0 +1,17 @@
+// Apart from address.ts, which commands use without loading the library for its error class.
+import { type Address, parseIp } from './address.ts';
+import { HearsayError } from './errors.ts';
+
+/** Parses `ip:port` or `[ip]:port`; throws ERR_ARGUMENT_INVALID with the expected form. */
+export function parseAddress(text: string): Address {
+  const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
+  const ip = match ? parseIp((match[1] ?? match[2]) as string) : undefined;
+  const port = match ? Number(match[3]) : -1;
+  if (!ip || port < 0 || port > 65535) {
+    throw new HearsayError(
+      'ERR_ARGUMENT_INVALID',
+      `address: expected "ip:port" or "[ipv6]:port", got ${JSON.stringify(text)}`,
+    );
+  }
+  return { ip, port };
+}
