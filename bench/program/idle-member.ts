@@ -9,9 +9,10 @@ console.log(cluster.self.port);
 for await (const line of process.stdin) {
   const [command, seed = '', count] = String(line).trim().split(' ');
   if (command === 'meet') {
-    await cluster.join([seed]);
+    if (seed !== cluster.self.address) await cluster.join([seed]);
     if (features !== '') await cluster.registry().register({ name: 'web', port: 80 });
-    if (features === 'shards') cluster.shards('keys', { quorum: Math.floor(Number(count) / 2) + 1, answer: () => '' });
+    if (features === 'shards')
+      cluster.shards('keys', { quorum: Math.floor(Number(count) / 2) + 1, gain: () => ({}), answer: () => '' });
   }
   console.log(cluster.members().length);
 }
