@@ -26,6 +26,8 @@ type RackScope = Scope & { rack?: { readonly clusters: Cluster[]; readonly losse
 async function startRack(scope: RackScope, size: number): Promise<void> {
   const { cluster: first, hearsay } = scope;
   const { name, host, port, address } = first.self;
+  // At a cut all seven processes would optimise the same code at once, and pause each other on two cores.
+  process.getBuiltinModule('node:v8').setFlagsFromString('--no-opt');
   scope.rack = { clusters: [first], losses: [] };
   for (let i = 1; i < size; i++) {
     const cluster = await hearsay.Cluster.start({

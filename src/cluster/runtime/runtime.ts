@@ -84,6 +84,7 @@ export class NodeRuntime {
   /** The error that ended this node. */
   #failure: HearsayError | undefined;
   #isBound = false;
+  #isBatched = false;
   #closing: Promise<void> | undefined;
 
   /**
@@ -127,6 +128,7 @@ export class NodeRuntime {
     const { transport, packets, bound, routed } = await openTransport(this.#settings, this.#hooks, handlers);
     this.#transport = transport;
     this.#isBound = true;
+    this.#isBatched = packets === 'batched';
     try {
       this.#assertRunning();
       const self = advertisedAddress(this.#settings.advertise, bound, routed);
@@ -259,12 +261,12 @@ export class NodeRuntime {
   }
 
   /**
-   * Collects the datagrams of a turn, so that they need only one call of the kernel. This is not possible
-   * when other engines of this thread use the same codec in between.
+   * Collects the datagrams of a turn, so that they need only one call of the kernel. Inline engines share
+   * their codec, and only the batched socket ends its turn before another one runs.
    */
   #receive(from: Address, bytes: Uint8Array): void {
     this.#driver.addPacket(from, bytes);
-    if (!this.#shared) this.#driver.handlePackets();
+    if (!this.#shared && !this.#isBatched) this.#driver.handlePackets();
   }
 
   /** With the program's own transport the engine sends each heartbeat itself. */

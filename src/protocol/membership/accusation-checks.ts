@@ -17,8 +17,12 @@ export const ACCUSATIONS_MAX = 16_384;
  * `ringTimeoutMs`, ms.
  */
 const PLAUSIBLE_MS = 1000;
-/** But not for this long after an accused member has answered, ms. */
+/**
+ * For this long after an accusation has proved wrong, further ones are probably wrong too, ms. Members are busiest
+ * when a partition heals, so a check then lasts DISPROVED_FACTOR times as long.
+ */
 const DISPROVED_MS = 10_000;
+const DISPROVED_FACTOR = 3;
 const ROUNDS = 3;
 const PINGS_PER_ROUND = 3;
 
@@ -78,8 +82,9 @@ export class AccusationChecks {
   /** How long a member has to answer, ms. */
   durationMs(slot: number, isCredible = false): number {
     const { config, scope, timers } = this.#context;
-    const isPlausible = timers.nowMs - this.#silenceMs < PLAUSIBLE_MS && timers.nowMs - this.#answerMs > DISPROVED_MS;
-    const quickMs = isCredible && isPlausible ? config.ringTimeoutMs : config.fastSuspicionMs;
+    let quickMs = config.fastSuspicionMs;
+    if (timers.nowMs - this.#answerMs <= DISPROVED_MS) quickMs *= DISPROVED_FACTOR;
+    else if (isCredible && timers.nowMs - this.#silenceMs < PLAUSIBLE_MS) quickMs = config.ringTimeoutMs;
     const isQuick = areBothFast(this.#context, slot) && scope.has(slot) && scope.isNear(slot);
     return (isQuick ? quickMs : config.probeTimeoutMs) + allowanceMs(this.#context, slot);
   }
