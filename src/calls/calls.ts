@@ -38,8 +38,9 @@ export interface CallsPort {
 
 /** The links of a member, and its counters since the start. */
 export interface LinkStats {
-  /** Open links that this member has opened, and that it has accepted. */
+  /** Open links that this member has opened. */
   readonly outbound: number;
+  /** Open links that this member has accepted. */
   readonly inbound: number;
   /** Memory of this member's unfinished requests, bytes. */
   readonly queuedBytes: number;

@@ -359,9 +359,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return roundTripOf(this, nameArgument(this, 'a', a), nameArgument(this, 'b', b));
   }
 
-  /**
-   * The `count` living members with the shortest rtt() to this node. Members of unknown distance come last.
-   */
+  /** The `count` living members with the shortest rtt() to this node. Members of unknown distance come last. */
   async nearest(count: number, options: NearestOptions = {}): Promise<Member[]> {
     const choose = nearestArguments(count, options);
     return choose(this.members(), await distancesTo(this.members(), this));
@@ -522,6 +520,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#stopping;
   }
 
+  /** Calls leave(), at the end of a block with `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.leave();
   }

@@ -12,6 +12,7 @@ export type { ProfileName };
 /** Settings of the protocol that can be changed one by one, in addition to a profile (docs/tuning.md). */
 export type Tuning = Overrides<TuningValues>;
 
+/** Options of `Cluster.start()`. */
 export interface ClusterOptions {
   /**
    * Name of this node, unique in the cluster, 1 to 512 bytes of UTF-8. Default: the host name. The port is

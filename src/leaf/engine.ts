@@ -80,10 +80,15 @@ interface Request {
   isRepeated?: true;
 }
 
+/** The counters of a leaf since its start. */
 export interface LeafStats {
+  /** Datagrams sent. */
   packetsSent: number;
+  /** Bytes of the datagrams sent. */
   bytesSent: number;
+  /** Datagrams received. */
   packetsReceived: number;
+  /** Bytes of the datagrams received. */
   bytesReceived: number;
   /** Packets that were malformed, or came from an unexpected sender. */
   packetsRefused: number;

@@ -59,16 +59,20 @@ export interface Layer {
   command?(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void;
   /** When to call tick(); undefined = never. Read after each call into the layer. */
   readonly dueMs?: number | undefined;
+  /** Called when `dueMs` is reached. */
   tick?(nowMs: number): void;
 }
 
+/** What happened to a member, as a layer is told. */
 export type MemberChange = 'join' | 'update' | 'alive' | 'suspect' | 'dead' | 'leave' | 'stall' | 'resume';
 
 /**
  * One process of a member. It is the same object until the member is forgotten or its process is replaced.
  */
 export interface MemberRef {
+  /** Name of the member. */
   readonly name: string;
+  /** The address at which it is reached. */
   readonly address: Address;
 }
 
@@ -98,25 +102,30 @@ export interface LayerKind<Options = unknown> {
   readonly id: number;
   /** Name in commands, events and statistics. */
   readonly name: string;
+  /** Bounds on the layer's messages, which the engine enforces. */
   readonly limits: LayerLimits;
   /**
    * Members with this layer probe and gossip only inside their zone. Only hearsay's layer `zones` has this.
    */
   readonly keepsToZone?: boolean;
-  /** Counters of the engine from before there were layers. Only hearsay's own layers have them. */
+  /** @internal Counters of the engine from before there were layers. Only hearsay's own layers have them. */
   readonly deprecatedCounters?: {
     readonly received: 'averagesReceived' | 'stateMessagesReceived';
     readonly refused?: 'averagesRefused';
   };
+  /** Creates the layer for one node. */
   create(port: LayerPort, options: Options): Layer;
 }
 
 /** A layer that an engine should run, with its options. */
 export interface LayerSetup {
+  /** The layer. */
   readonly kind: LayerKind<never>;
+  /** Passed to its `create()`. */
   readonly options?: unknown;
 }
 
+/** Options of a layer's `send()`. */
 export interface SendOptions {
   /**
    * True: use a stream. The message arrives, or `done` gets the reason. Default false: one packet, which may
@@ -169,6 +178,7 @@ export interface Places {
 
 /** What a member knows about all members and their recent changes. */
 export interface LayerView {
+  /** The members in the order of their positions on the hash ring. */
   readonly places: Places;
   /** The digest of the living members that we know. A second call within a second costs nothing. */
   digest(): MemberDigest;
@@ -219,6 +229,7 @@ export interface ZoneView {
 export interface LayerPort {
   /** undefined when this member has no zone. */
   readonly zones: ZoneView | undefined;
+  /** This member. */
   readonly self: MemberRef;
   /** The engine's gossip interval, ms. Useful as a measure for a layer's own rounds. */
   readonly gossipIntervalMs: number;

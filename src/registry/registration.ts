@@ -52,7 +52,15 @@ export type ServiceOptions<N extends string = string, M = Meta> = {
    * Default none: it works as long as this process runs.
    */
   readonly check?: Check | undefined;
-} & (Record<string, never> extends M ? { readonly meta?: M | undefined } : { readonly meta: M });
+} & (Record<string, never> extends M
+  ? {
+      /** Data for callers, who get it as the instance's `meta`. */
+      readonly meta?: M | undefined;
+    }
+  : {
+      /** Data for callers, who get it as the instance's `meta`. */
+      readonly meta: M;
+    });
 
 /** What an agent announces for another program. */
 export type Announcement = Pick<ServiceRecord, 'name' | 'id'> &
@@ -66,7 +74,9 @@ interface Registrar {
 
 /** An instance that this process runs. `await using` drains and closes it. */
 export class Registration implements AsyncDisposable {
+  /** Name of the service. */
   readonly name: string;
+  /** The port on which the instance listens. */
   readonly port: number;
   readonly #host: RegistryPort;
   readonly #registrar: Registrar;
@@ -99,7 +109,7 @@ export class Registration implements AsyncDisposable {
     });
   }
 
-  /** `name:port`, and the id of an announced service. */
+  /** @internal `name:port`, and the id of an announced service. */
   get key(): string {
     return keyOf(this.#record);
   }
@@ -177,6 +187,7 @@ export class Registration implements AsyncDisposable {
     this.#host.map.own.delete(this.key);
   }
 
+  /** Calls drain() and close(), at the end of a block with `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.drain();
     await this.close();

@@ -20,6 +20,7 @@ import { RemoteZones } from './remote-zones.ts';
 import type { Instance, InstanceChange, Services, ServicesOf } from './types.ts';
 import { Upstream, type UpstreamOptions } from './upstream.ts';
 
+/** Options of `cluster.registry()`. */
 export interface RegistryOptions {
   /**
    * When to suspect this node's own network instead of the other members, see docs/services.md. false =

@@ -20,6 +20,7 @@ export interface Instance<M = Meta> {
    * it.
    */
   readonly id: string;
+  /** Name of the service. */
   readonly name: string;
   /** Name of the member that runs it. */
   readonly member: string;
@@ -27,10 +28,13 @@ export interface Instance<M = Meta> {
   readonly host: string;
   /** 0: a service that an agent announces, and that listens nowhere. */
   readonly port: number;
+  /** `ownStatus`, but at best 'warning' while its member is suspected or stalled, or `isStale` is set. */
   readonly status: ServiceStatus;
   /** What its program and its check say, whatever its member looks like. */
   readonly ownStatus: ServiceStatus;
+  /** The tags that it was registered with. */
   readonly tags: readonly string[];
+  /** The metadata that it was registered with. */
   readonly meta: M;
   /** Share of the calls for it, compared with others. */
   readonly weight: number;
@@ -45,8 +49,12 @@ export interface Instance<M = Meta> {
 
 /** The changes since the last time, and all instances that are in rotation now. */
 export interface InstanceChange<M = Meta> {
+  /** Instances that have entered the rotation. */
   readonly added: readonly Instance<M>[];
+  /** Instances that have left the rotation. */
   readonly removed: readonly Instance<M>[];
+  /** Instances that stay in the rotation with other values. */
   readonly changed: readonly Instance<M>[];
+  /** All instances in the rotation now. */
   readonly all: readonly Instance<M>[];
 }

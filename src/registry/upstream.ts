@@ -21,6 +21,7 @@ const PROTOCOLS = ['http', 'https'] as const;
 const NEAR_FACTOR = 2;
 const NEAR_MS = 0.5;
 
+/** Options of `registry.upstream()`. */
 export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
   /**
    * 'round-robin': the instances take turns. 'two-choices': draws two and uses the one with fewer running
@@ -33,6 +34,7 @@ export interface UpstreamOptions extends Pick<InstanceFilter, 'tag'> {
   readonly protocol?: (typeof PROTOCOLS)[number] | undefined;
 }
 
+/** Options for the choice of an instance. */
 export interface PickOptions {
   /**
    * Calls with the same key go to the same instance, on every member of a zone, as long as it exists. Useful
@@ -46,6 +48,7 @@ export interface PickOptions {
  * instances.
  */
 export interface Call<M = Meta> {
+  /** The chosen instance. */
   readonly instance: Instance<M>;
   /** `http://host:port/path`. */
   url(path?: string): string;
@@ -54,6 +57,7 @@ export interface Call<M = Meta> {
    * that has vanished closes no connection.
    */
   readonly signal: AbortSignal;
+  /** The instance answered. Ends the call, so that it no longer counts as the instance's load. */
   ok(): void;
   /** The instance did not answer. It is avoided for ten seconds. */
   failed(): void;

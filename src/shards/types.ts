@@ -20,6 +20,7 @@ export interface ShardGain {
 export interface ShardCall {
   /** '' for a singleton. */
   readonly key: string;
+  /** The payload that the caller passed to ask(). */
   readonly data: Uint8Array;
   /** Name of the calling member. */
   readonly from: string;
@@ -70,6 +71,7 @@ export interface ShardLoss {
   readonly state: Uint8Array | undefined;
 }
 
+/** Options of `cluster.singleton()`, which shards have too. */
 export interface SingletonOptions<S = unknown> {
   /** A host that reaches fewer hosts than this, itself included, stops serving. Default 1. */
   readonly quorum?: number | undefined;
@@ -100,6 +102,7 @@ export interface SingletonOptions<S = unknown> {
   readonly onLoss?: ((loss: ShardLoss) => unknown) | undefined;
 }
 
+/** Options of `cluster.shards()`. */
 export interface ShardsOptions<S = unknown> extends SingletonOptions<S> {
   /** Number of shards, the same on all hosts. At most 16,384. Default 256. */
   readonly count?: number | undefined;
@@ -118,13 +121,17 @@ export type ShardPhase = 'opening' | 'open' | 'closing' | 'packed' | 'offered' |
 
 /** A shard that is not open at its target. */
 export interface MovingShard {
+  /** Number of the shard, from 0. */
   readonly id: number;
+  /** Its phase on the host that reports it. */
   readonly phase: ShardPhase;
   /** The host that should own it. '' when all hosts are draining. */
   readonly target: string;
 }
 
+/** What one host reports about its shards. */
 export interface ShardHostStatus {
+  /** Name of the member. */
   readonly name: string;
   /** 'mismatched': its `count` differs from that of the oldest host. 'silent': it did not answer. */
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
@@ -132,6 +139,7 @@ export interface ShardHostStatus {
   readonly standby?: 'warming' | 'failing';
   /** Ids of its open shards. */
   readonly open: readonly number[];
+  /** Its shards in any phase but open. */
   readonly moving: readonly MovingShard[];
 }
 
@@ -147,13 +155,17 @@ export interface HostLosses {
 
 /** Who has what, as the hosts report it. */
 export interface ShardsStatus {
+  /** The name that was given to shards() or singleton(). */
   readonly name: string;
+  /** True for a singleton. */
   readonly isSingleton: boolean;
+  /** Number of shards. */
   readonly count: number;
   /** All hosts see the same hosts, and each shard is open only at its target, unless that is failing. */
   readonly isSettled: boolean;
   /** Number of shards that are open nowhere. */
   readonly unavailable: number;
+  /** One entry for each host. */
   readonly hosts: readonly ShardHostStatus[];
   /** The hosts that have discarded state in the last ten minutes. Absent when there are none. */
   readonly losses?: readonly HostLosses[];
@@ -185,7 +197,9 @@ export interface ShardCounters {
   malformed: number;
 }
 
+/** This member's state and counters for one name of shards() or singleton(). */
 export interface ShardStats extends Readonly<ShardCounters> {
+  /** The name that was given to shards() or singleton(). */
   readonly name: string;
   /** Number of shards on all hosts together; 0 without hosts. */
   readonly count: number;
@@ -193,7 +207,7 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly hosts: number;
   /** Shards of this host that are open. */
   readonly open: number;
-  /** Its shards in any other phase. */
+  /** Shards of this host in any phase but open. */
   readonly moving: number;
   /** Durations of this member's calls of ask(), the rejected ones included. */
   readonly latency: Latency;

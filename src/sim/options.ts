@@ -5,6 +5,7 @@ import type { Overrides } from '../util/options.ts';
 import type { Tags } from '../wire/tags.ts';
 import type { NetworkOptions } from './network/network.ts';
 
+/** Options of a Simulation. */
 export interface SimulationOptions {
   /**
    * Determines everything: network, nodes and order. Two runs with the same seed and the same calls do the
@@ -52,6 +53,7 @@ export interface SimulationOptions {
   readonly tickMs?: number | undefined;
 }
 
+/** Options of one simulated node. */
 export interface NodeOptions {
   /** Changes for this node only. */
   readonly tuning?: Overrides<EngineConfig> | undefined;

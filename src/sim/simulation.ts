@@ -38,7 +38,9 @@ import { Timeline } from './time/timeline.ts';
  * broken guarantee.
  */
 export interface Checker {
+  /** Identifies the checker in its errors. */
   readonly name: string;
+  /** A node emits an event. */
   event?(node: SimNode, event: GossipEvent, nowMs: number): void;
   /** A node sends a packet. */
   packet?(node: SimNode, bytes: Uint8Array, nowMs: number): void;
@@ -82,7 +84,9 @@ const JOIN_RETRY_MS = 5000;
  * get one from cluster(). They wait for promises, so their tests use runAsync() and untilAsync().
  */
 export class Simulation {
+  /** The simulated network. Its `options` can be changed during a run. */
   readonly network: Network;
+  /** All nodes by name, also those that have crashed. */
   readonly nodes = new Map<string, SimNode>();
   readonly #options: SimulationOptions;
   readonly #seed: number;
@@ -104,8 +108,9 @@ export class Simulation {
   /** The time in the last line of the trace, and its text. Many events happen at the same time. */
   #tracedMs = -1;
   #tracedText = '';
-  /** Packets and bytes that the nodes have sent. */
+  /** Packets that nodes have sent. */
   packetsSent = 0;
+  /** Bytes of all packets that nodes have sent. */
   bytesSent = 0;
 
   constructor(options: SimulationOptions = {}) {

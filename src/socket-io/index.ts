@@ -5,6 +5,7 @@ import { unknownKeys } from '../util/misspelling.ts';
 import { HearsayAdapter, type Namespace } from './adapter.ts';
 import { Bus } from './bus.ts';
 
+/** Options of the Socket.IO adapter. */
 export interface AdapterOptions {
   /** Servers with the same topic share their rooms. Default 'socket.io'. */
   readonly topic?: string | undefined;

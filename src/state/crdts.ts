@@ -33,6 +33,7 @@ class Part {
  * the total of all. CounterFolds bounds their number.
  */
 export class Counter extends Part {
+  /** The sum of all additions that have reached this node. */
   get value(): number {
     let value = 0;
     for (const slot of this.store.group(SPACE.counter, this.name)) {
@@ -82,6 +83,7 @@ export class MapSet extends Part {
     return seen.length > 0;
   }
 
+  /** True when the set contains the element. */
   has(element: Uint8Array | string): boolean {
     return this.#slotsOf(asBytes(element)).length > 0;
   }
@@ -101,6 +103,7 @@ export class MapSet extends Part {
     return this.values().map(textOf).sort();
   }
 
+  /** Number of elements. */
   get size(): number {
     return this.values().length;
   }

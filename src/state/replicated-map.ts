@@ -14,11 +14,13 @@ import type { StoreChange, StoreConflict, StoreStats } from './store/store-types
 const NO_GROUP = new Uint8Array(0);
 const TTL_MAX_MS = 31_536_000_000_000;
 
+/** Options of a write to a map. */
 export interface SetOptions {
   /** The value expires after this time, ms from now. Default never. */
   readonly ttlMs?: number | undefined;
 }
 
+/** Options of a map's `snapshot()`. */
 export interface SnapshotOptions {
   /** Only these shared keys, with their deletions: a small file to restore after a full one. Default all. */
   readonly keys?: Iterable<string> | undefined;
@@ -30,6 +32,7 @@ export interface MapChange {
   readonly type: 'set' | 'delete' | 'expire';
   /** What has changed: a key of the map, a key in an owner's namespace, or a counter, set or register. */
   readonly space: 'shared' | 'own' | 'counter' | 'set' | 'register';
+  /** The key, or the name of the counter, set or register. */
   readonly key: string;
   /** The owner of the namespace; undefined unless `space` is 'own'. */
   readonly owner: string | undefined;
@@ -39,14 +42,17 @@ export interface MapChange {
   readonly previous: Uint8Array | undefined;
   /** The node that wrote it. */
   readonly node: string;
+  /** True when this node made the change. */
   readonly isLocal: boolean;
 }
 
 /** Two nodes have written the same key without knowing of each other's write. */
 export interface MapConflict {
+  /** The key that both wrote. */
   readonly key: string;
   /** The value that stays, and the node that wrote it. An undefined value means that it was deleted. */
   readonly winner: { readonly value: Uint8Array | undefined; readonly node: string };
+  /** The value that was overwritten, and the node that wrote it. */
   readonly loser: { readonly value: Uint8Array | undefined; readonly node: string };
 }
 
@@ -56,30 +62,39 @@ export interface MapConflict {
  */
 export type ConflictHandler = (conflict: MapConflict) => Uint8Array | undefined;
 
+/** The size of a map, and this node's counters since it opened the map. */
 export interface MapStats extends StoreStats, ReplicaStats {
-  /** Number of records, with tombstones, and bytes of all keys and values. */
+  /** Number of records, tombstones included. */
   readonly records: number;
+  /** Number of tombstones. */
   readonly tombstones: number;
   /** Number of dormant tombstones. */
   readonly dormant: number;
+  /** Bytes of all keys and values. */
   readonly bytes: number;
   /** New records that wait to be sent to others. */
   readonly rumorsWaiting: number;
+  /** New records that did not fit into the gossip queue. Anti-entropy spreads them. */
   readonly rumorsDropped: number;
 }
 
 /** Keys and values of one owner. */
 export interface Namespace {
+  /** Name of the node that writes this namespace. */
   readonly owner: string;
+  /** The value in this node's replica; undefined when there is none. */
   get(key: string): Uint8Array | undefined;
   /** The value parsed as JSON; undefined when there is none. Throws SyntaxError when it is no JSON. */
   getJson(key: string): unknown;
+  /** All keys of the namespace, with their values. */
   entries(): IterableIterator<[key: string, value: Uint8Array]>;
 }
 
 /** A value with its origin. */
 export interface MapRecord {
+  /** The shared key. */
   readonly key: string;
+  /** Its value. */
   readonly value: Uint8Array;
   /** The node that wrote it. */
   readonly by: string;

@@ -5,7 +5,9 @@ import type { StreamConnection, Transport, TransportHandlers, TransportStats } f
 
 /** A packet or stream that is about to be sent. */
 export interface Passage {
+  /** Address of the sender. */
   readonly from: Address;
+  /** Address of the receiver. */
   readonly to: Address;
   /**
    * 'stream' means opening one. Bytes on an open stream are not changed, because TCP repairs losses itself.
@@ -66,6 +68,7 @@ export class FaultyNetwork {
     };
   }
 
+  /** The verdict of the first rule that has one for this packet or stream. */
   decide(passage: Passage): Verdict {
     for (const rule of this.#rules) {
       const verdict = rule(passage, this.#random);

@@ -14,6 +14,7 @@ import { DgramSocket } from './udp-dgram.ts';
  */
 const PORT_ATTEMPTS = 10;
 
+/** Options of a NetTransport. */
 export interface NetTransportOptions extends TcpOptions {
   /** Address to bind; port 0 chooses a free port. The IP has 4 or 16 bytes. */
   readonly bind: Address;
@@ -137,6 +138,7 @@ export class NetTransport implements Transport {
     this.#streams?.unref();
   }
 
+  /** Undoes unref(): the sockets keep the process alive again. */
   ref(): void {
     this.#unrefed = false;
     this.#packets?.ref();

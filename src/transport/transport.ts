@@ -3,6 +3,7 @@ import type { StreamConnection } from '../util/stream-connection.ts';
 
 export type { StreamConnection } from '../util/stream-connection.ts';
 
+/** The callbacks by which a transport passes on what it receives. */
 export interface TransportHandlers {
   /** A datagram has arrived. `bytes` is only valid during the call. */
   packet(from: Address, bytes: Uint8Array): void;
@@ -28,10 +29,15 @@ export interface TransportHandlers {
   unreachable?(to: Address): void;
 }
 
+/** The counters of a transport since its start. */
 export interface TransportStats {
+  /** Datagrams sent. */
   packetsSent: number;
+  /** Bytes of the datagrams sent. */
   bytesSent: number;
+  /** Datagrams received. */
   packetsReceived: number;
+  /** Bytes of the datagrams received. */
   bytesReceived: number;
   /** Packets that the system refused to send (full buffers, errors). */
   packetsDropped: number;
@@ -40,7 +46,9 @@ export interface TransportStats {
    * is unknown.
    */
   packetsOverflowed?: number;
+  /** Streams that this side opened. */
   streamsOpened: number;
+  /** Streams that other sides opened and this side accepted. */
   streamsAccepted: number;
   /**
    * Streams that were refused, or closed for others, because too many were open, in total or from one host.
@@ -64,6 +72,8 @@ export interface Transport {
   flush(): void;
   /** Opens a stream. Rejects with ERR_STREAM_FAILED or ERR_STREAM_TIMEOUT. */
   connect(to: Address, timeoutMs: number): Promise<StreamConnection>;
+  /** Closes all sockets and streams. */
   close(): Promise<void>;
+  /** Counters since the start. */
   readonly stats: TransportStats;
 }

@@ -6,7 +6,9 @@ import { parseText } from './parse.ts';
  * IPv4 address and its mapped 16-byte form are different addresses (protocol §9.1).
  */
 export interface Address {
+  /** 4 bytes for IPv4, 16 for IPv6. */
   readonly ip: Uint8Array;
+  /** The port, for both UDP and TCP. */
   readonly port: number;
 }
 

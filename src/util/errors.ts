@@ -51,6 +51,7 @@ export const ERROR_CODES = [
   'ERR_ABORTED',
 ] as const;
 
+/** The `code` of a HearsayError. docs/errors.md explains each. */
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /** Warnings that ask the operator to correct something in the setup. docs/warnings.md explains each. */
@@ -89,6 +90,7 @@ export type WarningCode = (typeof WARNING_CODES)[number];
 
 /** The one error class of the library. `code` is stable, `message` is for people and says what to do. */
 export class HearsayError extends Error {
+  /** Identifies the error. Match on this, not on the message (docs/errors.md). */
   readonly code: ErrorCode;
 
   constructor(code: ErrorCode, message: string, options?: { readonly cause?: unknown }) {

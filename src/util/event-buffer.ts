@@ -37,6 +37,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     this.#onClose = onClose;
   }
 
+  /** @internal For the producer. */
   push(item: T): void {
     if (this.#closed || !this.#isWanted(item)) return;
     const waiter = this.#waiting.shift();
@@ -65,6 +66,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     this.#onClose();
   }
 
+  /** The oldest buffered entry, or else the next one to arrive. */
   next(): Promise<IteratorResult<T>> {
     const item = this.#shift();
     if (item !== undefined) return Promise.resolve({ value: item, done: false });
@@ -72,6 +74,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
+  /** Ends the iteration and discards the buffered entries. Leaving a `for await` loop calls it. */
   return(): Promise<IteratorResult<T>> {
     this.#items.length = 0;
     this.#bytes = 0;
@@ -85,6 +88,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
     return item;
   }
 
+  /** Returns the buffer itself, for `for await`. */
   [Symbol.asyncIterator](): this {
     return this;
   }

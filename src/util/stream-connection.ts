@@ -5,6 +5,7 @@ import type { Address } from './address.ts';
  * throw; errors are reported to `onEnd`.
  */
 export interface StreamConnection {
+  /** Address of the other side. */
   readonly remote: Address;
   /**
    * Our own address that the other side connected to, for a listener that serves many addresses. undefined

@@ -6,6 +6,7 @@ import type { TopicOptions } from '../features/topics.ts';
 import { booleanArgument, framedArgument, optionsArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 
+/** Options of `cluster.broadcast()`. */
 export interface BroadcastOptions extends TopicOptions {
   /** Wait until all members have answered. Default true. With false, all members count as unconfirmed. */
   readonly ack?: boolean | undefined;

@@ -7,6 +7,7 @@ const STEP_TIMEOUT_MS = 5000;
 const SILENT = 'does not answer';
 const FAILED = 'has failed, and would come back with the old key';
 
+/** Options of a change of the keys on all members. */
 export interface KeyChangeOptions {
   /**
    * Go on without members that have failed or do not answer. They are cut off until they start with the new
@@ -28,11 +29,13 @@ export interface KeyRotation {
 
 /** Which keys the members have. */
 export interface KeySurvey {
+  /** One entry for each key that a member has. */
   readonly keys: readonly {
     /** Identifies the key without revealing it. */
     readonly fingerprint: string;
-    /** How many members have it, and how many of them encrypt with it. */
+    /** How many members have it. */
     readonly members: number;
+    /** How many of them encrypt with it. */
     readonly primaryOf: number;
   }[];
   /** Members that have not answered, or cannot. */

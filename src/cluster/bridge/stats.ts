@@ -8,8 +8,11 @@ import type { EventStats } from './event-outbox.ts';
 
 /** The counters of a node since its start, and its present state. */
 export interface ClusterStats {
+  /** Which kernels run: the native addon, or their TypeScript versions. */
   readonly backend: 'native' | 'js';
+  /** The UDP socket: `node:dgram`, the addon's batched one, or that of the option `transport`. */
   readonly packets: 'dgram' | 'batched' | 'custom';
+  /** Time since the node started, ms. */
   readonly uptimeMs: number;
   /** Rows of the member table by status, with this node. */
   readonly members: { readonly alive: number; readonly suspect: number; readonly dead: number; readonly left: number };

@@ -10,6 +10,7 @@ export interface Message {
   readonly from: string;
   /** The address from which it came, `ip:port`. */
   readonly address: string;
+  /** The payload. */
   readonly data: Uint8Array;
   /** 'packet' and 'stream' messages were sent to this node, a 'broadcast' to all members. */
   readonly via: 'packet' | 'stream' | 'broadcast';
@@ -21,6 +22,7 @@ export interface LayerMessage {
   readonly layer: string;
   /** Name of the member that caused it; '' when there is none. */
   readonly from: string;
+  /** The bytes that the layer passed to `emit()`. */
   readonly data: Uint8Array;
 }
 
@@ -99,6 +101,7 @@ export interface ClusterEventMap {
   error: [error: Error];
 }
 
+/** The name of an event of a Cluster. */
 export type ClusterEventName = keyof ClusterEventMap;
 
 /**

@@ -13,9 +13,13 @@ import type { WarningCode } from '../../util/errors.ts';
  *   error  the same as an 'error' event
  */
 export interface Logger {
+  /** Logs suspicions and changes of metadata. */
   debug(fields: object, message: string): void;
+  /** Logs the start, the stop and changes of the membership. */
   info(fields: object, message: string): void;
+  /** Logs problems that an operator can fix (docs/warnings.md). */
   warn(fields: object, message: string): void;
+  /** Logs errors, such as the one that ends the cluster. */
   error(fields: object, message: string): void;
 }
 

@@ -60,6 +60,7 @@ export interface Spread {
   readonly arrivals: ReadonlyMap<string, number>;
   /** Members that answered, but have not received it or have forgotten it. */
   readonly unaware: readonly string[];
+  /** Members that did not answer. */
   readonly silent: readonly string[];
 }
 
@@ -71,6 +72,7 @@ export interface Reachability {
   readonly missing: readonly string[];
 }
 
+/** Options of the diagnostics in `cluster.admin` that ask other members. */
 export interface AskOptions {
   /** How many random members to ask. */
   readonly ask?: number | undefined;
@@ -78,6 +80,7 @@ export interface AskOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** Options of `admin.drain()`. */
 export interface DrainOptions {
   /** Only the instances of this service. Default: all. */
   readonly service?: string | undefined;
@@ -85,6 +88,7 @@ export interface DrainOptions {
   readonly undo?: boolean | undefined;
 }
 
+/** Options of `admin.prune()`. */
 export interface PruneOptions {
   /** Only these members. Default: all that have failed. */
   readonly names?: readonly (Member | string)[] | undefined;

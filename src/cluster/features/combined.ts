@@ -15,6 +15,7 @@ const LIMIT_DEFAULT = 10;
 /** How the answers of all members become one. */
 export type Combine = keyof typeof COMBINE;
 
+/** Options of an `ask()` to all members, whose answers are aggregated. */
 export interface CombineOptions<C extends Combine = Combine> extends TopicOptions {
   /**
    * `count`: how many members have given each answer. `sum`: of numbers. `top`: the largest numbers. `first`:
@@ -29,7 +30,9 @@ export interface CombineOptions<C extends Combine = Combine> extends TopicOption
 
 /** Counts of the members that answered a request to all. */
 export interface Turnout {
+  /** Members whose answer is in the result. */
   readonly answered: number;
+  /** Members that did not answer in time. */
   readonly silent: number;
   /** Members that accept no requests, or whose answer could not be used. */
   readonly unable: number;

@@ -35,6 +35,7 @@ export interface RestoreResult extends RestoredSnapshot {
   readonly isVerified: boolean;
 }
 
+/** Options of a map's `subscribe()`. */
 export interface SubscribeOptions {
   /** Only changes of keys with this prefix. Default all. */
   readonly prefix?: string | undefined;
@@ -46,6 +47,7 @@ export interface SubscribeOptions {
   readonly capacity?: number | undefined;
 }
 
+/** The events of a ClusterMap, with their arguments. */
 export interface ClusterMapEvents {
   /** A key was set or deleted, or has expired, here or on another node. */
   change: [change: MapChange];
@@ -96,6 +98,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     });
   }
 
+  /** The name that was given to `cluster.map()`. */
   get name(): string {
     return this.#map.name;
   }
@@ -110,6 +113,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.getJson(key);
   }
 
+  /** True when this node's replica has a value for the shared key. */
   has(key: string): boolean {
     return this.#map.has(key);
   }
@@ -122,6 +126,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#map.set(key, value, options);
   }
 
+  /** Like set(), with the value serialized as JSON. getJson() reads it. */
   setJson(key: string, value: unknown, options?: SetOptions): void {
     this.#map.setJson(key, value, options);
   }
@@ -143,10 +148,12 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.records();
   }
 
+  /** The shared keys that have a value, or only those with `prefix`. */
   keys(options?: { readonly prefix?: string | undefined }): IterableIterator<string> {
     return this.#map.keys(options);
   }
 
+  /** The same as entries(). */
   [Symbol.iterator](): IterableIterator<[key: string, value: Uint8Array]> {
     return this.#map.entries();
   }
@@ -303,6 +310,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     return this.#map.dump();
   }
 
+  /** The map's size, and this node's counters since it opened the map. */
   get stats(): MapStats {
     return this.#map.stats;
   }
@@ -369,7 +377,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#forget();
   }
 
-  /** The cluster has stopped. */
+  /** @internal The cluster has stopped. */
   end(): void {
     for (const buffer of this.#buffers) buffer.close();
     for (const close of this.#waiting) close();

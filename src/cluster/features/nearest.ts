@@ -11,6 +11,7 @@ import type { Member } from '../members/member.ts';
 import type { ClusterNode } from './node.ts';
 import { zoneNameOf } from './zone-name.ts';
 
+/** Options of `cluster.nearest()`. */
 export interface NearestOptions {
   /** Selects members, for example `({ tags }) => tags.role === 'cache'`. */
   readonly filter?: ((member: Member) => boolean) | undefined;

@@ -6,6 +6,7 @@ import type { Tags } from '../../wire/tags.ts';
 import type { Member } from '../members/member.ts';
 import { withTags } from './zones.ts';
 
+/** Options of `cluster.owners()`. */
 export interface OwnersOptions {
   /** Only members with these tags: `{ role: 'cache' }`. Default: all. */
   readonly tag?: Tags | undefined;

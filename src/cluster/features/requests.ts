@@ -36,6 +36,7 @@ const EXPLAIN_TIMEOUT_MS = 5000;
 export interface Question {
   /** Name of the member that asks. */
   readonly from: string;
+  /** The payload of the request. */
   readonly data: Uint8Array;
 }
 

@@ -16,6 +16,7 @@ export const SHARD_COUNT_DEFAULT = 256;
 const CALL_TIMEOUT_MS = 5000;
 const CALL_FORMS = { timeoutMs: MS, signal: AS_IS, headers: AS_IS };
 
+/** Options of a call to a shard or a singleton. */
 export interface ShardCallOptions {
   /** How long to look for the owner and to wait for its answer, ms; 0 = no limit. Default 5000. */
   readonly timeoutMs?: number | undefined;

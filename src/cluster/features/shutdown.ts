@@ -16,6 +16,7 @@ const CLOSE_TIMEOUT_MS = 10_000;
  */
 export type Closable = (() => unknown) | { close(done: (error?: Error) => void): unknown };
 
+/** Options of `cluster.shutdown()`. */
 export interface ShutdownOptions extends Pick<LeaveOptions, 'rejectOnLoss'> {
   /** What the program closes after draining, in this order. */
   readonly close?: Closable | readonly Closable[] | undefined;

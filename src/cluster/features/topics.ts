@@ -3,6 +3,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { topicArgument } from '../input/arguments.ts';
 import { invalidValue } from '../input/describe.ts';
 
+/** The topic of a message or a request. */
 export interface TopicOptions {
   /** Keeps the traffic of one module apart from that of others. At most 255 bytes. */
   readonly topic?: string | undefined;
@@ -10,14 +11,17 @@ export interface TopicOptions {
 
 /** A message that was sent with a topic. */
 export interface TopicMessage {
+  /** The topic that the sender gave. */
   readonly topic: string;
   /** Name of the sender. */
   readonly from: string;
+  /** The payload. */
   readonly data: Uint8Array;
   /** 'packet' and 'stream' messages were sent to this node, a 'broadcast' to all members. */
   readonly via: 'packet' | 'stream' | 'broadcast';
 }
 
+/** Receives the messages of a topic. */
 export type TopicListener = (message: TopicMessage) => void;
 
 /** The listeners of topics, on the application's thread. */

@@ -10,6 +10,7 @@ import { isLiving, type Member } from '../members/member.ts';
 
 /** A zone as this node sees it. */
 export interface ZoneInfo {
+  /** Name of the zone. */
   readonly name: string;
   /** Number of living members. */
   readonly members: number;
@@ -36,6 +37,7 @@ export interface ZoneLinkTraffic {
   readonly receivedPerSecond: number;
 }
 
+/** Options of `cluster.oldest()`. */
 export interface OldestOptions {
   /** Only members with these tags: `{ role: 'web' }`. Default: all. */
   readonly tag?: Tags | undefined;

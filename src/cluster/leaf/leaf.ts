@@ -41,6 +41,7 @@ export type LeafMessage = Pick<Message, 'from' | 'data'> & {
   readonly via: 'broadcast' | 'stream';
 };
 
+/** The events of a Leaf, with their arguments. */
 export interface LeafEventMap {
   /** A broadcast, or a message to this leaf. */
   message: [message: LeafMessage];
@@ -64,6 +65,7 @@ export interface LeafEventMap {
  * ```
  */
 export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable {
+  /** The name under which members see this leaf. */
   readonly name: string;
   readonly #settings: LeafSettings;
   readonly #engine: LeafEngine;
@@ -167,6 +169,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return this.#engine.neighbours;
   }
 
+  /** True once the leaf has begun to stop. */
   get isStopped(): boolean {
     return this.#stopping !== undefined;
   }
@@ -255,6 +258,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     return this.#stopping;
   }
 
+  /** Calls leave(), at the end of a block with `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.leave();
   }

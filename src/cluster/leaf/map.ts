@@ -11,6 +11,7 @@ export type AskCore = (request: LeafRequest, data?: Uint8Array) => Promise<Uint8
  * members must have opened the map.
  */
 export class LeafMap {
+  /** Name of the map. */
   readonly name: string;
   readonly #ask: AskCore;
 
@@ -32,6 +33,7 @@ export class LeafMap {
     return value && JSON.parse(textOf(value));
   }
 
+  /** Writes a shared key through a core member. With `ttlMs` the value expires after that time. */
   async set(
     key: string,
     value: Uint8Array | string,
@@ -43,6 +45,7 @@ export class LeafMap {
     await this.#ask(ttlMs === undefined ? request : { ...request, ttlMs: msArgument('ttlMs', ttlMs, 0) }, data);
   }
 
+  /** Like set(), with the value serialized as JSON. getJson() reads it. */
   async setJson(key: string, value: unknown, options?: { readonly ttlMs?: number | undefined }): Promise<void> {
     await this.set(key, bytesOf(JSON.stringify(value)), options);
   }

@@ -18,7 +18,9 @@ interface CoreOffers {
 
 /** A service that a leaf offers. `await using` drains and closes it. */
 export class LeafRegistration implements AsyncDisposable {
+  /** Name of the service. */
   readonly name: string;
+  /** The port on which the instance listens. */
   readonly port: number;
   readonly #service: LeafService;
   readonly #ask: AskCore;
@@ -76,12 +78,13 @@ export class LeafRegistration implements AsyncDisposable {
     this.#forget();
   }
 
+  /** Calls drain() and close(), at the end of a block with `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.drain();
     await this.close();
   }
 
-  /** For the leaf: resolves when a core member offers the service. Rejects when one refuses it. */
+  /** @internal For the leaf: resolves when a core member offers the service. Rejects when one refuses it. */
   async accepted(): Promise<void> {
     while (
       this.#problem === undefined &&
@@ -91,13 +94,13 @@ export class LeafRegistration implements AsyncDisposable {
     if (this.#problem !== undefined) throw this.#problem;
   }
 
-  /** For the leaf: nobody has accepted the service in time. */
+  /** @internal For the leaf: nobody has accepted the service in time. */
   giveUp(): void {
     this.#problem ??= new HearsayError('ERR_TIMEOUT', `register: no core member has taken ${this.name} in time`);
     this.#wake();
   }
 
-  /** For the leaf: these are its core members now. */
+  /** @internal For the leaf: these are its core members now. */
   renew(cores: readonly number[]): void {
     for (const core of this.#cores.keys()) if (!cores.includes(core)) this.#cores.delete(core);
     for (const core of cores) {

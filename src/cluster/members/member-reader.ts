@@ -9,7 +9,9 @@ import { SharedTableReader } from './shared-table.ts';
  * `postMessage`.
  */
 export interface MemberHandle {
+  /** Name of the node whose member table this is. */
   readonly name: string;
+  /** @internal The shared memory of the member table. */
   readonly arenas: SharedArenas;
 }
 

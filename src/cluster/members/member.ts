@@ -8,6 +8,7 @@ import { EXT, START_BYTES, STATUS, type Status } from '../../wire/constants.ts';
 import { decodeTags, type Tags } from '../../wire/tags.ts';
 import { copyOf, MemberRow } from './member-row.ts';
 
+/** A member's status. A `suspect` may still refute; `dead` has failed, and `left` has left gracefully. */
 export type MemberStatus = 'alive' | 'suspect' | 'dead' | 'left';
 
 /**

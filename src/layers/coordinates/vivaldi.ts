@@ -5,6 +5,7 @@
  * same coordinates.
  */
 export interface Coordinate {
+  /** The position in eight dimensions, s. */
   readonly vec: readonly number[];
   /** How unsure the member is of its own coordinate: 0 to 1.5. */
   readonly error: number;

@@ -38,10 +38,11 @@ export interface ReportRequest {
   readonly timeoutMs: number;
 }
 
-/** The answer of the command `agreement`. */
+/** Whether other members have the same member list as this node. */
 export interface Agreement {
   /** Number of members that were asked. They are chosen at random among living members that run hearsay. */
   readonly asked: number;
+  /** Members that answered in time. */
   readonly answered: number;
   /** Members that know the same living members as this node. */
   readonly same: number;

@@ -39,9 +39,11 @@ export interface EngineConfig extends TuningValues {
 
   /** The protocol version of memberlist that we use, 1 to 5. Default 2. */
   readonly protocolVersion: number;
-  /** Version range of the application. Serf clusters need 2, 5, 4. Default 0, 0, 0. */
+  /** Lowest version of the application's protocol. Serf clusters need 2. Default 0. */
   readonly delegateProtocolMin: number;
+  /** Highest version of the application's protocol. Serf clusters need 5. Default 0. */
   readonly delegateProtocolMax: number;
+  /** Version of the application's protocol in use. Serf clusters need 4. Default 0. */
   readonly delegateProtocolVersion: number;
   /**
    * Key of the hashes that delta push-pull compares: four u32 that outsiders cannot guess. Default: derived

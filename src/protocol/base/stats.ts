@@ -20,9 +20,13 @@ export interface ZoneBytes {
  * writes to this plain object: copy it to keep the present values.
  */
 export interface EngineStats {
+  /** Datagrams received. */
   packetsReceived: number;
+  /** Bytes of the datagrams received. */
   bytesReceived: number;
+  /** Datagrams sent. */
   packetsSent: number;
+  /** Bytes of the datagrams sent. */
   bytesSent: number;
   /**
    * Dropped datagrams and stream bodies, and single records dropped for `collision`, by the name of the
@@ -37,12 +41,15 @@ export interface EngineStats {
   /** Events about members, this node included, by the name of the event. */
   readonly memberEvents: Record<MemberEventName, number>;
 
+  /** Probes started. */
   probesSent: number;
+  /** Probes that were answered. */
   probesAcked: number;
   /** Probes that were answered late, or only after other members were asked. */
   probesAckedIndirectly: number;
   /** Probes that were answered only over a stream: packets are probably blocked. */
   probesAckedByStream: number;
+  /** Probes that ended in an accusation of the member. */
   probesFailed: number;
   /**
    * Round-trip times of directly answered probes: a counter for each group of ROUND_TRIP_BOUNDS_MS, and the
@@ -62,11 +69,15 @@ export interface EngineStats {
    * §12.3).
    */
   verdictsDeferred: number;
+  /** Nacks from members that probed for this node and got no ack. */
   nacksReceived: number;
+  /** Nacks to members for which this node could not get an ack. */
   nacksSent: number;
+  /** Requests from other members for an indirect probe. */
   relaysAsked: number;
   /** Refused requests to probe for others: too many were running, or the target is no member. */
   relaysRefused: number;
+  /** Acks of indirect probes that were forwarded to the member that asked. */
   acksForwarded: number;
   /** Requests without an answer, because their datagram had reached its limit (ANSWERS_MAX, ANSWER_RATIO). */
   answersRefused: number;
@@ -86,19 +97,25 @@ export interface EngineStats {
   /** Pings with another name: the sender has an old address. */
   pingsForOthers: number;
 
+  /** Suspicion timers started, after this node's own probe or another member's accusation. */
   suspicionsStarted: number;
+  /** Confirmations of a running suspicion by a further accuser. */
   suspicionsConfirmed: number;
   /** Suspicions that ended with a dead declaration of this node. */
   suspicionsExpired: number;
+  /** Accusations against this node that it refuted with a higher incarnation. */
   refutations: number;
+  /** Updates that claimed a member's name for another address. */
   conflicts: number;
   /** Those `dead` events in which the member had crashed. In the others it had fallen silent. */
   membersCrashed: number;
-  /** Accusations that were checked before they counted, and those among them that the accused answered. */
+  /** Accusations by others that were checked before they counted. */
   accusationsChecked: number;
+  /** Those among `accusationsChecked` in which the accused member answered. */
   accusationsAnswered: number;
   /** Packets and state exchanges with a ring neighbour whose member list differed. */
   repairs: number;
+  /** Dead or left members that were removed from the member table. */
   membersReaped: number;
   /** Records that a filter has refused. */
   refusedByAliveFilter: number;
@@ -109,32 +126,39 @@ export interface EngineStats {
   /** Newcomers that only an unknown sender had announced, and that did not answer. */
   newcomersRefused: number;
 
+  /** Packets that were sent only to carry gossip. */
   gossipPackets: number;
+  /** Entries added to the gossip queue. */
   broadcastsQueued: number;
   /** Broadcasts that were removed because the queue was full. */
   broadcastsEvicted: number;
   /** Broadcasts that were replaced by a newer update about the same member. */
   broadcastsInvalidated: number;
+  /** Transmissions of entries of the gossip queue. Each entry is sent several times. */
   broadcastsTransmitted: number;
+  /** Broadcasts of programs that arrived, duplicates included. */
   rumorsReceived: number;
   /** Rumors that were known already. */
   rumorsDuplicate: number;
-  /** Probes of the successor on the ring: sent, answered, failed, and blamed on this node itself. */
+  /** Probes of the successor on the ring. */
   ringProbesSent: number;
+  /** Ring probes that were answered. */
   ringProbesAcked: number;
+  /** Ring probes that failed. */
   ringProbesFailed: number;
+  /** Ring probes without an answer that were blamed on this node itself. */
   ringProbesDoubted: number;
-  /** Heartbeats to the predecessor on the ring, and heartbeats from others. */
+  /** Heartbeats sent to the predecessor on the ring. */
   ringBeatsSent: number;
+  /** Heartbeats received from others. */
   ringBeatsReceived: number;
   /** Packets with urgent updates, which did not wait for the next gossip tick. */
   urgentPackets: number;
-  /**
-   * Messages for layers: delivered; refused because the sender is no member or exceeds the layer's limits;
-   * and for a layer that we do not have.
-   */
+  /** Messages delivered to layers. */
   layerMessagesReceived: number;
+  /** Messages for layers from a sender that is no member, or beyond the layer's limits. */
   layerMessagesRefused: number;
+  /** Messages for a layer that this node does not have. */
   layerMessagesUnknown: number;
   /** @deprecated The messages of estimate() among `layerMessagesReceived`. */
   averagesReceived: number;
@@ -148,10 +172,14 @@ export interface EngineStats {
   layerAnswersRefused: number;
   /** Layers that were stopped because they threw or took too long. */
   layersStopped: number;
+  /** Messages for the program that were sent to this node. */
   userMessagesReceived: number;
 
+  /** Push/pulls that this node opened, joins included. */
   pushPullsStarted: number;
+  /** Push/pulls that were completed, whichever side opened them. */
   pushPullsMerged: number;
+  /** Push/pulls that ended with an error. */
   pushPullsFailed: number;
   /** Push/pulls that failed the version check, or that the merge filter refused. */
   pushPullsRefused: number;
@@ -161,11 +189,15 @@ export interface EngineStats {
   syncsEqual: number;
   /** Delta push-pulls in which we sent all our rows, because most of them differed. */
   syncsWhole: number;
+  /** Member rows sent in delta push-pulls. */
   syncRowsSent: number;
+  /** Member rows received in delta push-pulls. */
   syncRowsReceived: number;
-  /** Bytes of messages before encryption and label. */
+  /** Bytes sent in delta push-pulls, before encryption and label. */
   syncBytesSent: number;
+  /** Bytes received in delta push-pulls, without encryption and label. */
   syncBytesReceived: number;
+  /** Streams that were dropped: malformed, over a limit, or from a sender that is not allowed. */
   streamsRejected: number;
   /** Replies to a stream exchange that does not exist. */
   streamRepliesUnknown: number;

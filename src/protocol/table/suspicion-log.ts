@@ -8,11 +8,14 @@ const STEPS_MAX = 16;
 const STRIDE = 3;
 
 export interface SuspicionRecord {
+  /** Name of the suspected member. */
   readonly name: string;
   readonly startMs: number;
-  /** How much time the suspect has if nobody else suspects it, and if enough others do, in ms. */
+  /** The suspect's time to refute if nobody else suspects it, ms. */
   readonly longestMs: number;
+  /** The suspect's time to refute if enough others confirm the suspicion, ms. */
   readonly shortestMs: number;
+  /** How the suspicion ended, or that it is still running. */
   readonly outcome: SuspicionOutcome;
   readonly steps: SuspicionStep[];
 }

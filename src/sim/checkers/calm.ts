@@ -16,6 +16,7 @@ export class CalmChecker implements Checker {
     | { readonly nowMs: number; readonly packets: number; readonly nodes: ReadonlyMap<string, SimNode> }
     | undefined;
 
+  /** Starts the check. */
   begin(simulation: Simulation): void {
     this.#since = { nowMs: simulation.nowMs, packets: simulation.packetsSent, nodes: simulation.nodes };
   }

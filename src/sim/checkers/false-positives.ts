@@ -31,6 +31,7 @@ export class FalsePositiveChecker implements Checker {
     }
   }
 
+  /** A checker for the nodes of this simulation, which throws above `max` false positives. */
   static of(simulation: Simulation, max?: number): FalsePositiveChecker {
     return new FalsePositiveChecker((name) => simulation.nodes.get(name)?.isUp ?? false, max);
   }

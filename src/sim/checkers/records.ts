@@ -18,6 +18,7 @@ interface Written {
  * clocks: a write is later than everything that its writer had seen, and no stamp is ahead of all clocks.
  */
 export class RecordChecker {
+  /** Identifies the checker in its errors. */
   readonly name = 'records';
   readonly #written = new Map<string, Written[]>();
   /** The latest stamp that each node has seen, by node and process. */

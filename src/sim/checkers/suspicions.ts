@@ -29,6 +29,7 @@ export class SuspicionChecker implements Checker {
   readonly name = 'suspicions';
   #before: Counts | undefined;
 
+  /** Starts the check. */
   begin(simulation: Simulation): void {
     this.#before = count(simulation);
   }

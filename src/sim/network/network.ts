@@ -9,11 +9,13 @@ export type LatencyModel =
   /** One of these delays at random: half of the measured round trips. */
   | { readonly kind: 'measured'; readonly ms: readonly number[] };
 
+/** Latency models for a LAN and a WAN. */
 export const LATENCY = {
   lan: { kind: 'exponential', floorMs: 0.2, meanTailMs: 0.3 },
   wan: { kind: 'exponential', floorMs: 20, meanTailMs: 10 },
 } as const satisfies Record<string, LatencyModel>;
 
+/** The properties of a simulated network. */
 export interface NetworkOptions {
   /** Default LATENCY.lan. */
   readonly latency: LatencyModel;
@@ -33,6 +35,7 @@ export interface NetworkOptions {
   readonly queueBytes: number;
 }
 
+/** The default network: a LAN without faults. */
 export const NETWORK_DEFAULTS: NetworkOptions = {
   latency: LATENCY.lan,
   loss: 0,
@@ -49,11 +52,15 @@ const HEADER_BYTES = 28;
 
 /** A packet or a new stream that is about to be sent. */
 export interface Hop {
-  /** Names of the nodes. */
+  /** Name of the sending node. */
   readonly from: string;
+  /** Name of the receiving node. */
   readonly to: string;
+  /** A datagram, or a stream. */
   readonly kind: 'packet' | 'stream';
+  /** Its size in bytes. */
   readonly lengthBytes: number;
+  /** The virtual time, ms. */
   readonly nowMs: number;
 }
 
@@ -74,8 +81,9 @@ const REORDER_FACTOR = 10;
  * answer counts.
  */
 export class Network {
+  /** Latency, loss and the other properties of the network. They can be changed during a run. */
   options: NetworkOptions;
-  /** Second result of route(). */
+  /** @internal Second result of route(). */
   secondMs = -1;
   readonly #rules = new Set<Rule>();
   /** When each node has sent all its waiting packets, ms. */
@@ -104,6 +112,7 @@ export class Network {
    * Returns the delay until a packet or stream arrives, ms, or -1 when it is lost. When it arrives twice,
    * `secondMs` is the second delay, else -1. Every call draws the same number of random values, whatever the
    * rules say. So a rule does not change the random choices for later packets.
+   * @internal
    */
   route(from: string, to: string, kind: Hop['kind'], lengthBytes: number, nowMs: number): number {
     const { loss, duplication, reordering, mtuBytes } = this.options;
@@ -151,6 +160,7 @@ export class Network {
   /**
    * Decides whether a new stream breaks, and during whose message: 0 = that of the side that opened it, 1 =
    * the answer, -1 = it does not break.
+   * @internal
    */
   brokenSide(): 0 | 1 | -1 {
     const side = this.#random.unit() < 0.5 ? 0 : 1;

@@ -29,10 +29,14 @@ export interface LeafOutside {
 
 /** A simulated leaf. Its driver is much smaller than that of a node, because a leaf has no streams. */
 export class SimLeaf implements Station, Step {
+  /** Name of the leaf. */
   readonly name: string;
   readonly address: Address;
+  /** The leaf's protocol engine. */
   readonly engine: LeafEngine;
+  /** @internal */
   readonly driver: Station['driver'] = this;
+  /** @internal */
   readonly node = this;
   readonly traffic = {} as Station['traffic'];
   isUp = true;
@@ -41,6 +45,7 @@ export class SimLeaf implements Station, Step {
   readonly stepMs = 0;
   /** Texts of the messages that it received, in order. Replace `onEvent` to keep less. */
   readonly messages: string[] = [];
+  /** Gets each event of the engine. The default adds the text of each message to `messages`. */
   onEvent = (event: LeafEvent): void => {
     if (event.type === 'message') this.messages.push(textOf(event.payload));
   };
@@ -74,15 +79,17 @@ export class SimLeaf implements Station, Step {
     this.isUp = false;
   }
 
+  /** @internal For the network. */
   addPacket(from: Address, bytes: Uint8Array): void {
     this.engine.receive(this.#nowMs, from, bytes);
   }
 
+  /** @internal For the network. */
   handlePackets(): void {
     this.#plan();
   }
 
-  /** The time of a timer has come. There may be several, because an earlier one does not end a later one. */
+  /** @internal The time of a timer has come. There may be several, because an earlier one does not end a later one. */
   run(): void {
     if (this.#nowMs < this.#dueMs) return;
     this.#dueMs = Number.POSITIVE_INFINITY;

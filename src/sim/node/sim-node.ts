@@ -34,6 +34,7 @@ interface EventSink {
 
 /** A simulated process: an engine, its own clock, and the events that it has received. */
 export class SimNode {
+  /** Name of the node. */
   readonly name: string;
   /** Changes when the process restarts at another address. */
   address: Address = NOWHERE;
@@ -47,31 +48,32 @@ export class SimNode {
   pausedUntilMs = 0;
   /** CPU time for each step, ms. */
   stepMs = 0;
-  /** When the engine has to be called, on the node's clock. */
+  /** @internal When the engine has to be called, on the node's clock. */
   dueMs = -1;
-  /** Used by Agreement: the node knows the right number of alive members. */
+  /** @internal Used by Agreement: the node knows the right number of alive members. */
   hasRightCount = false;
-  /** Looks for its seeds and for failed members in the current process. */
+  /** @internal Looks for its seeds and for failed members in the current process. */
   rejoiner!: Rejoiner;
   /**
    * How far its wall clock is ahead of the right time, ms. It may be changed at any moment. Only replicated
    * maps read this clock.
    */
   clockErrorMs = 0;
-  /** Its replicated maps in the current process. */
+  /** @internal Its replicated maps in the current process. */
   maps: (EventSink & { readonly driver: MapDriver }) | undefined;
   /** Its Cluster in the current process, and the bridge between the two. */
   cluster: Cluster | undefined;
+  /** @internal The bridge to the node's Cluster, when it has one. */
   link: (EventSink & { readonly clock: Clock; end(): void }) | undefined;
   /** The logger of its Cluster. Set it before cluster(). */
   logger: Logger | undefined;
-  /** While the event loop of its program is blocked: what waits for it. */
+  /** @internal While the event loop of its program is blocked: what waits for it. */
   backlog: (() => void)[] | undefined;
   /** Packets and streams of the current process. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
-  /** Its sides of the streams on which it may still send. */
+  /** @internal Its sides of the streams on which it may still send. */
   readonly streams = new Set<{ end(): void }>();
-  /** Random choices of its driver. */
+  /** @internal Random choices of its driver. */
   readonly luck: Prng;
   /** Events of the engine in the current process. */
   events: GossipEvent[] = [];
@@ -81,9 +83,13 @@ export class SimNode {
   #bornMs = 0;
   #members: SharedTableReader | undefined;
   // Parts of the current process. They are plain fields, because every packet of a simulation reads them.
+  /** @internal */
   driver!: NodeDriver;
+  /** The protocol engine of the current process. A restart replaces it. */
   engine!: GossipEngine;
+  /** @internal */
   kernels!: EngineKernels;
+  /** Which kernels the current process runs. */
   backend!: RuntimeHello['backend'];
 
   constructor(name: string, rate: number, history: number, luck: Prng, make: () => Body) {
@@ -94,7 +100,7 @@ export class SimNode {
     this.#make = make;
   }
 
-  /** Starts a process with a new engine. */
+  /** @internal Starts a process with a new engine. */
   boot(nowMs: number): void {
     this.life++;
     // A real process needs time to start, so two processes of a node never begin in the same ms.
@@ -116,13 +122,13 @@ export class SimNode {
     this.traffic = noTraffic();
   }
 
-  /** The member table of the current process, for its program. */
+  /** @internal The member table of the current process, for its program. */
   get table(): SharedTableReader {
     this.#members ??= SharedTableReader.of(this.kernels);
     return this.#members;
   }
 
-  /** Ends the current process. */
+  /** @internal Ends the current process. */
   end(): void {
     this.isUp = false;
     this.streams.clear();
@@ -132,12 +138,12 @@ export class SimNode {
     this.cluster = undefined;
   }
 
-  /** Time of this process's clock, integer ms since its start. */
+  /** @internal Time of this process's clock, integer ms since its start. */
   localMs(nowMs: number): number {
     return Math.floor(this.clockMs(nowMs));
   }
 
-  /** The same with fractions. */
+  /** @internal The same with fractions. */
   clockMs(nowMs: number): number {
     return (nowMs - this.#bornMs) * this.#rate;
   }
@@ -150,18 +156,19 @@ export class SimNode {
     return WALL_EPOCH_MS + Math.floor(nowMs * this.#rate) + this.clockErrorMs;
   }
 
-  /** Virtual ms per ms of its clock. */
+  /** @internal Virtual ms per ms of its clock. */
   get msPerTick(): number {
     return 1 / this.#rate;
   }
 
-  /** The virtual time at which this process's clock shows `localMs`. */
+  /** @internal The virtual time at which this process's clock shows `localMs`. */
   simMs(localMs: number): number {
     // Add a nanosecond: with a rounding error in the other direction, the clock would still show the previous
     // ms.
     return this.#bornMs + localMs / this.#rate + 1e-6;
   }
 
+  /** @internal Adds to `events`. */
   addEvent(event: GossipEvent): void {
     if (this.#history === 0 || event.type === 'layer') return;
     if (this.events.length >= this.#history) this.events.splice(0, (this.#history + 1) >> 1);

@@ -8,15 +8,19 @@ import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** A minority is cut off from a cluster with default options, and returns. */
 export interface Cut {
+  /** Size of the cluster. */
   readonly members: number;
+  /** The profile of all members. */
   readonly profile: 'fast' | 'lan';
   /** The share of the members that is cut off; at least one is. */
   readonly share: number;
+  /** Duration of each cut, ms. */
   readonly cutMs: number;
   /** How often. The network works for up to two seconds in between. */
   readonly times: number;
   /** 0 = none. The cut runs across them. */
   readonly zones: number;
+  /** The members have the option `seeds`. */
   readonly hasSeeds: boolean;
   /** Each member registers an instance. */
   readonly hasServices: boolean;

@@ -10,6 +10,7 @@ import { injectLie } from './map-liar.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
 
+/** Options of runMapTrial(). */
 export interface MapTrialOptions extends TrialOptions {
   /** True: n0 forges state about the writes of the others. Default: with every third seed. */
   readonly hasLiar?: boolean | undefined;

@@ -4,7 +4,9 @@ import { LATENCY, type NetworkOptions } from '../network/network.ts';
 
 /** A fault that lasts for a while. Times are protocol periods from the start of the safety phase. */
 export interface Fault {
+  /** What goes wrong. */
   readonly kind: FaultKind;
+  /** When it begins. */
   readonly at: number;
   /** Its duration, at most until the end of the safety phase. Ignored by faults without an end. */
   readonly lasts: number;
@@ -37,15 +39,21 @@ export type FaultKind = (typeof FAULT_KINDS)[number] | 'liar';
 
 /** All parameters of a trial, drawn from its seed. */
 export interface TrialParameters {
+  /** The seed from which the rest is drawn. */
   readonly seed: number;
+  /** Number of nodes. */
   readonly nodes: number;
+  /** The profile of the cluster. */
   readonly profile: ProfileName;
+  /** Protocol values that differ from the profile. */
   readonly tuning: Partial<EngineConfig>;
   /** Nodes of a cluster with the profile `fast` that run `lan`. */
   readonly lanNodes: readonly string[];
   /** Clock speeds, one per node. */
   readonly clockRates: readonly number[];
+  /** Latency, loss and the other properties of the network. */
   readonly network: Partial<NetworkOptions>;
+  /** The faults that the trial injects. */
   readonly faults: readonly Fault[];
 }
 

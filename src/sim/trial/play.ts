@@ -64,6 +64,7 @@ export function play<Trial extends Playable>(
   return { trial, outcome: outcomeOf(error, trial.healMs, trial.endState?.()) };
 }
 
+/** Options of a trial. */
 export interface TrialOptions {
   /** Which kernels to use. Default: HEARSAY_BACKEND. */
   readonly backend?: BackendName | 'mixed' | undefined;
@@ -73,18 +74,21 @@ export interface TrialOptions {
 
 /** The result of a trial. */
 export interface TrialReport {
+  /** What was drawn from the seed. */
   readonly parameters: TrialParameters;
   /** Further drawn parameters, for people. */
   readonly details?: readonly string[];
   /** What went wrong; undefined when nothing did. */
   readonly problem: string | undefined;
-  /**
-   * Virtual time until the healed cluster agreed, and the limit for it, ms. 0 when the trial ended before.
-   */
+  /** Virtual time until the healed cluster agreed, ms. 0 when the trial ended before. */
   readonly healMs: number;
+  /** The limit for `healMs`. */
   readonly boundMs: number;
+  /** Virtual duration of the trial, ms. */
   readonly virtualMs: number;
+  /** Steps that the simulator ran. */
   readonly steps: number;
+  /** Packets that the nodes sent. */
   readonly packets: number;
   /** Hash of the whole trace. Equal runs have equal hashes. */
   readonly digest: string;

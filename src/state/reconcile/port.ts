@@ -223,13 +223,21 @@ export interface Turn {
 
 /** Statistics of one exchange, on this side. */
 export interface ConversationStats {
+  /** Messages sent to the peer. */
   messagesSent: number;
+  /** Messages received from the peer. */
   messagesReceived: number;
+  /** Bytes of the messages sent. */
   bytesSent: number;
+  /** Bytes of the messages received. */
   bytesReceived: number;
+  /** Records sent to the peer. */
   entriesSent: number;
+  /** Received records that changed this replica. */
   entriesApplied: number;
+  /** Received records of which this replica had the same or a newer version. */
   entriesStale: number;
+  /** Received records that this replica knew to be deleted or expired. */
   entriesObsolete: number;
 }
 

@@ -35,16 +35,21 @@ export type ExchangeMode = 'pushPull' | 'push' | 'pull';
 
 /** The result of an exchange with one member. */
 export interface ExchangeReport {
+  /** Name of the other member. */
   readonly peer: string;
+  /** Name of the reconciliation strategy. */
   readonly strategy: string;
+  /** True when this node opened the exchange. */
   readonly isOpener: boolean;
   /** True when the exchange was finished. Otherwise it was interrupted, and the received records are kept. */
   readonly isComplete: boolean;
   /** Why it was interrupted. */
   readonly problem: string | undefined;
+  /** The messages and records that were exchanged. */
   readonly stats: ConversationStats;
   /** Half the number of messages for which one side waited. */
   readonly roundTrips: number;
+  /** How long the exchange took, ms. */
   readonly durationMs: number;
   /** True when the strategy may not have found every difference. */
   readonly needsFull: boolean;

@@ -83,13 +83,21 @@ export type Send = (
 
 /** Statistics of the communication between this node's map and the others. */
 export interface ReplicaStats {
+  /** Messages sent over UDP. */
   packetsSent: number;
+  /** Bytes of the messages sent over UDP. */
   packetBytes: number;
+  /** Messages sent over TCP. */
   streamsSent: number;
+  /** Bytes of the messages sent over TCP. */
   streamBytes: number;
+  /** Anti-entropy exchanges that this node opened. */
   exchanges: number;
+  /** Those among `exchanges` that were interrupted. */
   exchangesFailed: number;
+  /** Applied records that came by gossip. */
   entriesByRumor: number;
+  /** Applied records that came by anti-entropy. */
   entriesByExchange: number;
   /** Unreadable messages. */
   messagesRefused: number;

@@ -31,7 +31,9 @@ const RUNS_MAX = 1024;
 
 /** The content of a restored snapshot. */
 export interface RestoredSnapshot {
+  /** Number of records in the snapshot, tombstones included. */
   readonly records: number;
+  /** Size of the snapshot in bytes. */
   readonly bytes: number;
 }
 

@@ -66,17 +66,23 @@ export interface StoreOptions {
 
 /** Statistics of the records. */
 export interface StoreStats {
+  /** Records that this node wrote. */
   written: number;
+  /** Records from others that changed this replica. */
   applied: number;
+  /** Records from others of which this replica had the same or a newer version. */
   stale: number;
   /** Refused records: over a limit, from a clock too far ahead, or not allowed for their writer. */
   refused: number;
-  /** Records from others whose end was already seen here. */
+  /** Records from others that this replica knew to be deleted or expired. */
   obsolete: number;
-  /** Records of ours whose end another member had seen. */
+  /** Records of this replica that another member knew to be deleted or expired. */
   discarded: number;
+  /** Records whose TTL ran out, or whose owner is gone. */
   expired: number;
+  /** Concurrent writes of one key. */
   conflicts: number;
+  /** Tombstones that were collected, because all live members had seen them. */
   tombstonesCollected: number;
   /** Dormant tombstones that became active again because an old version arrived. */
   awakened: number;
