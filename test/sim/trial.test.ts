@@ -70,7 +70,7 @@ describe('a trial', () => {
 describe('planted bugs', () => {
   // The rarest kind needs about 50 seeds to appear.
   const SEEDS = 80;
-  const page = readFileSync(new URL('../../docs/simulation.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/internals/testing.md', import.meta.url), 'utf8');
   // The short form has one bug for a plain trial and one for a trial of cuts.
   const FEW = ['weak-refutation', 'believed-accusations'];
   const bugs = sweep(
