@@ -15,6 +15,7 @@ import { DgramSocket } from './udp-dgram.ts';
  */
 const PORT_ATTEMPTS = 10;
 
+/** Options of a NetTransport. */
 export interface NetTransportOptions extends TcpOptions {
   /** Address to bind; port 0 chooses a free port. The IP has 4 or 16 bytes. */
   readonly bind: Address;
@@ -154,6 +155,7 @@ export class NetTransport implements Transport {
     this.#streams?.unref();
   }
 
+  /** Undoes unref(): the sockets keep the process alive again. */
   ref(): void {
     this.#unrefed = false;
     this.#packets?.ref();
