@@ -29,7 +29,8 @@ class Heartbeats {
     const double now_ms = std::floor(now());
     for (int i = 0; i < count; i++) {
       UdpDescriptor descriptor(ring.data(), static_cast<uint32_t>(i));
-      if (take_one(now_ms, descriptor, ring)) descriptor.set<uint8_t>(udp_descriptor::flags, udp_descriptor::flag_taken);
+      if (take_one(now_ms, descriptor, ring))
+        descriptor.set<uint8_t>(udp_descriptor::flags, udp_descriptor::flag_taken);
     }
   }
 
