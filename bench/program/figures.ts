@@ -2,7 +2,8 @@ import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 
 /** Puts tables into docs/performance.md, by the names of their markers. Empty ones were not measured. */
 export function writeFigures(tables: Readonly<Record<string, string>>, command: string): void {
-  const method = `Medians of rounds in turns. ${methodLine(command)}`;
-  for (const [name, table] of Object.entries(tables))
+  for (const [name, table] of Object.entries(tables)) {
+    const method = `${name === 'idle' ? '' : 'Medians of rounds in turns. '}${methodLine(command)}`;
     if (table !== '') writeBetween('docs/performance.md', name, [table, '', method]);
+  }
 }

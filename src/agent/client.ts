@@ -193,7 +193,7 @@ export class AgentClient {
 }
 
 /** Without a scheme, what the address leaves out is as for --http: this machine, and the agent's port. */
-function urlOf(address: string): string {
+export function urlOf(address: string): string {
   if (/^https?:\/\//i.test(address)) return address;
   const parts = parseAddressParts(address);
   return `http://${parts ? formatHostPort(parts.host || '127.0.0.1', parts.port ?? HTTP_PORT) : address}`;

@@ -1,4 +1,3 @@
-import { randomFillSync } from 'node:crypto';
 import { freemem, totalmem } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -305,7 +304,7 @@ class LoadFleet implements Stage {
   async #start(): Promise<void> {
     const { nodes, threads, profile, tuning, backend, udp, seed } = this.#options;
     const hasOneAddress = await hasOneLoopbackAddress();
-    const key = this.#options.keys ? randomFillSync(new Uint8Array(32)) : undefined;
+    const key = this.#options.keys ? crypto.getRandomValues(new Uint8Array(32)) : undefined;
     const ports: number[] = [];
     this.#waiting = threads;
     const bound = this.#ready();

@@ -45,7 +45,7 @@ describe('a load test', () => {
       const html = htmlReport(report, 'here & now.');
       expect(html).toContain('here &#38; now.');
       expect(html).toContain('<li>compression: off</li>');
-      expect(html.includes('<li>heartbeats: ')).toBe(udp === 'batched');
+      expect(html.includes('<li>sockets: ')).toBe(udp === 'batched');
       expect(html).not.toMatch(/NaN|undefined|https?:/);
     },
   );
