@@ -46,13 +46,15 @@ class Program {
   #waiting = new Set();
 
   constructor(args, cwd, env) {
-    this.#child = spawn(process.execPath, args, { cwd, env: { ...process.env, ...env } });
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text) => {
-        this.output += text;
-        for (const look of this.#waiting) look();
-      });
-    }
+    // Both outputs share one pipe: two pipes are read in no fixed order.
+    this.#child = spawn('/bin/sh', ['-c', 'exec "$@" 2>&1', 'sh', process.execPath, ...args], {
+      cwd,
+      env: { ...process.env, ...env },
+    });
+    this.#child.stdout.setEncoding('utf8').on('data', (text) => {
+      this.output += text;
+      for (const look of this.#waiting) look();
+    });
     this.#closed = new Promise((resolve) => this.#child.on('close', (code) => resolve(code)));
   }
 

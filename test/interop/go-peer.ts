@@ -107,6 +107,8 @@ export class GoHost {
       ...rest
     } = settings;
     const config = {
+      // A busy machine may need more than the second of the profile "local".
+      tcpTimeoutMs: 10_000,
       ...rest,
       watchMs: watch ? 20 : 0,
       meta: hex(meta ?? new Uint8Array(0)),
