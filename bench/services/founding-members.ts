@@ -3,23 +3,23 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, type Registry } from 'hearsay';
 
-export type Command =
-  | {
-      readonly kind: 'start';
-      readonly first: number;
-      readonly count: number;
-      readonly slowdown: number;
-      readonly seed?: string;
-    }
-  | { readonly kind: 'know'; readonly members: number }
-  | { readonly kind: 'register'; readonly service: string }
-  | { readonly kind: 'list'; readonly service: string; readonly instances: number };
+interface Start {
+  readonly kind: 'start';
+  readonly index: number;
+  readonly service: string;
+  readonly slowdown: number;
+  readonly seed?: string;
+}
+
+export type Command = Start | { readonly kind: 'list'; readonly service: string; readonly instances: number };
 
 export interface Reply {
   /** The address of its first member. */
   readonly address: string;
   /** How often its members have declared another one dead. */
   readonly deaths: number;
+  /** Since the start of the process. */
+  readonly cpuMs: number;
 }
 
 const ZONES = ['rome', 'oslo', 'lima'];
@@ -33,51 +33,36 @@ const TIMERS_MS = {
   fastSuspicionMs: 350,
 };
 
-const clusters: Cluster[] = [];
 const registries: Registry[] = [];
+let address = '';
 let deaths = 0;
 
-async function start(index: number, seed: string | undefined, slowdown: number): Promise<void> {
+async function start({ index, service, slowdown, seed }: Start): Promise<void> {
   const cluster = await Cluster.start({
     name: `n${index}`,
     bind: '127.0.0.1:0',
     zone: ZONES[index % ZONES.length] as string,
     seeds: seed ? [seed] : [],
     thread: 'inline',
-    profile: 'fast',
-    tuning: Object.fromEntries(Object.entries(TIMERS_MS).map(([name, ms]) => [name, ms * slowdown])),
+    ...(slowdown > 1 && {
+      tuning: Object.fromEntries(Object.entries(TIMERS_MS).map(([name, ms]) => [name, ms * slowdown])),
+    }),
   });
+  address ||= cluster.self.address;
   cluster.on('dead', () => deaths++);
-  clusters.push(cluster);
   registries.push(cluster.registry());
+  await cluster.registry().register({ name: service, port: cluster.self.port });
 }
 
-/** Looks only at the first that lags, because making a list costs more than the work that is measured. */
-async function each<T>(items: readonly T[], holds: (item: T) => boolean): Promise<void> {
-  for (const item of items) {
-    while (!holds(item)) await pause(POLL_MS);
-    await new Promise(setImmediate);
-  }
-}
-
-async function perform(command: Command): Promise<unknown> {
-  switch (command.kind) {
-    case 'start':
-      for (let i = 0; i < command.count; i++) await start(command.first + i, command.seed, command.slowdown);
-      return;
-    case 'know':
-      return each(clusters, (cluster) => cluster.members().length === command.members);
-    case 'register':
-      return Promise.all(
-        registries.map((one, i) => one.register({ name: command.service, port: (clusters[i] as Cluster).self.port })),
-      );
-    case 'list':
-      return each(registries, (registry) => registry.instances(command.service).length === command.instances);
-  }
+/** Looks only at the first member that lags, because making a list costs more than the work that is measured. */
+async function listed(service: string, instances: number): Promise<void> {
+  for (const registry of registries) while (registry.instances(service).length !== instances) await pause(POLL_MS);
 }
 
 process.on('message', async (command: Command) => {
-  await perform(command);
-  process.send?.({ address: clusters[0]?.self.address ?? '', deaths } satisfies Reply);
+  if (command.kind === 'start') await start(command);
+  else await listed(command.service, command.instances);
+  const { user, system } = process.cpuUsage();
+  process.send?.({ address, deaths, cpuMs: (user + system) / 1000 } satisfies Reply);
 });
 process.on('disconnect', () => process.exit());

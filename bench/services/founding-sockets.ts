@@ -1,33 +1,28 @@
-// The founding scenario on real sockets: members in three zones, one instance each, all register at once.
+// The founding scenario on real sockets: members in three zones, one instance each, default timers.
 //
 //   make services ARGS="--instances 100"      --write puts the result into docs/performance.md
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { Command as Program } from 'commander';
+import { setTimeout as pause } from 'node:timers/promises';
+import { Option, Command as Program } from 'commander';
 import { methodLine, writeBetween } from '../../scripts/markers.mjs';
 import { integer } from '../../src/cli/options.ts';
 import type { Command, Reply } from './founding-members.ts';
 
 /** Only ends a step that hangs, ms. */
 const STEP_MS_MAX = 15 * 60_000;
-/**
- * Members that share an event loop answer only in their turn. With more than this many to a core, a turn
- * takes longer than the default timeouts, so those are multiplied by one for each MEMBERS_PER_SLOWDOWN.
- */
-const MEMBERS_PER_CORE = 50;
-const MEMBERS_PER_SLOWDOWN = 5;
+/** The last member runs for this long before it is frozen, so that its neighbours expect its heartbeats, ms. */
+const SETTLE_MS = 5000;
 
-const options = new Program('make services')
+const { instances, rate, slowdown, write } = new Program('make services')
   .requiredOption('--instances <count>', 'members, each with one instance', integer(10, 5000))
-  .option('--slowdown <factor>', 'of failure detection; by default by the members per core', integer(1, 1000))
-  .option('--write', 'put the result into docs/performance.md')
+  .option('--rate <count>', 'most members that start per second', integer(1, 1000), 5)
+  .option('--slowdown <factor>', 'of failure detection, for more members than the cores carry', integer(1, 1000), 1)
+  .addOption(new Option('--write', 'put the result into docs/performance.md').conflicts('slowdown'))
   .parse()
-  .opts<{ instances: number; slowdown?: number; write?: boolean }>();
-const { instances, write } = options;
-const perCore = instances / availableParallelism();
-const { slowdown = perCore <= MEMBERS_PER_CORE ? 1 : Math.ceil(perCore / MEMBERS_PER_SLOWDOWN) } = options;
+  .opts<{ instances: number; rate: number; slowdown: number; write?: boolean }>();
 
 function spawn(): ChildProcess {
   const child = fork(new URL('founding-members.ts', import.meta.url), {
@@ -59,47 +54,48 @@ function peakGb({ pid }: ChildProcess): number {
   return Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 2 ** 20;
 }
 
-// One member has a process of its own, so that it can be killed.
-const single = spawn();
-const hosts = Array.from({ length: availableParallelism() }, spawn);
-const everybody = [single, ...hosts];
-const { address: seed } = await ask(single, { kind: 'start', first: 0, count: 1, slowdown });
-const firstOf = (host: number): number => 1 + Math.floor(((instances - 1) * host) / hosts.length);
-console.error(`starting ${instances} members in ${everybody.length} processes`);
-await Promise.all(
-  hosts.map((host, i) =>
-    ask(host, { kind: 'start', first: firstOf(i), count: firstOf(i + 1) - firstOf(i), slowdown, seed }),
-  ),
-);
-await timed('all know all', () => all(everybody, { kind: 'know', members: instances }));
+const total = (replies: readonly Reply[], key: 'deaths' | 'cpuMs'): number =>
+  replies.reduce((sum, reply) => sum + reply[key], 0);
 
-const allListed = await timed('all list all', async () => {
-  await all(everybody, { kind: 'register', service: 'web' });
-  await all(everybody, { kind: 'list', service: 'web', instances });
-});
+const hosts = Array.from({ length: availableParallelism() }, spawn);
+const { address: seed } = await ask(hosts[0] as ChildProcess, { kind: 'start', index: 0, service: 'web', slowdown });
+for (let index = 1; index < instances - 1; index++) {
+  const host = hosts[index % hosts.length] as ChildProcess;
+  const [{ cpuMs, deaths }] = await Promise.all([
+    ask(host, { kind: 'start', index, service: 'web', slowdown, seed }),
+    pause(1000 / rate),
+  ]);
+  if (index % 50 === 0) console.error(`${index} members; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`);
+}
+const everyWeb = { kind: 'list', service: 'web', instances: instances - 1 } as const;
+const allListed = await timed('all list all', () => all(hosts, everyWeb));
+const formingSeconds = Math.round(total(await all(hosts, everyWeb), 'cpuMs') / 1000);
+
+// The last member has a process of its own, so that it can be frozen.
+const single = spawn();
+await ask(single, { kind: 'list', service: 'db', instances: 0 });
 const newListed = await timed('the new instance is listed', async () => {
-  await ask(single, { kind: 'register', service: 'db' });
+  await ask(single, { kind: 'start', index: instances - 1, service: 'db', slowdown, seed });
   await all(hosts, { kind: 'list', service: 'db', instances: 1 });
 });
-const falseDeaths = (await all(everybody, { kind: 'know', members: instances })).reduce(
-  (sum, { deaths }) => sum + deaths,
-  0,
-);
-const gone = await timed('the crashed instance is gone', () => {
-  single.kill('SIGKILL');
+await pause(SETTLE_MS);
+const falseDeaths = total(await all([single, ...hosts], everyWeb), 'deaths');
+const gone = await timed('the frozen instance is gone', () => {
+  single.kill('SIGSTOP');
   return all(hosts, { kind: 'list', service: 'db', instances: 0 });
-});
+}).finally(() => single.kill('SIGKILL'));
 const memory =
   process.platform === 'linux' ? `, with ${hosts.reduce((sum, host) => sum + peakGb(host), 0).toFixed(1)} GB` : '';
-const slowed = slowdown > 1 ? `, with failure detection ${slowdown} times slower than the default` : '';
 for (const host of hosts) host.disconnect();
+if (falseDeaths > 0) process.exitCode = 1;
 
 const lines = [
   `| ${instances} members on sockets in three zones, one instance each | time |`,
   '|---|---:|',
-  `| all register at once, until all list all | ${allListed} |`,
-  `| a new instance is listed everywhere | ${newListed} |`,
-  `| a crashed instance is gone everywhere${slowed} | ${gone} |`,
+  `| CPU time to form the cluster, with ${rate} starts per second | ${formingSeconds} s |`,
+  `| from the last start until all list all | ${allListed} |`,
+  `| a new member's instance is listed everywhere | ${newListed} |`,
+  `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''} | ${gone} |`,
   '',
   `Full members with \`thread: 'inline'\` in ${hosts.length} processes${memory}; false dead declarations: ${falseDeaths}. ${methodLine(`make services ARGS="--instances ${instances}"`)}`,
 ];
