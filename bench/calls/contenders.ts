@@ -47,7 +47,12 @@ export const CONTENDERS: Readonly<Record<string, Contender>> = {
     async connect(address) {
       const echo = actors<typeof ECHO>(await start('client', address), 'echo');
       await echo.shards.settled();
-      return async (data, serial) => (await echo.get(`user-${serial % 1000}`).echo('a'.repeat(data.length))).length;
+      // Like the bytes of the others, the argument is made once.
+      let text = '';
+      return async (data, serial) => {
+        if (text.length !== data.length) text = Buffer.from(data).toString();
+        return (await echo.get(`user-${serial % 1000}`).echo(text)).length;
+      };
     },
   },
   '`cluster.ask()` to one member, encrypted': {

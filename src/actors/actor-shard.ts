@@ -2,7 +2,7 @@ import type { ShardClock } from '../index.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { invoke } from './invoke.ts';
-import type { States } from './states.ts';
+import type { Session, States } from './states.ts';
 import { encodeRefusal, type Frame, Refusal, type Request } from './wire.ts';
 
 /** What the shards of one host share. */
@@ -22,6 +22,8 @@ interface Mailbox {
   run: string | undefined;
   /** Gives the turn to each waiting call, the oldest first. */
   readonly waiting: (() => void)[];
+  /** Of the latest call that has succeeded. */
+  answer: string | undefined;
 }
 
 /** The actors of an open shard. The methods of one key run one at a time, and their commits overlap them. */
@@ -36,19 +38,16 @@ export class ActorShard<S extends States = States> {
   }
 
   /** Resolves with the encoded result or refusal, and rejects with an exception of the program. */
-  async answer(key: string, request: Request): Promise<string> {
-    const mailbox = this.#mailboxes.get(key) ?? { size: 0, run: undefined, waiting: [] };
+  answer(key: string, request: Request): string | Promise<string> {
+    const known = this.#mailboxes.size > 0 ? this.#mailboxes.get(key) : undefined;
+    const mailbox = known ?? { size: 0, run: undefined, waiting: [], answer: undefined };
     const refusal = this.#refusalOf(mailbox, key, request);
     if (refusal) return encodeRefusal(refusal);
-    if (mailbox.size++ === 0) this.#mailboxes.set(key, mailbox);
-    try {
-      return await this.#run(mailbox, key, request);
-    } catch (error) {
-      if (error instanceof Refusal) return encodeRefusal(error);
-      throw error;
-    } finally {
-      if (--mailbox.size === 0) this.#mailboxes.delete(key);
-    }
+    const running = this.#run(mailbox, key, request);
+    // Most calls without a store have ended by now, and no other call has to find their mailbox.
+    if (mailbox.size === 0) return mailbox.answer ?? running;
+    if (!known) this.#mailboxes.set(key, mailbox);
+    return running;
   }
 
   #refusalOf({ size, run }: Mailbox, key: string, { method, chain }: Request): Refusal | undefined {
@@ -56,7 +55,7 @@ export class ActorShard<S extends States = States> {
     if (!methods.has(method))
       return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
     if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
-    const start = chain.findIndex((frame) => frame[2] === run);
+    const start = size === 0 ? -1 : chain.findIndex((frame) => frame[2] === run);
     if (start < 0) return undefined;
     const cycle = [...chain.slice(start), [name, key]].map(([set, one]) => `${set}(${JSON.stringify(one)})`);
     return new Refusal(
@@ -71,13 +70,16 @@ export class ActorShard<S extends States = States> {
     const frame: Frame = [definition.name, key, this.#host.nextRun()];
     const scope = { chain: [...request.chain, frame], isOver: false };
     let waitedMs = 0;
+    mailbox.size++;
     if (mailbox.run !== undefined) {
       const beganMs = clock.now();
       await new Promise<void>((resolve) => mailbox.waiting.push(resolve));
       waitedMs = clock.now() - beganMs;
     }
     mailbox.run = frame[2];
-    let confirm: (() => Promise<void> | undefined) | undefined;
+    /** Set once the state was read. Also an exception may depend on the state, so it too waits for the store. */
+    let toConfirm: Session | undefined;
+    let outcome: string | { readonly error: unknown };
     try {
       if (request.timeoutMs > 0 && waitedMs >= request.timeoutMs)
         throw new Refusal('ERR_MAILBOX_FULL', 'the call did not run: it waited in the mailbox until its timeout');
@@ -85,20 +87,35 @@ export class ActorShard<S extends States = States> {
       const session = opening instanceof Promise ? await opening : opening;
       const reading = session.read(key);
       const stored = reading instanceof Promise ? await reading : reading;
-      // Also an exception may depend on the state, so it too waits until that is confirmed.
-      confirm = () => session.confirm();
+      toConfirm = session;
       const running = invoke({ definition, deadline, key, request, scope }, stored);
       const { answer, state } = running instanceof Promise ? await running : running;
       if (state !== stored) session.write(key, state);
-      return answer;
-    } finally {
-      scope.isOver = true;
-      const next = mailbox.waiting.shift();
-      // '' keeps the turn for the next call until it runs.
-      mailbox.run = next && '';
-      next?.();
-      const confirming = confirm?.();
-      if (confirming) await confirming;
+      outcome = answer;
+    } catch (error) {
+      outcome = { error };
     }
+    scope.isOver = true;
+    passTurn(mailbox);
+    try {
+      const confirming = toConfirm?.confirm();
+      if (confirming) await confirming;
+    } catch (error) {
+      outcome = { error };
+    }
+    if (--mailbox.size === 0 && this.#mailboxes.size > 0) this.#mailboxes.delete(key);
+    if (typeof outcome !== 'string') {
+      if (outcome.error instanceof Refusal) return encodeRefusal(outcome.error);
+      throw outcome.error;
+    }
+    mailbox.answer = outcome;
+    return outcome;
   }
+}
+
+function passTurn(mailbox: Mailbox): void {
+  const next = mailbox.waiting.shift();
+  // '' keeps the turn for the next call until it runs.
+  mailbox.run = next && '';
+  next?.();
 }

@@ -1,5 +1,7 @@
 // Actors as the callbacks of shards.
-import type { Cluster, ShardCall, ShardGain, ShardLoss, Shards } from '../index.ts';
+
+import type { Cluster, ShardGain, ShardLoss, Shards } from '../index.ts';
+import { AS_TEXT } from '../shards/as-text.ts';
 import { type ActorHost, ActorShard } from './actor-shard.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
@@ -29,15 +31,17 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
     signal.addEventListener('abort', () => shard.states.close());
     return shard;
   };
-  const answer = (shard: ActorShard, { key, data }: ShardCall): Promise<string> =>
-    shard.answer(key, decodeRequest(data));
+  const answer = (
+    shard: ActorShard,
+    { key, data }: { readonly key: string; readonly data: unknown },
+  ): string | Promise<string> => shard.answer(key, decodeRequest(data as string));
+  const common = { ...placement, answer, [AS_TEXT]: true };
   const reportLoss = ({ state }: ShardLoss): Promise<unknown> =>
     Promise.all([...(state ? unpack(state) : [])].map(async ([key, { json }]) => onLoss?.(key, JSON.parse(json))));
 
   const shards: Shards = store
     ? cluster.shards(name, {
-        ...placement,
-        answer,
+        ...common,
         gain: async (gain) => {
           const { id, abandon, state } = gain;
           if (state) throw new Error('the previous owner has no store, and this host would drop its actors');
@@ -48,8 +52,7 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
         },
       })
     : cluster.shards<ActorShard<MemoryStates>>(name, {
-        ...placement,
-        answer,
+        ...common,
         gain: (gain) => open(gain, (isBusy) => new MemoryStates(gain.state, clock, idleMs, isBusy)),
         lose: ({ states }) => states.pack(),
         merge: mergeShards,

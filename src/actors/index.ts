@@ -1,5 +1,8 @@
 /** hearsay/actors: an object for each key, with typed methods and state that can survive a crash. */
-import type { Shards } from '../index.ts';
+
+import type { ShardCallOptions, Shards } from '../index.ts';
+import { AS_TEXT } from '../shards/as-text.ts';
+import { BoundedMap } from '../util/bounded-map.ts';
 import { invalidArgument } from '../util/error-helpers.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
@@ -51,14 +54,18 @@ export function actors(cluster: ActorsCluster, name: string, options?: unknown):
     options === undefined
       ? cluster.shards(name)
       : hostActors(cluster, definitionOf(name, options as ActorsOptions<unknown, unknown>));
-  return { shards, get: (key, given) => new Proxy({ shards, key, ...callOptionsOf(given) }, STUB) };
+  return { shards, get: (key, given) => new Proxy({ shards, key, limits: limitsOf(given) }, STUB) };
+}
+
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface Target {
   readonly shards: Shards;
   readonly key: string;
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal | undefined;
+  readonly limits: Limits;
 }
 
 const STUB: ProxyHandler<Target> = {
@@ -68,8 +75,12 @@ const STUB: ProxyHandler<Target> = {
       : undefined,
 };
 
-function callOptionsOf(options: ActorCallOptions | undefined): Pick<Target, 'timeoutMs' | 'signal'> {
-  if (options === undefined) return { timeoutMs: CALL_TIMEOUT_MS, signal: undefined };
+const DEFAULT_LIMITS: Limits = { timeoutMs: CALL_TIMEOUT_MS };
+/** By method. ask() checks frozen options only once. */
+const defaultOptions = new BoundedMap<string, ShardCallOptions>(1024);
+
+function limitsOf(options: ActorCallOptions | undefined): Limits {
+  if (options === undefined) return DEFAULT_LIMITS;
   if (typeof options !== 'object' || options === null) throw invalidArgument('options: expected an object');
   const problems = unknownKeys('', { ...options }, ['timeoutMs', 'signal']);
   if (problems.length > 0) throw invalidArgument(problems.join('; '));
@@ -77,16 +88,26 @@ function callOptionsOf(options: ActorCallOptions | undefined): Pick<Target, 'tim
   return { timeoutMs, signal };
 }
 
-async function call({ shards, key, timeoutMs, signal }: Target, method: string, args: unknown[]): Promise<unknown> {
+function askOptions(limits: Limits, method: string): ShardCallOptions {
+  const known = limits === DEFAULT_LIMITS && defaultOptions.get(method);
+  if (known) return known;
+  const options = { ...limits, headers: Object.freeze({ method }), [AS_TEXT]: true };
+  if (limits === DEFAULT_LIMITS) defaultOptions.set(method, Object.freeze(options));
+  return options;
+}
+
+function call({ shards, key, limits }: Target, method: string, args: unknown[]): Promise<unknown> {
   // Optional parameters at the end may be passed as undefined.
   while (args.length > 0 && args.at(-1) === undefined) args.pop();
   let request: string;
   try {
-    request = encodeRequest({ method, args, timeoutMs, chain: currentChain() });
+    request = encodeRequest({ method, args, timeoutMs: limits.timeoutMs, chain: currentChain() });
   } catch (error) {
-    throw invalidArgument(`${shards.name}.${method}(): the call did not run: ${errorMessage(error)}`);
+    return Promise.reject(invalidArgument(`${shards.name}.${method}(): the call did not run: ${errorMessage(error)}`));
   }
-  const answer = decodeAnswer(await shards.ask(key, request, { timeoutMs, signal, headers: { method } }));
-  if (answer instanceof Refusal) throw new HearsayError(answer.code, `${shards.name}.${method}(): ${answer.message}`);
-  return answer[0];
+  return shards.ask(key, request, askOptions(limits, method)).then((text: unknown) => {
+    const answer = decodeAnswer(text as string);
+    if (answer instanceof Refusal) throw new HearsayError(answer.code, `${shards.name}.${method}(): ${answer.message}`);
+    return answer[0];
+  });
 }

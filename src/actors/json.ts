@@ -3,6 +3,9 @@ const DEPTH_MAX = 100;
 /** Most characters of a path in an error. */
 const PATH_CHARACTERS = 200;
 
+/** A text that JSON leaves as it is. This test is several times faster than JSON.stringify() in Node 20. */
+const PLAIN_TEXT = /^[ !#-[\]-\ud7ff]*$/;
+
 interface Problem {
   path: string;
   readonly found: string;
@@ -13,6 +16,8 @@ interface Problem {
  * are undefined are left out, since they read the same afterwards.
  */
 export function toJson(value: unknown, root: string): string {
+  if (typeof value === 'string' && PLAIN_TEXT.test(value)) return `"${value}"`;
+  if (Number.isFinite(value)) return String(value);
   const problem = problemIn(value, 0);
   if (!problem) return JSON.stringify(value);
   throw new TypeError(`${root}${problem.path.slice(0, PATH_CHARACTERS)}: expected a JSON value, got ${problem.found}`);

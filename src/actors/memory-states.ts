@@ -37,7 +37,8 @@ export class MemoryStates implements States, Session {
   }
 
   write(key: string, state: StoredState | undefined): void {
-    const growth = sizeOf(key, state) - sizeOf(key, this.read(key));
+    const old = this.read(key);
+    const growth = state && old ? valueBytes(state) - valueBytes(old) : sizeOf(key, state) - sizeOf(key, old);
     if (growth > 0 && this.#bytes + growth > ACTOR_SHARD_BYTES_MAX) {
       const problem = `its shard would exceed ${ACTOR_SHARD_BYTES_MAX} bytes; use a store, or a higher count`;
       throw new Refusal('ERR_MESSAGE_TOO_LARGE', `the method ran and changed nothing: ${problem}`);
@@ -100,6 +101,9 @@ function lineOf(key: string, { version, json }: StoredState): string {
 }
 
 function sizeOf(key: string, state: StoredState | undefined): number {
-  if (!state) return 0;
-  return Buffer.byteLength(JSON.stringify(key)) + String(state.version).length + Buffer.byteLength(state.json) + 3;
+  return state ? Buffer.byteLength(JSON.stringify(key)) + valueBytes(state) + 3 : 0;
+}
+
+function valueBytes({ version, json }: StoredState): number {
+  return String(version).length + Buffer.byteLength(json);
 }

@@ -3,7 +3,7 @@ import type { StoredState } from './store.ts';
 
 /** The state of an actor in memory. `state` is undefined for a key that the store does not have. */
 export interface Entry {
-  readonly state: StoredState | undefined;
+  state: StoredState | undefined;
   usedMs: number;
 }
 
@@ -30,7 +30,9 @@ export class StateCache {
   }
 
   set(key: string, state: StoredState | undefined): void {
-    this.entries.set(key, { state, usedMs: this.#idleMs > 0 ? this.#clock.now() : 0 });
+    const known = this.get(key);
+    if (known) known.state = state;
+    else this.entries.set(key, { state, usedMs: this.#idleMs > 0 ? this.#clock.now() : 0 });
     this.#planSweep();
   }
 

@@ -1,5 +1,3 @@
-// The data of an actor's call and of its answer, both JSON (docs/internals/wire.md, "Actors").
-import { textOf } from '../util/bytes.ts';
 import { ERROR_CODES, type ErrorCode } from '../util/errors.ts';
 import { toJson } from './json.ts';
 
@@ -31,18 +29,21 @@ export class Refusal {
 
 /** `[method, args, timeoutMs, chain]`. Throws a TypeError for arguments that are not JSON. */
 export function encodeRequest({ method, args, timeoutMs, chain }: Request): string {
-  return `[${JSON.stringify(method)},${toJson(args, 'arguments')},${timeoutMs},${JSON.stringify(chain)}]`;
+  const list = args.map((value, i) => toJson(value, `arguments[${i}]`)).join();
+  return `[${toJson(method, 'method')},[${list}],${timeoutMs},${chain.length === 0 ? '[]' : JSON.stringify(chain)}]`;
 }
 
 /** Throws for data that is no request, such as that of a plain ask(). */
-export function decodeRequest(data: Uint8Array): Request {
-  const fields: unknown = JSON.parse(textOf(data));
+export function decodeRequest(text: string): Request {
+  const fields: unknown = JSON.parse(text);
   const [method, args, timeoutMs, chain] = Array.isArray(fields) ? fields : [];
-  const isFrame = (frame: unknown): boolean =>
-    Array.isArray(frame) && frame.length === 3 && frame.every((text) => typeof text === 'string');
   if (typeof method !== 'string' || !Array.isArray(args) || typeof timeoutMs !== 'number' || !chain?.every?.(isFrame))
     throw new TypeError('expected a call of an actor');
   return { method, args, timeoutMs, chain };
+}
+
+function isFrame(frame: unknown): boolean {
+  return Array.isArray(frame) && frame.length === 3 && frame.every((text) => typeof text === 'string');
 }
 
 /** `[]` or `[value]`. Throws a TypeError for a result that is not JSON. */
@@ -56,10 +57,10 @@ export function encodeRefusal(refusal: Refusal): string {
 }
 
 /** A list with the result, or a Refusal. */
-export function decodeAnswer(data: Uint8Array): readonly unknown[] | Refusal {
+export function decodeAnswer(text: string): readonly unknown[] | Refusal {
   let answer: { code?: ErrorCode; message?: unknown } | undefined;
   try {
-    answer = JSON.parse(textOf(data));
+    answer = JSON.parse(text);
   } catch {
     answer = undefined;
   }

@@ -23,6 +23,8 @@ export interface CallSettings {
   /** As JSON. */
   readonly headers: Uint8Array | undefined;
   readonly signal: AbortSignal | undefined;
+  /** See AS_TEXT. */
+  readonly asText: boolean;
 }
 
 interface Call {
@@ -32,7 +34,7 @@ interface Call {
   readonly body: Uint8Array;
   /** Set for a call from an `answer` that a handoff waits for. */
   readonly priority: number | undefined;
-  readonly resolve: (answer: Uint8Array) => void;
+  readonly resolve: (answer: Uint8Array | string) => void;
   readonly reject: (error: Error) => void;
   id: number;
   tries: number;
@@ -60,7 +62,7 @@ export class Caller {
     this.#context = context;
   }
 
-  ask(key: string, data: Uint8Array, settings: CallSettings): Promise<Uint8Array> {
+  ask(key: string, data: Uint8Array, settings: CallSettings): Promise<Uint8Array | string> {
     const { timeoutMs, signal } = settings;
     const { clock, counters, encodedName, port } = this.#context;
     return new Promise((resolve, reject) => {
@@ -140,7 +142,7 @@ export class Caller {
     if (outcome instanceof Uint8Array && outcome[0] === RESULT.answer) {
       this.#owners.set(call.id, call.host);
       this.#end(call);
-      call.resolve(outcome.slice(1));
+      call.resolve(call.settings.asText ? textOf(outcome.subarray(1)) : outcome.slice(1));
       return;
     }
     const host = JSON.stringify(call.host);

@@ -337,7 +337,9 @@ export class Copies {
     else void result.then(end, fail);
   }
 
-  #run({ value }: Tenure, from: string, { key, data, headers }: ParsedCall): unknown {
+  #run({ value }: Tenure, from: string, { key, data: given, headers }: ParsedCall): unknown {
+    // It is a string only for a host with AS_TEXT.
+    const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;
     if (!answer) throw new Error('the host has no `answer`');

@@ -46,7 +46,7 @@ export class Group {
   }
 
   onCall(from: string, body: Uint8Array, reply: (body: Uint8Array | undefined) => void): void {
-    const call = parseCall(body);
+    const call = parseCall(body, this.host?.takesText);
     if (!call) this.context.noteMalformed(from);
     if (call && this.host) this.host.call(from, call, reply);
     else reply(undefined);

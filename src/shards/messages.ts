@@ -1,4 +1,4 @@
-import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
+import { bytesEqual, bytesOf, concatBytes, textOf } from '../util/bytes.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { type Host, type HostRecord, isCounter, recordOf, SHARD_COUNT_MAX } from './hosts.ts';
 import { type Epoch, LINEAGE_MAX, type Lineage } from './lineage.ts';
@@ -135,6 +135,18 @@ function allocate(length: number): Uint8Array {
   return new Uint8Array(slab, slabEnd - length, length);
 }
 
+const encoder = new TextEncoder();
+
+/** bytesOf() for a text that is copied into a message at once. */
+export function temporaryBytesOf(text: string): Uint8Array {
+  // UTF-8 takes at most three bytes for each unit of a string.
+  if (3 * text.length > SLAB_BYTES / 8) return bytesOf(text);
+  const bytes = allocate(3 * text.length);
+  const { written } = encoder.encodeInto(text, bytes);
+  slabEnd -= bytes.length - written;
+  return bytes.subarray(0, written);
+}
+
 /** Names are ASCII. */
 export function encodeName(name: string): Uint8Array {
   return concatBytes([Uint8Array.of(name.length), bytesOf(name)]);
@@ -194,13 +206,13 @@ export function asVersion1(call: Uint8Array): Uint8Array {
 
 export interface ParsedCall {
   readonly key: string;
-  readonly data: Uint8Array;
+  readonly data: Uint8Array | string;
   readonly headers: CallHeaders;
   readonly priority: number | undefined;
   readonly acceptsThrown: boolean;
 }
 
-export function parseCall(request: Uint8Array): ParsedCall | undefined {
+export function parseCall(request: Uint8Array, asText = false): ParsedCall | undefined {
   const unitAt = (at: number): number => ((request[at] ?? 0) << 8) | (request[at + 1] ?? 0);
   const nameEnd = 1 + (request[0] ?? 0);
   const isNested = unitAt(nameEnd) === NESTED;
@@ -213,12 +225,24 @@ export function parseCall(request: Uint8Array): ParsedCall | undefined {
   if (length > KEY_LENGTH_MAX || headerBytes > CALL_HEADERS_BYTES_MAX) return undefined;
   if (dataAt > request.length || request.length - dataAt > SHARD_CALL_BYTES_MAX) return undefined;
   const priority = isNested ? new DataView(request.buffer, request.byteOffset).getFloat64(nameEnd + 2) : undefined;
-  const headers = hasHeaders ? jsonOf(request.subarray(headersAt + 4, keyAt - 2)) : NO_HEADERS;
-  if ((isNested && !isCounter(priority)) || (hasHeaders && !areHeaders(headers))) return undefined;
+  const headers = hasHeaders ? parseHeaders(request.subarray(headersAt + 4, keyAt - 2)) : NO_HEADERS;
+  if ((isNested && !isCounter(priority)) || !headers) return undefined;
   let key = '';
   for (let at = keyAt; at < dataAt; at += 2) key += String.fromCharCode(unitAt(at));
   const acceptsThrown = unitAt(keyAt - 2) >= ACCEPTS_THROWN;
-  return { key, data: request.slice(dataAt), headers: headers as CallHeaders, priority, acceptsThrown };
+  const data = asText ? textOf(request.subarray(dataAt)) : request.slice(dataAt);
+  return { key, data, headers, priority, acceptsThrown };
+}
+
+/** Consecutive calls often have the same headers. */
+let lastHeaders = { json: bytesOf('{}'), headers: NO_HEADERS };
+
+function parseHeaders(json: Uint8Array): CallHeaders | undefined {
+  if (bytesEqual(json, lastHeaders.json)) return lastHeaders.headers;
+  const headers = jsonOf(json);
+  if (!areHeaders(headers)) return undefined;
+  lastHeaders = { json: json.slice(), headers: Object.freeze(headers) };
+  return headers;
 }
 
 export function areHeaders(value: unknown): value is CallHeaders {
@@ -227,7 +251,7 @@ export function areHeaders(value: unknown): value is CallHeaders {
 }
 
 export function encodeResult(result: number, data: Uint8Array | string): Uint8Array {
-  const bytes = typeof data === 'string' ? bytesOf(data) : data;
+  const bytes = typeof data === 'string' ? temporaryBytesOf(data) : data;
   const out = allocate(1 + bytes.length);
   out[0] = result;
   out.set(bytes, 1);

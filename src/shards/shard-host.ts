@@ -1,3 +1,4 @@
+import { AS_TEXT } from './as-text.ts';
 import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
@@ -43,6 +44,7 @@ export interface SharedByHosts {
 export class ShardHost {
   readonly copies: Copies;
   readonly claims: Claims;
+  readonly takesText: boolean;
   readonly quorum: number;
   readonly #context: Context;
   readonly #handoffs: Handoffs;
@@ -74,6 +76,7 @@ export class ShardHost {
     });
     this.#context = context;
     this.quorum = quorum;
+    this.takesText = AS_TEXT in callbacks;
     this.copies = copies;
     this.#lease = lease;
     this.#presence = presence;

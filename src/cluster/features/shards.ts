@@ -1,6 +1,14 @@
+import { AS_TEXT } from '../../shards/as-text.ts';
+import type { CallSettings } from '../../shards/caller.ts';
 import type { Group } from '../../shards/group.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
-import { areHeaders, CALL_HEADERS_BYTES_MAX, KEY_LENGTH_MAX, SHARD_CALL_BYTES_MAX } from '../../shards/messages.ts';
+import {
+  areHeaders,
+  CALL_HEADERS_BYTES_MAX,
+  KEY_LENGTH_MAX,
+  SHARD_CALL_BYTES_MAX,
+  temporaryBytesOf,
+} from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
 import { bytesOf } from '../../util/bytes.ts';
@@ -15,6 +23,13 @@ import { invalidValue } from '../input/describe.ts';
 export const SHARD_COUNT_DEFAULT = 256;
 const CALL_TIMEOUT_MS = 5000;
 const CALL_FORMS = { timeoutMs: MS, signal: AS_IS, headers: AS_IS };
+const DEFAULT_SETTINGS: CallSettings = {
+  timeoutMs: CALL_TIMEOUT_MS,
+  signal: undefined,
+  headers: undefined,
+  asText: false,
+};
+const frozenSettings = new WeakMap<object, CallSettings>();
 
 /** Options of a call to a shard or a singleton. */
 export interface ShardCallOptions {
@@ -114,7 +129,7 @@ export class Shards extends Owned {
    * whose `cause` is the owner's exception.
    */
   ask(key: string, data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
-    return ask(this.group, key, data, options);
+    return ask(this.group, key, data, options) as Promise<Uint8Array>;
   }
 
   /** The id of a key's shard. It uses the `count` of the hosts once one is known. */
@@ -127,18 +142,15 @@ export class Shards extends Owned {
 export class Singleton extends Owned {
   /** Calls `answer` at the owner. It rejects as Shards.ask() does. */
   ask(data: Uint8Array | string = '', options?: ShardCallOptions): Promise<Uint8Array> {
-    return ask(this.group, '', data, options);
+    return ask(this.group, '', data, options) as Promise<Uint8Array>;
   }
 }
 
 /** Not an async function, which would cost two more promises per call. */
-function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<Uint8Array> {
+function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<Uint8Array | string> {
   try {
-    const given = options === undefined ? undefined : optionsArgument(options, CALL_FORMS);
-    const timeoutMs = msArgument('timeoutMs', given?.timeoutMs, CALL_TIMEOUT_MS);
-    const signal = signalArgument('signal', given?.signal);
-    const headers = headersArgument(given?.headers);
-    const bytes = dataArgument('data', data);
+    const settings = options === undefined ? DEFAULT_SETTINGS : settingsArgument(options);
+    const bytes = typeof data === 'string' ? temporaryBytesOf(data) : dataArgument('data', data);
     if (bytes.length > SHARD_CALL_BYTES_MAX)
       throw new HearsayError(
         'ERR_MESSAGE_TOO_LARGE',
@@ -146,18 +158,32 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
       );
     const { caller, context } = running(group);
     const { clock, name, port } = context;
-    if (port.interceptors.isEmpty)
-      return clock.during(caller.ask(keyArgument(key), bytes, { timeoutMs, signal, headers }));
-    const own = { ...(given?.headers as CallHeaders | undefined) };
+    if (port.interceptors.isEmpty) return clock.during(caller.ask(keyArgument(key), bytes, settings));
+    const own = { ...(options as ShardCallOptions | undefined)?.headers };
     const call = { side: 'caller', name, key: keyArgument(key), from: port.node, headers: own } as const;
     // An interceptor may wait before next(), while the program reuses its buffer.
     const copy = new Uint8Array(bytes);
-    const send = (): Promise<Uint8Array> =>
-      running(group).caller.ask(call.key, copy, { timeoutMs, signal, headers: headersArgument(own) });
+    const send = (): Promise<Uint8Array | string> =>
+      running(group).caller.ask(call.key, copy, { ...settings, headers: headersArgument(own) });
     return clock.during(port.interceptors.around(call, send));
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+/** Options that cannot change are checked and encoded once. */
+function settingsArgument(options: unknown): CallSettings {
+  const known = frozenSettings.get(options as object);
+  if (known) return known;
+  const given = optionsArgument(options, CALL_FORMS);
+  const settings = {
+    timeoutMs: msArgument('timeoutMs', given.timeoutMs, CALL_TIMEOUT_MS),
+    signal: signalArgument('signal', given.signal),
+    headers: headersArgument(given.headers),
+    asText: AS_TEXT in given,
+  };
+  if (Object.isFrozen(options) && Object.isFrozen(given.headers)) frozenSettings.set(options as object, settings);
+  return settings;
 }
 
 function headersArgument(headers: unknown): Uint8Array | undefined {
