@@ -35,6 +35,12 @@ const SEND_TO_ALL_MAX = 8;
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
+/**
+ * After this many ticks in a row with rumors, new records keep coming. Further copies then travel with the next
+ * new record, and only every REPEAT_TICKS without one. That halves the packets while a cluster grows.
+ */
+const STEADY_TICKS = 10;
+const REPEAT_TICKS = 4;
 /** How often a new record is sent to each other zone, to another member each time. */
 const REMOTE_COPIES = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
@@ -147,6 +153,9 @@ export class Replica {
   readonly #absentSince = new Map<string, number>();
   readonly #asked = new Map<string, number>();
   #gossipAtMs: number;
+  /** Ticks in a row with rumors, and since the last that sent any. */
+  #busyTicks = 0;
+  #skippedTicks = 0;
   #exchangeAtMs: number;
   #collectAtMs: number;
   #wantsFull = false;
@@ -439,8 +448,12 @@ export class Replica {
     for (const [zone, rumors] of this.#remoteZones)
       if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
     if (this.rumors.waiting > BURST_RECORDS && this.rumors.shorten()) this.#exchangeSoon();
-    if (this.rumors.waiting > 0 && near.size > 0)
-      this.#sendRumors(this.rumors, near.draw(this.#prng, this.#options.fanout));
+    if (this.rumors.waiting === 0 || near.size === 0) return;
+    const mayWait = ++this.#busyTicks > STEADY_TICKS && !this.rumors.isUrgent && near.size > SEND_TO_ALL_MAX;
+    if (mayWait && ++this.#skippedTicks < REPEAT_TICKS) return;
+    this.#skippedTicks = 0;
+    this.#sendRumors(this.rumors, near.draw(this.#prng, this.#options.fanout));
+    if (this.rumors.waiting === 0) this.#busyTicks = 0;
   }
 
   #sendRumors(rumors: Rumors, peers: readonly string[]): void {

@@ -20,6 +20,7 @@ interface Hot {
   /** Transmissions that are left, and how many of them a burst cancels. */
   left: number;
   spare: number;
+  isSent: boolean;
 }
 
 /** The name of a record. */
@@ -48,6 +49,12 @@ export class Rumors {
     return this.#hot.size;
   }
 
+  /** True when a record was not sent yet, or has no spare transmissions: our own, and those of a burst. */
+  get isUrgent(): boolean {
+    for (const { isSent, spare } of this.#hot.values()) if (!isSent || spare === 0) return true;
+    return false;
+  }
+
   /**
    * Adds a new record, which will be sent `times` times, and `spare` times more unless shorten() is called.
    * Returns false when too many are waiting.
@@ -57,7 +64,7 @@ export class Rumors {
       this.dropped++;
       return false;
     }
-    this.#hot.set(slot, { slot, sequence: this.#store.table.sequence(slot), left: times + spare, spare });
+    this.#hot.set(slot, { slot, sequence: this.#store.table.sequence(slot), left: times + spare, spare, isSent: false });
     return true;
   }
 
@@ -93,8 +100,10 @@ export class Rumors {
     for (let next = 0; next < waiting.length && packetsLeft.size > 0; ) {
       const to = [...packetsLeft.keys()].slice(0, (waiting[next] as Hot).left);
       const draft = new Draft(capacity);
-      for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next])
+      for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next]) {
+        hot.isSent = true;
         this.#countDown(hot, to.length);
+      }
       send(to, draft.finish());
       for (const peer of to) {
         const left = (packetsLeft.get(peer) as number) - 1;
