@@ -99,6 +99,18 @@ describe('a suspicion with two witnesses', () => {
   });
 });
 
+it('an accuser waits for a slow poll, so that the others need not check its declaration', () => {
+  const sim = cluster(200);
+  const victim = sim.up.find(({ name }) => !leadersOf(sim).includes(name))?.name as string;
+  sim.crash(victim, { closeSockets: false });
+  // Nacks are the shortest packets. Those of the ring probe are on time, and those of the poll are not.
+  const asked = () => sum(sim, 'relaysAsked');
+  sim.until(() => asked() >= 16, 2000);
+  sim.rule(({ lengthBytes }) => (lengthBytes <= 16 ? { delayMs: 400 } : undefined));
+  sim.until(() => knowing(sim, victim) === 199, 3000);
+  expect(sum(sim, 'accusationsChecked')).toBe(0);
+});
+
 describe('a suspicion without witnesses', () => {
   it('a suspicion without witnesses goes to the slice leaders, who tell only the accused', () => {
     const sim = cluster(200, { seed: 210, tuning: { disableTcpPings: true } });

@@ -23,6 +23,9 @@ export interface MajorityPoll {
   /** Asks those who have not answered. Call it only together with a packet to the accused. */
   send(): void;
   readonly isWon: boolean;
+  /** True while a sample of a large cluster may still be won. */
+  readonly isUndecided: boolean;
+  readonly hasAnswers: boolean;
   close(): void;
 }
 
@@ -99,6 +102,12 @@ export class MajorityPolls {
       },
       get isWon() {
         return isWon();
+      },
+      get isUndecided() {
+        return picked === POLLED_MAX && !isVetoed && !isWon();
+      },
+      get hasAnswers() {
+        return silent.size < asked;
       },
       close: () => {
         for (const seqNo of seqNos) this.#sequences.release(seqNo);

@@ -35,6 +35,12 @@ const RECEIVED_SUSPICION_FACTOR = 2;
  */
 const CHECK_SHARE = 0.4;
 
+/**
+ * Under overload, a suspicion in a large cluster waits for its poll until it is this old, ms. Every member would
+ * have to check an unconfirmed declaration, which adds to the overload and makes further polls fail.
+ */
+const POLL_WAIT_MS = 2000;
+
 /** The running suspicions of an engine, with their timers. */
 export class Suspicions {
   readonly #context: Context;
@@ -136,12 +142,15 @@ export class Suspicions {
     const { config, stats } = this.#context;
     const suspicion = this.#running[slot];
     if (suspicion === undefined || suspicion.token !== token) return false;
-    // After a pause of this process, timers are due while refutations are still unread. So wait a little and
-    // read first (protocol §12.3).
-    // So may the acks of the poll be, and without them every member would have to check the declaration.
-    const awaitsPoll = lateMs > config.ringTimeoutMs >> 2 && this.#polls.get(slot)?.isWon === false;
-    if ((lateMs > graceMs || awaitsPoll) && !suspicion.isPostponed) {
-      suspicion.postpone(nowMs + graceMs);
+    // After a pause of this process, timers are due while refutations and the acks of the poll are still unread.
+    // So wait a little and read first (protocol §12.3).
+    const poll = this.#polls.get(slot);
+    const isLate = lateMs > config.ringTimeoutMs >> 2;
+    const readsFirst = !suspicion.isPostponed && (lateMs > graceMs || (isLate && poll?.isWon === false));
+    const isOverloaded = isLate || suspicion.isPostponed || poll?.hasAnswers === false;
+    const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
+    if (readsFirst || awaitsPoll) {
+      suspicion.postpone(nowMs + (awaitsPoll && lateMs <= graceMs ? config.ringTimeoutMs >> 1 : graceMs));
       this.#schedule(slot, suspicion);
       stats.verdictsDeferred++;
       return false;

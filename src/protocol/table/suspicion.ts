@@ -42,7 +42,7 @@ export class Suspicion {
   outcome: SuspicionOutcome = 'waiting';
   endMs = 0;
   endedBy: string | undefined;
-  /** The deadline was postponed once because this process was paused (protocol §12.3). */
+  /** The deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;
@@ -90,7 +90,7 @@ export class Suspicion {
     return true;
   }
 
-  /** Postpones the deadline once, to `untilMs`. */
+  /** Postpones the deadline to `untilMs`. */
   postpone(untilMs: number): void {
     this.isPostponed = true;
     this.#deadlineMs = untilMs;
