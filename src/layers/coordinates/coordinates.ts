@@ -15,6 +15,9 @@ export const COORDINATES_MAX = 16_384;
 
 /** After this many round trips our own coordinate has found its place. */
 const SETTLING_TRIPS = 300;
+/** While all members answer within NEAR_S there are no distances to learn, and this many are enough. */
+const NEAR_SETTLING_TRIPS = 12;
+const NEAR_S = 0.002;
 
 /** What we know about the place of another member. */
 interface Place {
@@ -71,6 +74,8 @@ class Coordinates implements Layer {
   /** By name. The member that answered last is at the end. */
   readonly #places = new BoundedMap<string, Place>(COORDINATES_MAX);
   #trips = 0;
+  /** Members whose last round trips were all longer than NEAR_S. Kept only until our coordinate has settled. */
+  readonly #far = new Set<string>();
 
   constructor(port: LayerPort) {
     this.#port = port;
@@ -86,7 +91,8 @@ class Coordinates implements Layer {
   }
 
   wantsAck({ name }: MemberRef): boolean {
-    return this.#trips < SETTLING_TRIPS || (!this.#places.has(name) && this.#places.size < COORDINATES_MAX);
+    const isSettling = this.#trips < (this.#far.size > 0 ? SETTLING_TRIPS : NEAR_SETTLING_TRIPS);
+    return isSettling || (!this.#places.has(name) && this.#places.size < COORDINATES_MAX);
   }
 
   acked(_: number, { name }: MemberRef, roundTripUs: number, payload: Uint8Array, isPlain: boolean): void {
@@ -97,7 +103,9 @@ class Coordinates implements Layer {
       this.#port.refuse();
       return;
     }
-    this.#trips++;
+    if (++this.#trips >= SETTLING_TRIPS) this.#far.clear();
+    else if (Math.min(...lately) > NEAR_S) this.#far.add(name);
+    else this.#far.delete(name);
     this.#places.set(name, { coordinate, lately, isSerf: isPlain });
   }
 
