@@ -318,7 +318,9 @@ export class Calls {
       }
     }
     for (const [member, { untilMs }] of this.#unreachable) if (untilMs <= nowMs) this.#unreachable.delete(member);
-    this.#cancelSweep = this.#current.size > 0 ? clock.after(SWEEP_MS, () => this.#sweep()) : undefined;
+    // Nothing that begins on an idle link can time out sooner.
+    const pauseMs = [...this.#current.values()].every((link) => link.isIdle) ? LINK_TIMEOUT_MS : SWEEP_MS;
+    this.#cancelSweep = this.#current.size > 0 ? clock.after(pauseMs, () => this.#sweep()) : undefined;
     this.#onQuiet?.();
   }
 

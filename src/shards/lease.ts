@@ -7,7 +7,7 @@ import type { ShardsPort } from './port.ts';
 export const QUORUM_LEASE_MS = 1200;
 /** A lease of this age is renewed with the hosts that answered last, and one of that age with all, ms. */
 const RENEW_MS = 300;
-const URGENT_MS = 700;
+const URGENT_MS = 500;
 const TICK_MS = 200;
 /**
  * A host whose timers were late by this much may have been declared dead, ms. It gets as long again to renew
@@ -122,8 +122,8 @@ export class Lease {
     const { others, confirmedMs } = this.#extend();
     const ageMs = this.#context.clock.now() - confirmedMs;
     if (ageMs < RENEW_MS || others.length < this.needed) return;
-    // One more than needed, so that a single crash costs no time.
-    for (const name of ageMs < URGENT_MS ? others.slice(0, this.needed + 1) : others) this.#contacts.probe(name);
+    // If one of these has crashed, all are asked in the next tick, with half of the lease left.
+    for (const name of ageMs < URGENT_MS ? others.slice(0, this.needed) : others) this.#contacts.probe(name);
   }
 
   #extend(): Confirmations {
