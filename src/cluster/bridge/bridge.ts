@@ -114,6 +114,8 @@ export interface WireError {
  * answer after the application was reported as stalled.
  */
 export type ToWorker =
+  /** One write to a link (link-records.ts). */
+  | Uint8Array
   | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
   | { readonly kind: 'taken' }
@@ -123,6 +125,8 @@ export type ToWorker =
 export type FromWorker =
   /** A batch of events that is one run of changes: its position in SharedRuns. */
   | number
+  /** One arrival on a link (link-records.ts). */
+  | Uint8Array
   | { readonly kind: 'ready'; readonly hello: RuntimeHello; readonly arenas: SharedArenas }
   /** The start failed, or the node has ended because of an error. */
   | { readonly kind: 'failed'; readonly error: WireError }

@@ -50,7 +50,9 @@ export class Poster {
 }
 
 function isLong(message: FromWorker): message is Extract<FromWorker, { kind: 'events' }> {
-  return typeof message === 'object' && message.kind === 'events' && message.events.some(hasLongMemory);
+  return (
+    typeof message === 'object' && 'kind' in message && message.kind === 'events' && message.events.some(hasLongMemory)
+  );
 }
 
 function hasLongMemory(event: RuntimeEvent): event is Extract<RuntimeEvent, { payload: Uint8Array }> {

@@ -16,6 +16,7 @@ import type {
   WireError,
 } from '../bridge/bridge.ts';
 import type { RuntimeEvent } from '../bridge/change-log.ts';
+import { packRecord, unpackRecord } from '../bridge/link-records.ts';
 import { RECEIPTS_BYTES, Receipts } from '../bridge/receipts.ts';
 import { SHARED_RUNS_BYTES, SharedRuns } from '../bridge/shared-runs.ts';
 import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
@@ -96,6 +97,7 @@ export class WorkerBridge implements Bridge {
       };
       worker.on('message', (message: FromWorker) => {
         if (typeof message === 'number') report(message);
+        else if (!('kind' in message)) sink.peerLinks([unpackRecord('data', message)]);
         else if (message.kind === 'ready') {
           bridge = new WorkerBridge(worker, message.hello, message.arenas, sink, rows);
           if (settings.unref) worker.unref();
@@ -131,7 +133,8 @@ export class WorkerBridge implements Bridge {
   }
 
   drivePeerLinks(commands: readonly LinkCommand[]): void {
-    if (!this.#closing) this.#worker.postMessage({ kind: 'peerLinks', commands } satisfies ToWorker);
+    if (!this.#closing)
+      this.#worker.postMessage((packRecord(commands) ?? { kind: 'peerLinks', commands }) satisfies ToWorker);
   }
 
   members(): readonly MemberInfo[] {
@@ -149,7 +152,7 @@ export class WorkerBridge implements Bridge {
   }
 
   /** Returns false for a report. */
-  #receive(message: Exclude<FromWorker, number>): boolean {
+  #receive(message: Exclude<FromWorker, number | Uint8Array>): boolean {
     switch (message.kind) {
       case 'answer':
         this.#removeWaiter(message.id)?.resolve(message.value);
@@ -206,7 +209,7 @@ function reportsTo(
   receipts: Receipts,
   runs: SharedRuns,
   rows: RowCache,
-): (message: FromWorker) => void {
+): (message: Exclude<FromWorker, Uint8Array>) => void {
   const taken = (): void => {
     if (receipts.give()) worker.postMessage({ kind: 'taken' } satisfies ToWorker);
   };

@@ -1,6 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { HearsayError } from '../../util/errors.ts';
 import type { FromWorker, ToWorker, WireError } from '../bridge/bridge.ts';
+import { packRecord, unpackRecord } from '../bridge/link-records.ts';
 import { Poster } from '../bridge/poster.ts';
 import { Receipts } from '../bridge/receipts.ts';
 import { SharedRuns } from '../bridge/shared-runs.ts';
@@ -27,7 +28,7 @@ export function runEngineThread(): void {
       post(at ?? { kind: 'events', events });
       receipts.expect(events, done);
     },
-    peerLinks: (events) => post({ kind: 'peerLinks', events }),
+    peerLinks: (events) => post(packRecord(events) ?? { kind: 'peerLinks', events }),
     log: (level, fields, message, code) => post({ kind: 'log', level, fields, message, code }),
     error: (error) => post({ kind: 'failed', error: flatten(error) }),
     arenas: (arenas) => post({ kind: 'arenas', arenas }),
@@ -35,6 +36,10 @@ export function runEngineThread(): void {
 
   port.on('message', (message: ToWorker) => {
     receipts.collect();
+    if (!('kind' in message)) {
+      runtime.drivePeerLinks([unpackRecord('write', message)]);
+      return;
+    }
     if (message.kind === 'taken') return;
     if (message.kind === 'peerLinks') {
       runtime.drivePeerLinks(message.commands);
