@@ -19,17 +19,18 @@ try {
 }
 `;
 
+const A = "{ name: 'a', bind: '127.0.0.1:7946' }";
+const A_WITH_KEY = "{ name: 'a', bind: '127.0.0.1:7946', keys: ['AAECAwQFBgcICQoLDA0ODw=='] }";
+
 /**
- * The mistakes: the document that shows each, and the nodes that are started one after the other. A node has
- * started when its output contains `says`. Ports 7946 and 7947 are replaced by free ones.
+ * The mistakes by their codes, each with the nodes that are started one after the other. A node has started
+ * when its output contains `says`. Ports 7946 and 7947 are replaced by free ones.
  */
 export const MISTAKES = {
   HEARSAY_NO_SEED: {
-    file: 'docs/warnings.md',
     nodes: [{ options: "{ name: 'b', seeds: ['127.0.0.1:7946'] }", says: 'HEARSAY_NO_SEED' }],
   },
   HEARSAY_ONLY_SEED: {
-    file: 'docs/warnings.md',
     nodes: [
       {
         options: "{ name: 'a', bind: '127.0.0.1:7946', seeds: ['127.0.0.1:7946'], rejoinIntervalMs: 500 }",
@@ -38,24 +39,18 @@ export const MISTAKES = {
     ],
   },
   HEARSAY_NAME_TAKEN: {
-    file: 'docs/warnings.md',
     nodes: [
-      { options: "{ name: 'a', bind: '127.0.0.1:7946' }", says: 'HEARSAY_NAME_TAKEN' },
+      { options: A, says: 'HEARSAY_NAME_TAKEN' },
       { options: "{ name: 'a', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'HEARSAY_NAME_TAKEN' },
     ],
   },
   HEARSAY_KEYS_DIFFER: {
-    file: 'docs/warnings.md',
     nodes: [
-      {
-        options: "{ name: 'a', bind: '127.0.0.1:7946', keys: ['AAECAwQFBgcICQoLDA0ODw=='] }",
-        says: 'HEARSAY_KEYS_DIFFER',
-      },
+      { options: A_WITH_KEY, says: 'HEARSAY_KEYS_DIFFER' },
       { options: "{ name: 'b', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'] }", says: 'HEARSAY_NO_SEED' },
     ],
   },
   HEARSAY_LABEL_DIFFERS: {
-    file: 'docs/warnings.md',
     nodes: [
       { options: "{ name: 'a', bind: '127.0.0.1:7946', label: 'blue' }", says: 'started' },
       {
@@ -65,9 +60,8 @@ export const MISTAKES = {
     ],
   },
   HEARSAY_OPEN: {
-    file: 'docs/warnings.md',
     nodes: [
-      { options: "{ name: 'a', bind: '127.0.0.1:7946' }", says: 'HEARSAY_OPEN' },
+      { options: A, says: 'HEARSAY_OPEN' },
       {
         options: "{ name: 'b', bind: '127.0.0.1:7947', advertise: '192.0.2.7:7947', seeds: ['127.0.0.1:7946'] }",
         says: 'started',
@@ -75,7 +69,6 @@ export const MISTAKES = {
     ],
   },
   HEARSAY_LAYER_STOPPED: {
-    file: 'docs/warnings.md',
     files: {
       'beacon.mjs': `export default {
   id: 16,
@@ -87,19 +80,14 @@ export const MISTAKES = {
     nodes: [{ options: "{ name: 'a', layers: [{ module: 'beacon.mjs' }] }", says: 'HEARSAY_LAYER_STOPPED' }],
   },
   ERR_BIND_FAILED: {
-    file: 'docs/errors.md',
     nodes: [
-      { options: "{ name: 'a', bind: '127.0.0.1:7946' }", says: 'started' },
+      { options: A, says: 'started' },
       { options: "{ name: 'b', bind: '127.0.0.1:7946' }", says: 'ERR_BIND_FAILED' },
     ],
   },
   ERR_JOIN_FAILED: {
-    file: 'docs/errors.md',
     nodes: [
-      {
-        options: "{ name: 'a', bind: '127.0.0.1:7946', keys: ['AAECAwQFBgcICQoLDA0ODw=='] }",
-        says: 'HEARSAY_KEYS_DIFFER',
-      },
+      { options: A_WITH_KEY, says: 'HEARSAY_KEYS_DIFFER' },
       {
         options: "{ name: 'b', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'], requireJoin: true }",
         says: 'ERR_JOIN_FAILED',
@@ -107,9 +95,8 @@ export const MISTAKES = {
     ],
   },
   ERR_NAME_CONFLICT: {
-    file: 'docs/errors.md',
     nodes: [
-      { options: "{ name: 'a', bind: '127.0.0.1:7946' }", says: 'HEARSAY_NAME_TAKEN' },
+      { options: A, says: 'HEARSAY_NAME_TAKEN' },
       {
         options: "{ name: 'a', bind: '127.0.0.1:7947', seeds: ['127.0.0.1:7946'], requireJoin: true }",
         says: 'ERR_NAME_CONFLICT',
@@ -117,6 +104,8 @@ export const MISTAKES = {
     ],
   },
 };
+
+export const documentOf = (code) => (code.startsWith('ERR_') ? 'docs/errors.md' : 'docs/warnings.md');
 
 /** Makes a mistake with real processes. Returns their output as lines of Markdown. */
 export async function play({ nodes, files = {} }) {
@@ -159,7 +148,7 @@ function heard(output, ports) {
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   for (const [name, mistake] of Object.entries(MISTAKES)) {
     const lines = await play(mistake);
-    writeBetween(mistake.file, name, lines);
+    writeBetween(documentOf(name), name, lines);
     console.log([`\n${name}`, ...lines].join('\n'));
   }
 }

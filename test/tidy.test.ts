@@ -1,8 +1,8 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../src/util/errors.ts';
+import { ROOT, readText, repoPath } from './helpers/files.ts';
 import { orderComplaints } from './house/order.ts';
 import {
   errorDocComplaints,
@@ -14,18 +14,15 @@ import {
   wordComplaints,
 } from './house/rules.ts';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
-const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-
 /** All sources that people write, as paths from the root with forward slashes. */
 function sources(): string[] {
   const found: string[] = [];
   for (const dir of ['src', 'native', 'test', 'scripts', 'bench', 'examples']) {
-    if (!existsSync(join(root, dir))) continue;
-    for (const entry of readdirSync(join(root, dir), { withFileTypes: true, recursive: true })) {
+    if (!existsSync(repoPath(dir))) continue;
+    for (const entry of readdirSync(repoPath(dir), { withFileTypes: true, recursive: true })) {
       if (!entry.isFile() || !/\.(ts|tsx|mts|mjs|cpp|hpp)$/.test(entry.name)) continue;
       found.push(
-        relative(root, join(entry.parentPath ?? entry.path, entry.name))
+        relative(ROOT, join(entry.parentPath ?? entry.path, entry.name))
           .split(sep)
           .join('/'),
       );
@@ -42,31 +39,31 @@ const namesForbidden = (path: string): boolean => path.startsWith('test/house/')
 describe('the source tree', () => {
   test('every import goes in a direction that the architecture allows', () => {
     expect(src.length).toBeGreaterThan(20);
-    expect(src.flatMap((path) => importComplaints(path, read(path)))).toEqual([]);
+    expect(src.flatMap((path) => importComplaints(path, readText(path)))).toEqual([]);
   });
 
   test('SWIM imports nothing of the fast profile or the zones', () => {
-    expect(src.flatMap((path) => orderComplaints(path, read(path)))).toEqual([]);
+    expect(src.flatMap((path) => orderComplaints(path, readText(path)))).toEqual([]);
     expect(orderComplaints('src/protocol/probe/x.ts', "import type { A } from '../fast/a.ts';")).toHaveLength(1);
     expect(orderComplaints('src/protocol/fast/x.ts', "import { a } from '../probe/a.ts';")).toEqual([]);
   });
 
   test('no file has a word that its room forbids', () => {
-    expect(paths.filter((path) => !namesForbidden(path)).flatMap((path) => wordComplaints(path, read(path)))).toEqual(
-      [],
-    );
+    expect(
+      paths.filter((path) => !namesForbidden(path)).flatMap((path) => wordComplaints(path, readText(path))),
+    ).toEqual([]);
   });
 
   test('no file is too long', () => {
-    expect(paths.flatMap((path) => lengthComplaints(path, read(path)))).toEqual([]);
+    expect(paths.flatMap((path) => lengthComplaints(path, readText(path)))).toEqual([]);
   });
 
   test('docs/errors.md explains exactly the codes that exist', () => {
-    expect(errorDocComplaints(ERROR_CODES, read('docs/errors.md'))).toEqual([]);
+    expect(errorDocComplaints(ERROR_CODES, readText('docs/errors.md'))).toEqual([]);
   });
 
   test('the lock file serves every platform and names no registry', () => {
-    expect(lockComplaints(JSON.parse(read('package-lock.json')))).toEqual([]);
+    expect(lockComplaints(JSON.parse(readText('package-lock.json')))).toEqual([]);
   });
 });
 

@@ -1,8 +1,7 @@
 import { once } from 'node:events';
-import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { environment, input } from '../../src/agent/handlers/contract.ts';
 import { parseHandler } from '../../src/agent/handlers/handler.ts';
 import { Handlers } from '../../src/agent/handlers/handlers.ts';
@@ -10,20 +9,18 @@ import { Lane, USER_EVENTS_MAX } from '../../src/agent/handlers/lane.ts';
 import { runScript } from '../../src/agent/handlers/run-script.ts';
 import { toUserEvent } from '../../src/agent/handlers/user-event.ts';
 import type { LogLine } from '../../src/agent/log.ts';
-import { Simulation } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { suiteFolder } from '../helpers/folders.ts';
+import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-handlers-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 /**
  * A simulated cluster of three, with handlers on n0. `ran()`: the next run of a script, as the log tells it.
  */
 function start(...texts: string[]) {
-  const sim = new Simulation({ seed: 5 });
-  sim.addNodes(3);
-  sim.joinAll();
+  const sim = joined(3, { seed: 5 });
   const context = fakeContext(sim.cluster('n0'));
   const handlers = new Handlers(context.cluster, context.log, texts.map(parseHandler));
   const lines: LogLine[] = [];

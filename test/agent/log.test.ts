@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import type { LogLine } from '../../src/agent/log.ts';
 import { AgentLogbook, readableLine } from '../../src/agent/log.ts';
 
@@ -9,7 +9,6 @@ beforeEach(() => {
   printed = [];
   log = new AgentLogbook('info', (line) => printed.push(line));
 });
-afterEach(() => void vi.useRealTimers());
 
 it('prints its level, and keeps the last 512 lines of all levels', () => {
   for (let i = 0; i < 600; i++) log.debug({ i }, 'detail');

@@ -8,12 +8,10 @@ import { COMPAT_NAMES, type CompatName } from '../../src/agent/metrics/compat.ts
 import { countRequests } from '../../src/agent/metrics/requests.ts';
 import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
 import { counter } from '../../src/metrics/metric.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';
 
-const sim = new Simulation({ seed: 1 });
-sim.addNodes(3);
-sim.joinAll();
+const sim = joined(3, { seed: 1 });
 const context = fakeContext(sim.cluster('n0'));
 
 /** What the agent answers to `GET path`. */

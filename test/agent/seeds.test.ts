@@ -1,21 +1,21 @@
 import { createSocket } from 'node:dgram';
 import dns from 'node:dns/promises';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { AgentLogbook } from '../../src/agent/log.ts';
 import { kubernetesMembers } from '../../src/agent/seeds/kubernetes.ts';
 import { MemberFinder } from '../../src/agent/seeds/member-finder.ts';
 import { parseSource, type Source } from '../../src/agent/seeds/sources.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
+import { readText } from '../helpers/files.ts';
+import { suiteFolder } from '../helpers/folders.ts';
+import { listening } from '../helpers/servers.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-seeds-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 const find = (text: string): Promise<string[]> => (parseSource(text) as Source).find();
 
@@ -61,7 +61,7 @@ describe('a way to find members', () => {
 });
 
 describe('Kubernetes', () => {
-  const pem = readFileSync(new URL('localhost.pem', import.meta.url), 'utf8');
+  const pem = readText('test/agent/localhost.pem');
   for (const [file, text] of [
     ['ca.crt', pem],
     ['token', 'secret\n'],
@@ -77,15 +77,10 @@ describe('Kubernetes', () => {
       requests.push(request);
       response.writeHead(status).end(body);
     });
-    server.listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
+    onTestFinished(() => void server.close());
+    const port = await listening(server);
     const env = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(port) };
-    try {
-      return { found: await kubernetesMembers(service, env, folder), request: requests[0] };
-    } finally {
-      server.close();
-    }
+    return { found: await kubernetesMembers(service, env, folder), request: requests[0] };
   }
 
   test('lists the pods of a service, also those that are not ready, without those that end', async () => {

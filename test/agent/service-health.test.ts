@@ -4,12 +4,10 @@ import { serviceMetrics } from '../../src/agent/metrics/services.ts';
 import { ServiceHealth } from '../../src/agent/services/service-health.ts';
 import { checkEventKind, latestEvents } from '../../src/agent/view/events.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { joined } from '../helpers/simulations.ts';
 
 async function start() {
-  const sim = new Simulation({ seed: 1 });
-  sim.addNodes(4);
-  sim.joinAll();
+  const sim = joined(4, { seed: 1 });
   const cluster = sim.cluster('n0');
   const health = new ServiceHealth(cluster);
   const checks = [];

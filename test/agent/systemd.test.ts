@@ -1,12 +1,11 @@
 import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { Systemd } from '../../src/agent/system/systemd.ts';
 import { loadNative } from '../../src/kernels/native.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { suiteFolder } from '../helpers/folders.ts';
+import { joined } from '../helpers/simulations.ts';
 import { fakeContext } from './fake-context.ts';
 
 /** Prints what comes to a socket as systemd binds it, a JSON text for each message. */
@@ -18,13 +17,9 @@ print('"bound"', flush=True)
 while True: print(json.dumps(s.recv(4096).decode()), flush=True)
 `;
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-systemd-'));
-const sim = new Simulation({ seed: 1 });
-sim.addNodes(2);
-sim.joinAll();
+const folder = suiteFolder();
+const sim = joined(2, { seed: 1 });
 const context = fakeContext(sim.cluster('n0'));
-
-afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Only the native module can send such messages, and only on Linux. */
 const canNotify = typeof loadNative().addon?.['notify'] === 'function';

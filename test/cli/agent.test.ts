@@ -1,5 +1,6 @@
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { listening } from '../helpers/servers.ts';
 import { Machine } from './machine.ts';
 
 let machine: Machine;
@@ -140,9 +141,8 @@ describe('hearsay agent', () => {
   });
 
   it('says which address is busy', async () => {
-    const server = createServer().listen(0, '127.0.0.1');
-    await new Promise((resolve) => server.once('listening', resolve));
-    const { port } = server.address() as { port: number };
+    const server = createServer();
+    const port = await listening(server);
     const { code, output } = await machine.run(['agent', '--http', String(port), '--log-format', 'text']);
     server.close();
     expect(code).toBe(1);

@@ -1,44 +1,21 @@
 // @module-tag slow
 // The commands as people run them: child processes of dist/. `make test` builds it first.
 import { spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
+import { CLI } from '../helpers/files.ts';
 
-const main = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
-
-interface Outcome {
-  readonly code: number | null;
-  readonly out: string;
-  readonly err: string;
-}
-
-function run(
-  args: readonly string[],
-  onOutput?: (out: string, kill: (signal: NodeJS.Signals) => void) => void,
-): Promise<Outcome> {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, [main, ...args], { env: { ...process.env, NO_COLOR: '1' } });
-    let out = '';
-    let err = '';
-    child.stdout.on('data', (chunk: Buffer) => {
-      out += String(chunk);
-      onOutput?.(out, (signal) => child.kill(signal));
-    });
-    child.stderr.on('data', (chunk: Buffer) => {
-      err += String(chunk);
-    });
-    child.on('close', (code) => resolve({ code, out, err }));
+/** Runs the command to its end. Presses Ctrl-C once, when it has printed the words `interruptAt`. */
+async function run(args: readonly string[], interruptAt?: string) {
+  const child = spawn(process.execPath, [CLI, ...args], { env: { ...process.env, NO_COLOR: '1' } });
+  let out = '';
+  child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
+    out += chunk;
+    if (interruptAt !== undefined && !child.killed && out.includes(interruptAt)) child.kill('SIGINT');
   });
-}
-
-/** Presses Ctrl-C once, when these words have been printed. */
-function interruptAt(words: string): (out: string, kill: (signal: NodeJS.Signals) => void) => void {
-  let isDone = false;
-  return (out, kill) => {
-    if (isDone || !out.includes(words)) return;
-    isDone = true;
-    kill('SIGINT');
-  };
+  const [err, [code]] = await Promise.all([text(child.stderr), once(child, 'close')]);
+  return { code, out, err };
 }
 
 describe('the command line', () => {
@@ -92,7 +69,7 @@ describe('hearsay gossip', () => {
   });
 
   it('hearsay gossip prints plain lines without a terminal, and ends cleanly on Ctrl-C', async () => {
-    const { code, out, err } = await run(['gossip', '--nodes', '12'], interruptAt('One silent failure'));
+    const { code, out, err } = await run(['gossip', '--nodes', '12'], 'One silent failure');
     expect({ code, err }).toEqual({ code: 130, err: '' });
     expect(out).toContain('Joining');
     expect(out.trimEnd().endsWith('interrupted')).toBe(true);
@@ -102,7 +79,7 @@ describe('hearsay gossip', () => {
   });
 
   it('hearsay gossip ends cleanly on Ctrl-C while its nodes start', async () => {
-    const { code, out, err } = await run(['gossip', '--nodes', '300'], interruptAt('Joining'));
+    const { code, out, err } = await run(['gossip', '--nodes', '300'], 'Joining');
     expect({ code, err }).toEqual({ code: 130, err: '' });
     expect(out.trimEnd().endsWith('interrupted')).toBe(true);
   });

@@ -1,14 +1,14 @@
 // What commands read from pipes, files and the environment, and what they print of the cluster's texts.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Machine, root } from './machine.ts';
+import { CLI, readText, repoPath } from '../helpers/files.ts';
+import { Machine } from './machine.ts';
 
 const machine = new Machine();
-const main = join(root, 'dist/cli/main.js');
-const sample = (name: string): string => join(root, 'test/agent/input/files', name);
+const sample = (name: string): string => repoPath(`test/agent/input/files/${name}`);
 const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime };
 const run = (...args: string[]) => machine.run(args);
 const LONG_NAME = 'köln-checkout-service-5d8f7c9b6d-x7k2p';
@@ -22,12 +22,12 @@ beforeAll(async () => {
 });
 afterAll(() => machine.end());
 
-const stdoutOf = (...args: string[]): Buffer => execFileSync(process.execPath, [main, ...args], { env });
+const stdoutOf = (...args: string[]): Buffer => execFileSync(process.execPath, [CLI, ...args], { env });
 
 test('kv put - waits for a slow pipe, and kv get returns the same bytes', async () => {
   const value = Buffer.from(Array.from({ length: 60_000 }, (_, i) => i));
   // The warning about the variable comes when the command has connected, just before it reads.
-  const put = spawn(process.execPath, [main, 'kv', 'put', 'bytes', '-'], { env: { ...env, HEARSAY_SIGN: '1' } });
+  const put = spawn(process.execPath, [CLI, 'kv', 'put', 'bytes', '-'], { env: { ...env, HEARSAY_SIGN: '1' } });
   await once(put.stderr, 'data');
   put.stdin.end(value);
   expect((await once(put, 'close'))[0]).toBe(0);
@@ -98,7 +98,7 @@ test('a tag with a comma stays one tag in watch', async () => {
 });
 
 test("a member's name that bash completes is one word, and runs nothing", () => {
-  const script = `hearsay() { "${process.execPath}" "${main}" "$@"; }
+  const script = `hearsay() { "${process.execPath}" "${CLI}" "$@"; }
     source <(hearsay completion bash)
     for typed in we 'web\\$'; do
       COMP_WORDS=(hearsay rtt "$typed") COMP_CWORD=2 && _hearsay && eval "printf '<%s>' \${COMPREPLY[*]}"
@@ -108,8 +108,7 @@ test("a member's name that bash completes is one word, and runs nothing", () => 
 });
 
 test('the handler of docs/deploy.md takes a name with a space as one field', () => {
-  const [, script = ''] =
-    /```sh\n(#!\/bin\/sh\n.*?)```/s.exec(readFileSync(join(root, 'docs/deploy.md'), 'utf8')) ?? [];
+  const [, script = ''] = /```sh\n(#!\/bin\/sh\n.*?)```/s.exec(readText('docs/deploy.md')) ?? [];
   writeFileSync(join(machine.runtime, 'handler.sh'), script);
   const options = { input: 'my laptop\t10.0.0.7\t\track=7\n', env: { ...env, SERF_EVENT: 'member-join' } };
   const output = execFileSync('sh', [join(machine.runtime, 'handler.sh')], options).toString();

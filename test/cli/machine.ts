@@ -3,11 +3,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Folder, type Program } from '../../scripts/programs.mjs';
-
-export const root = fileURLToPath(new URL('../..', import.meta.url));
-const main = join(root, 'dist/cli/main.js');
+import { CLI } from '../helpers/files.ts';
 
 export interface Outcome {
   readonly code: number | null;
@@ -20,7 +17,7 @@ export class Machine {
 
   /** Starts a command and leaves it running. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
-    return this.#folder.node([main, ...args], { XDG_RUNTIME_DIR: this.runtime, NO_COLOR: '1', ...env });
+    return this.#folder.node([CLI, ...args], { XDG_RUNTIME_DIR: this.runtime, NO_COLOR: '1', ...env });
   }
 
   /** Starts an agent on 127.0.0.1 and waits until it is ready. */

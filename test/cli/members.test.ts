@@ -5,7 +5,8 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Machine, root } from './machine.ts';
+import { CLI } from '../helpers/files.ts';
+import { Machine } from './machine.ts';
 
 const COUNT = 10_000;
 const members = Array.from({ length: COUNT }, (_, i) => ({
@@ -39,7 +40,7 @@ it('members prints ten thousand rows with aligned columns, and no control charac
 });
 
 it('members ends without a word when its reader has gone', async () => {
-  const line = `'${process.execPath}' '${join(root, 'dist/cli/main.js')}' members | head -1; echo "\${PIPESTATUS[0]}"`;
+  const line = `'${process.execPath}' '${CLI}' members | head -1; echo "\${PIPESTATUS[0]}"`;
   const env = { ...process.env, XDG_RUNTIME_DIR: machine.runtime };
   const { stdout, stderr } = await promisify(execFile)('bash', ['-c', line], { env });
   expect(stderr).toBe('');

@@ -5,8 +5,9 @@ import { gunzipSync } from 'node:zlib';
 import { parseTar } from 'nanotar';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AgentClient } from '../../src/agent/client.ts';
+import { readText, repoPath } from '../helpers/files.ts';
 import { importsOf } from '../house/rules.ts';
-import { Machine, root } from './machine.ts';
+import { Machine } from './machine.ts';
 
 const OLD = Buffer.alloc(32, 1).toString('base64');
 const NEXT = Buffer.alloc(32, 2).toString('base64');
@@ -137,7 +138,7 @@ describe('what nobody asked for is not loaded', () => {
   it('importing hearsay loads no byte of the agent', () => {
     const files = new Set(['./index.js', './deferred.js']);
     for (const file of files) {
-      const library = readFileSync(join(root, 'dist/esm', file), 'utf8');
+      const library = readText(`dist/esm/${file}`);
       expect(library).not.toContain('hearsay agent');
       for (const name of importsOf(library)) if (!name.startsWith('node:') && name !== '#deferred') files.add(name);
     }
@@ -150,6 +151,6 @@ describe('what nobody asked for is not loaded', () => {
     expect(loaded).toContain('dist/cli/main.js');
     expect(loaded).not.toContain('dist/esm/index.js');
     expect(loaded).not.toContain('dist/agent/run.js');
-    for (const file of loaded) expect(existsSync(join(root, file))).toBe(true);
+    for (const file of loaded) expect(existsSync(repoPath(file))).toBe(true);
   });
 });

@@ -6,7 +6,6 @@ import { nextEvent, startNodes } from '../helpers/clusters.ts';
 
 it('a cluster tells an operator whether all agree, who answers, how news spreads and why a member failed', async () => {
   const [a, b, c] = await startNodes(['a', 'b', 'c']);
-  if (!a || !b || !c) throw new Error('three nodes were started');
   await expect.poll(() => a.admin.agreement()).toMatchObject({ asked: 2, answered: 2, same: 2, behind: [] });
   const { answered, missing } = await a.admin.reachability();
   expect([[...answered.keys()].sort(), missing]).toEqual([['b', 'c'], []]);

@@ -1,16 +1,15 @@
 // @module-tag slow
 // Every method reads its arguments before it returns: each call here is followed by their destruction.
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Cluster } from 'hearsay';
 import { Simulation } from 'hearsay/sim';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { startNode, startNodes, TIMEOUT_MS } from '../helpers/clusters.ts';
+import { testFolder } from '../helpers/folders.ts';
+import { listening } from '../helpers/servers.ts';
 
 const POLL = { timeout: TIMEOUT_MS };
 const data = (length = 4): Buffer => Buffer.alloc(length, 'data');
@@ -100,8 +99,7 @@ describe('arguments are read at the call', () => {
   });
 
   it('by a map', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'hearsay-arguments-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = testFolder();
     const map = reusing((await startNode('a')).map('m'));
     map.set('a', data());
     map.setJson('b', { list: [1] });
@@ -115,10 +113,9 @@ describe('arguments are read at the call', () => {
 
   it('by the registry', async () => {
     const paths: unknown[] = [];
-    const server = createServer(({ url }, response) => response.end(`${paths.push(url)}`)).listen(0, '127.0.0.1');
+    const server = createServer(({ url }, response) => response.end(`${paths.push(url)}`));
     onTestFinished(() => server.close().closeAllConnections());
-    await once(server, 'listening');
-    const { port } = server.address() as AddressInfo;
+    const port = await listening(server);
     const registry = reusing((await startNode('a', { profile: 'fast' })).registry());
     await registry.register({ name: 'web', port: 1 });
     await registry.register({ name: 'web', port, tags: ['v2'], meta: { a: [1] }, check: { http: '/up', everyMs: 10 } });

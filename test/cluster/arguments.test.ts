@@ -124,7 +124,7 @@ describe('arguments that are refused', () => {
 });
 
 it('ping() takes a member, its name or its address, and refuses an address of nobody', async () => {
-  const [a, b] = (await startNodes(['a', 'b'], { thread: 'inline' })) as [Cluster, Cluster];
+  const [a, b] = await startNodes(['a', 'b'], { thread: 'inline' });
   for (const target of [b.self, 'b', b.self.address]) expect(await a.ping(target)).toBeGreaterThan(0);
   await expect(a.ping('127.0.0.1:1')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
 });

@@ -1,23 +1,19 @@
 import { createSocket } from 'node:dgram';
 import { expect, it } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
-import { encodeDead, encodeUser } from '../../src/wire/messages.ts';
 import { startNode } from '../helpers/clusters.ts';
+import { deadBytes, userBytes } from '../helpers/messages.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 const DATAGRAMS = 1024;
-const out = new Uint8Array(1400);
 
 /**
  * A full gossip packet, as in a cluster where many members fail at once, with a user message that can be
  * counted.
  */
 function gossip(packet: number): Uint8Array {
-  const deaths = Array.from({ length: 38 }, (_, i) =>
-    out.slice(0, encodeDead(out, 0, { incarnation: 1, node: bytesOf(`n${packet}-${i}`), from: bytesOf('n') })),
-  );
-  return compound(...deaths, out.slice(0, encodeUser(out, 0, bytesOf(`${packet}`))));
+  const deaths = Array.from({ length: 38 }, (_, i) => deadBytes(`n${packet}-${i}`, 1, 'n'));
+  return compound(...deaths, userBytes(`${packet}`));
 }
 
 const transports = nativeUdp() === undefined ? (['dgram'] as const) : (['dgram', 'batched'] as const);

@@ -33,7 +33,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
   });
 
   it('a metadata change is shown as an update', async () => {
-    const [a, b] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b'], { thread });
     const updated = nextEvent(a, 'update');
     expect(await b.setMeta('v2')).toBe(true);
     expect(await updated).toMatchObject({ name: 'b' });
@@ -62,7 +62,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
   it('messages by packet and by stream arrive with the name of the sender', async () => {
     // On a busy machine a large message takes longer than the second that the local profile gives it.
     const tuning = { tcpTimeoutMs: 10_000 };
-    const [a, b] = (await startNodes(['a', 'b'], { thread, tuning })) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b'], { thread, tuning });
     const first = nextEvent(b, 'message');
     await a.send('b', 'small');
     expect(await first).toMatchObject({ from: 'a', via: 'packet' });
@@ -94,7 +94,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
   });
 
   it('a member that leaves is shown as left and not as failed', async () => {
-    const [a, b] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b'], { thread });
     const failures: string[] = [];
     a.on('dead', (member) => failures.push(member.name));
     const left = nextEvent(a, 'leave');
@@ -107,14 +107,14 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
 
   it('a node that stops without leaving is declared dead', async () => {
     const tuning = { probeIntervalMs: 100, probeTimeoutMs: 40, suspicionMult: 2 };
-    const nodes = (await startNodes(['a', 'b', 'c'], { thread, tuning })) as [Cluster, Cluster, Cluster];
+    const nodes = await startNodes(['a', 'b', 'c'], { thread, tuning });
     const deaths = nodes.slice(0, 2).map((node) => nextEvent(node, 'dead'));
     await nodes[2].stop();
     for (const dead of await Promise.all(deaths)) expect(dead).toMatchObject({ name: 'c', status: 'dead' });
   });
 
   it('ping() measures the round trip and refuses unknown names', async () => {
-    const [a] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
+    const [a] = await startNodes(['a', 'b'], { thread });
     expect(await a.ping('b')).toBeGreaterThan(0);
     await expect(a.ping('nobody')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
     await expect(a.send('nobody', 'x')).rejects.toMatchObject({ code: 'ERR_MEMBER_UNKNOWN' });
@@ -139,7 +139,7 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     const keys = ['AAECAwQFBgcICQoLDA0ODw==', 'EBESExQVFhcYGRobHB0eHw=='];
     const first = keys[0] as string;
     const next = keys[1] as string;
-    const [a, b] = (await startNodes(['a', 'b'], { thread, keys: [first], label: 'blue' })) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b'], { thread, keys: [first], label: 'blue' });
     for (const step of ['add', 'use'] as const) for (const node of [a, b]) await node.keys[step](next);
     for (const node of [a, b]) await node.keys.remove(first);
     expect((await a.keys.list()).map((key) => Buffer.from(key).toString('base64'))).toEqual([next]);

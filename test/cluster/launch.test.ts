@@ -1,19 +1,18 @@
 // @module-tag slow
-import { spawn } from 'node:child_process';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import { afterAll, expect, it } from 'vitest';
+import { pathToFileURL } from 'node:url';
+import { expect, it } from 'vitest';
+import { runNode } from '../../scripts/run.mjs';
 import { silentLogger } from '../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { noteStart } from '../../src/cluster/runtime/repeated-start.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { startNode } from '../helpers/clusters.ts';
+import { ROOT } from '../helpers/files.ts';
+import { suiteFolder } from '../helpers/folders.ts';
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const scratch = mkdtempSync(join(tmpdir(), 'hearsay-launch-'));
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+const scratch = suiteFolder();
 
 const BODY = `
   const cluster = await Cluster.start({ name: 'a', bind: '127.0.0.1:0' });
@@ -24,16 +23,8 @@ const MODULE = `import { Cluster } from 'hearsay'; ${BODY}`;
 const COMMONJS = `const { Cluster } = require('hearsay'); (async () => { ${BODY} })();`;
 
 /** Runs node and returns its output. `stdin`: the program's text, if it comes from standard input. */
-function run(args: readonly string[], env: NodeJS.ProcessEnv = {}, stdin = ''): Promise<string> {
-  const child = spawn(process.execPath, args, { cwd: ROOT, env: { ...process.env, HEARSAY_BACKEND: 'js', ...env } });
-  let output = '';
-  child.stdout.on('data', (chunk) => (output += chunk));
-  child.stderr.on('data', (chunk) => (output += chunk));
-  child.stdin.end(stdin);
-  return new Promise((resolve, reject) => {
-    child.on('error', reject);
-    child.on('close', () => resolve(output.trim()));
-  });
+async function run(args: readonly string[], env: NodeJS.ProcessEnv = {}, stdin = ''): Promise<string> {
+  return (await runNode(args, { env: { HEARSAY_BACKEND: 'js', ...env }, stdin })).output.trim();
 }
 
 it.each<[how: string, args: readonly string[], env: NodeJS.ProcessEnv, stdin: string]>([

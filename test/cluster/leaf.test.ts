@@ -3,25 +3,20 @@ import { spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { Cluster, type Leaf, type LeafOptions } from 'hearsay';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { startNodes } from '../helpers/clusters.ts';
 
-const running: Leaf[] = [];
-afterEach(async () => {
-  await Promise.all(running.splice(0).map((leaf) => leaf.stop()));
-});
-
 async function leaf(near: Cluster | undefined, options: Partial<LeafOptions> = {}): Promise<Leaf> {
   const started = await Cluster.start({ role: 'leaf', seeds: [near?.self.address ?? '127.0.0.1:1'], ...options });
-  running.push(started);
+  onTestFinished(() => started.stop());
   return started;
 }
 
 describe('a leaf on sockets', () => {
   it('gets broadcasts and sends them, also with keys and a label', async () => {
     const secret = { keys: [new Uint8Array(32).fill(7)], label: 'blue' };
-    const [a] = (await startNodes(['a'], secret)) as [Cluster];
+    const [a] = await startNodes(['a'], secret);
     const phone = await leaf(a, secret);
     const heard = once(phone, 'message');
     await a.broadcast('to all');
@@ -33,7 +28,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('logs its start, its core members and its stop, and refuses a logger without methods', async () => {
-    const [a] = (await startNodes(['a'])) as [Cluster];
+    const [a] = await startNodes(['a']);
     const lines: object[] = [];
     const note = (fields: object, message: string): void => void lines.push({ ...fields, message });
     const phone = await leaf(a, { name: 'phone', logger: { debug: note, info: note, warn: note, error: note } });
@@ -61,7 +56,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('reads and writes maps, finds services, and asks members', async () => {
-    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b']);
     for (const node of [a, b]) {
       node.map('settings');
       node.answer(({ from, data }) => `${node.name} to ${from}: ${textOf(data)}`);
@@ -90,7 +85,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('reads maps and services also when the program of its core member has not opened them', async () => {
-    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b']);
     a.map('settings').set('colour', 'red');
     await a.registry().register({ name: 'web', port: 8080 });
     const phone = await leaf(b);
@@ -111,7 +106,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('offers a service, until it goes, whatever happens to its core members', async () => {
-    const [a, b, c] = (await startNodes(['a', 'b', 'c'])) as [Cluster, Cluster, Cluster];
+    const [a, b, c] = await startNodes(['a', 'b', 'c']);
     const phone = await leaf(a, { name: 'phone' });
     const offer = await phone.registry().register({ name: 'camera', port: 554, tags: ['hd'], meta: { room: 7 } });
     const [camera] = await c.registry().ready('camera');
@@ -139,7 +134,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('is found by its name, by members and by other leaves', async () => {
-    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b']);
     const phone = await leaf(a, { name: 'phone' });
     const other = await leaf(b, { name: 'other' });
     let heard = once(phone, 'message');
@@ -153,7 +148,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('says what it cannot do, and what is wrong with its options', async () => {
-    const [a] = (await startNodes(['a'])) as [Cluster];
+    const [a] = await startNodes(['a']);
     const phone = await leaf(a, { name: 'phone' });
     expect(() => (phone as unknown as Cluster).members()).toThrow(/members: a leaf holds no list of members; ask/);
     await expect(phone.broadcast(new Uint8Array(70_000))).rejects.toMatchObject({ code: 'ERR_MESSAGE_TOO_LARGE' });
@@ -165,7 +160,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('the example of a phone does what it says', async () => {
-    const [a] = (await startNodes(['a'])) as [Cluster];
+    const [a] = await startNodes(['a']);
     a.map('settings').set('colour', 'green');
     await a.registry().register({ name: 'web', port: 8080 });
     const phone = spawn(process.execPath, ['examples/leaf/phone.mjs', a.self.address]);
@@ -187,7 +182,7 @@ describe('a leaf on sockets', () => {
 
   it('starts without a core member, and attaches when there is one', async () => {
     await expect(leaf(undefined, { requireJoin: true })).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
-    const [a] = (await startNodes(['a'])) as [Cluster];
+    const [a] = await startNodes(['a']);
     const { address } = a.self;
     await a.stop();
     const phone = await leaf(undefined, { seeds: [address] });

@@ -1,27 +1,10 @@
 // @module-tag slow
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { Cluster } from 'hearsay';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
-
-const servers: Server[] = [];
-const sockets: Socket[] = [];
-
-/** A seed that accepts streams and never answers. */
-async function silentSeed(): Promise<{ address: string; called: Promise<unknown> }> {
-  const server = createServer((socket) => sockets.push(socket));
-  servers.push(server);
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, called: once(server, 'connection') };
-}
-
-afterEach(() => {
-  for (const socket of sockets.splice(0)) socket.destroy();
-  for (const server of servers.splice(0)) server.close();
-});
+import { silentSeed } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s', (thread) => {
   it('a start that is aborted while it waits for a seed ends at once and closes its sockets', async () => {
@@ -55,7 +38,7 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
   });
 
   it('leave() called several times leaves once, and the others hear of it', async () => {
-    const [a, b] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b'], { thread });
     const left = nextEvent(a, 'leave');
     await Promise.all([b.leave(), b.leave()]);
     expect(b.isStopped).toBe(true);
@@ -64,7 +47,7 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
   });
 
   it('counters can be read while a node leaves and after it has stopped', async () => {
-    const [, b] = (await startNodes(['a', 'b'], { thread })) as [Cluster, Cluster];
+    const [, b] = await startNodes(['a', 'b'], { thread });
     let hasLeft = false;
     const leaving = b.leave().then(() => {
       hasLeft = true;

@@ -1,11 +1,11 @@
 // Replicated maps on machines whose clock is wrong or has stopped for a while.
 import { spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import type { ClusterMap } from 'hearsay';
 import { expect, it, vi } from 'vitest';
 import { startNode } from '../helpers/clusters.ts';
+import { repoPath } from '../helpers/files.ts';
 
-const SCRIPT = fileURLToPath(new URL('../helpers/clocked.mjs', import.meta.url));
+const SCRIPT = repoPath('test/helpers/clocked.mjs');
 const TIMEOUT_MS = 20_000;
 
 /**

@@ -1,10 +1,8 @@
 import { expect, test } from 'vitest';
-import { Simulation } from '../../src/sim/index.ts';
+import { joined } from '../helpers/simulations.ts';
 
 test('getJson() reads what setJson() wrote, in the own namespace and in that of another member', async () => {
-  const sim = new Simulation();
-  sim.addNodes(2);
-  sim.joinAll();
+  const sim = joined(2, {});
   const [a, b] = [sim.cluster('n0').map('m'), sim.cluster('n1').map('m')];
   a.own.setJson('web', { port: 8080 });
   a.own.set('text', 'no JSON');

@@ -2,22 +2,18 @@
 // Replicated maps on real sockets.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import type { ClusterMap, MapChange } from 'hearsay';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { startNode, startNodes } from '../helpers/clusters.ts';
+import { repoPath } from '../helpers/files.ts';
+import { suiteFolder } from '../helpers/folders.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const KILLS = sweep(5, 25);
-let directory = '';
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'hearsay-map-'));
-});
-afterAll(() => rm(directory, { recursive: true, force: true }));
+const directory = suiteFolder();
 
 const text = (value: Uint8Array | undefined): string | undefined => value && Buffer.from(value).toString();
 
@@ -119,7 +115,7 @@ describe('a map', () => {
   // Guarantee map-2
   it(`a process killed in the middle of saving leaves the old or the new snapshot, ${KILLS} times`, SWEEP, async () => {
     const reader = (await startNode('reader')).map('m');
-    const script = fileURLToPath(new URL('../helpers/snapshot-writer.mjs', import.meta.url));
+    const script = repoPath('test/helpers/snapshot-writer.mjs');
     const file = join(directory, 'killed');
     for (let kill = 0; kill < KILLS; kill++) {
       const child = spawn(process.execPath, [script, file], { stdio: ['ignore', 'pipe', 'inherit'] });

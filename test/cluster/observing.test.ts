@@ -1,23 +1,8 @@
 // @module-tag slow
 import { inspect } from 'node:util';
-import type { Cluster, Logger } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
-
-type Line = { level: keyof Logger; fields: Record<string, unknown>; message: string };
-
-/** A logger that keeps its lines. */
-function recorder(): { logger: Logger; lines: Line[]; of(member: string): string[] } {
-  const lines: Line[] = [];
-  const note =
-    (level: keyof Logger) =>
-    (fields: object, message: string): void =>
-      void lines.push({ level, fields: fields as Record<string, unknown>, message });
-  const logger = { debug: note('debug'), info: note('info'), warn: note('warn'), error: note('error') };
-  const of = (member: string): string[] =>
-    lines.filter((line) => line.fields['member'] === member).map((line) => `${line.level} ${line.fields['event']}`);
-  return { logger, lines, of };
-}
+import { recorder } from '../helpers/recorder.ts';
 
 describe('a logger', () => {
   it('the logger hears where and how the cluster started, and that it stopped', async () => {
@@ -86,7 +71,7 @@ describe('a logger', () => {
 
 describe.each(['worker', 'inline'] as const)('console.log of a cluster on thread %s', (thread) => {
   it('console.log of a cluster shows its name, its address and the number of members', async () => {
-    const [a] = (await startNodes(['a', 'b'], { thread, backend: 'js' })) as [Cluster, Cluster];
+    const [a] = await startNodes(['a', 'b'], { thread, backend: 'js' });
     const members = 'members: { alive: 2, suspect: 0, dead: 0, left: 0 }';
     const about = `name: 'a', address: '${a.self.address}', backend: 'js', ${members}`;
     const oneLine = { breakLength: Number.POSITIVE_INFINITY, compact: 10 };

@@ -1,9 +1,9 @@
 // Members whose traffic comes from another address than the advertised one, and seeds that never answer.
-import { createServer } from 'node:net';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
+import { silentSeed } from '../helpers/servers.ts';
 
 // Only Linux has all of 127.0.0.0/8. It sends from 127.0.0.1 unless a socket is bound to another address.
 it.runIf(HAS_LOOPBACK_RANGE).each([
@@ -27,15 +27,9 @@ it.runIf(HAS_LOOPBACK_RANGE).each([
 });
 
 it('start() returns when one seed has answered, while another one is still silent', async () => {
-  const sockets = [];
-  const silent = createServer((socket) => sockets.push(socket));
-  await new Promise((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    silent.close();
-  });
+  const silent = await silentSeed();
   const a = await startNode('a');
-  const seeds = [`127.0.0.1:${silent.address().port}`, a.self.address];
+  const seeds = [silent.address, a.self.address];
   const b = await startNode('b', { seeds, tuning: { tcpTimeoutMs: 600_000 } });
   expect(b.members()).toHaveLength(2);
 });

@@ -8,66 +8,23 @@ import { CONFLICT_CHECKS_MAX } from '../../src/cluster/runtime/command-runner.ts
 import { OperatorWarnings } from '../../src/cluster/runtime/operator-warnings.ts';
 import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
-import type { StreamConnection, Transport, TransportHandlers } from '../../src/transport/transport.ts';
-import { type Address, formatAddress } from '../../src/util/address.ts';
+import { formatAddress } from '../../src/util/address.ts';
 import { HearsayError } from '../../src/util/errors.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
-import { systemNonces } from '../../src/wire/crypto.ts';
-import { Keyring } from '../../src/wire/keyring.ts';
-import { encodeAlive } from '../../src/wire/messages.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
-import { text } from '../helpers/pair.ts';
+import { FakeTransport } from '../helpers/fake-transport.ts';
+import { aliveBytes } from '../helpers/messages.ts';
+import { sealOptions } from '../wire/seal-options.ts';
 
 const SELF = parseAddress('127.0.0.1:7946');
-
-/** A transport for tests: it sends nothing, and records every call. */
-class NotedTransport implements Transport {
-  readonly stats = {
-    packetsSent: 0,
-    bytesSent: 0,
-    packetsReceived: 0,
-    bytesReceived: 0,
-    packetsDropped: 0,
-    packetsOverflowed: 0,
-    streamsOpened: 0,
-    streamsAccepted: 0,
-    streamsRefused: 0,
-  };
-  readonly sentTo: string[] = [];
-  readonly connectedTo: string[] = [];
-  handlers: TransportHandlers | undefined;
-  closed = 0;
-  /** Called with each attempt to open a stream. */
-  onConnect: () => void = () => {};
-  /** The result of opening a stream. */
-  connectResult: () => Promise<StreamConnection> = () =>
-    Promise.reject(new HearsayError('ERR_STREAM_FAILED', 'nobody there'));
-
-  async start(handlers: TransportHandlers): Promise<Address> {
-    this.handlers = handlers;
-    return SELF;
-  }
-  send(to: Address): void {
-    this.sentTo.push(formatAddress(to));
-  }
-  flush(): void {}
-  connect(to: Address): Promise<StreamConnection> {
-    this.connectedTo.push(formatAddress(to));
-    this.onConnect();
-    return this.connectResult();
-  }
-  async close(): Promise<void> {
-    this.closed++;
-  }
-}
 
 const hosts: NodeRuntime[] = [];
 
 function host(
   options: ClusterOptions = {},
   sink: Partial<RuntimeSink> = {},
-): { made: NodeRuntime; transport: NotedTransport } {
-  const transport = new NotedTransport();
+): { made: NodeRuntime; transport: FakeTransport } {
+  const transport = new FakeTransport();
   const { settings, hooks } = resolveOptions({
     name: 'a',
     thread: 'inline',
@@ -88,12 +45,7 @@ function host(
   return { made, transport };
 }
 
-function alive(node: string, ip: number): Uint8Array {
-  const out = new Uint8Array(512);
-  const addr = Uint8Array.of(127, 0, 0, ip);
-  const vsn = Uint8Array.of(1, 5, 2, 0, 0, 0);
-  return out.slice(0, encodeAlive(out, 0, { incarnation: 1, node: text(node), addr, port: 7946, meta: null, vsn }));
-}
+const alive = (name: string, ip: number): Uint8Array => aliveBytes(name, Uint8Array.of(127, 0, 0, ip));
 
 /** Timers and the host's clock stand still until the test moves them. */
 function useVirtualTime(): void {
@@ -239,16 +191,7 @@ describe('the host of an engine', () => {
   it('a warning says from where packets with unknown keys come', async () => {
     useVirtualTime();
     const key = new Uint8Array(16).fill(1);
-    const seal = new PacketSeal({
-      keyring: Keyring.create([key], key),
-      label: new Uint8Array(0),
-      protocolVersion: 2,
-      verifyIncoming: true,
-      verifyOutgoing: true,
-      compression: false,
-      skipInboundLabelCheck: false,
-      nonces: systemNonces(),
-    });
+    const seal = new PacketSeal(sealOptions({ keys: [key] }));
     const heard = async (options: ClusterOptions, packet: Uint8Array): Promise<string[]> => {
       const lines: string[] = [];
       const { made, transport } = host(options, { log: (_, __, message, code) => code && lines.push(message) });

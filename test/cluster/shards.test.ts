@@ -1,15 +1,15 @@
 // Shards and links on real sockets. test/shards and test/calls have the cases in virtual time.
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { nextEvent, startNode, startNodes, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
+import { readText } from '../helpers/files.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 test('leave() hands an encrypted state of 16 MiB to the next host', async () => {
-  const [a, b] = (await startNodes(['a', 'b'], { profile: 'lan', keys: [randomBytes(32)] })) as [Cluster, Cluster];
+  const [a, b] = await startNodes(['a', 'b'], { profile: 'lan', keys: [randomBytes(32)] });
   const original = randomBytes(16 * 1024 * 1024);
   const host = (cluster: Cluster, fresh: Uint8Array) =>
     cluster.singleton('large', {
@@ -63,7 +63,7 @@ test('with joinTimeoutMs, the first node waits for the second, and rejects when 
 });
 
 test('the deployment recipe starts from nothing, and keeps its counts through a rolling deploy', async () => {
-  const manual = readFileSync(new URL('../../docs/shards.md', import.meta.url), 'utf8');
+  const manual = readText('docs/shards.md');
   const [, recipe = ''] = /## Deploying.*?```js\n(.*?)```/s.exec(manual) ?? [];
   const folder = new Folder();
   onTestFinished(() => folder.end());

@@ -9,42 +9,17 @@ import { SharedTableReader } from '../../src/cluster/members/shared-table.ts';
 import { NodeRuntime } from '../../src/cluster/runtime/runtime.ts';
 import { nextCopy, RowCopier } from '../../src/kernels/js/row-copier.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
-import type { Transport, TransportHandlers } from '../../src/transport/transport.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { EXT, START_BIT } from '../../src/wire/constants.ts';
-import { encodeAlive } from '../../src/wire/messages.ts';
+import { FakeTransport } from '../helpers/fake-transport.ts';
+import { VSN } from '../helpers/messages.ts';
 import { text } from '../helpers/pair.ts';
+import { encodeMessage } from '../wire/encode.ts';
 
 const SELF = parseAddress('127.0.0.1:7946');
 const META_BYTES = 500;
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
-
-/** A transport that sends nothing. The test delivers what arrives. */
-class Silence implements Transport {
-  readonly stats = {
-    packetsSent: 0,
-    bytesSent: 0,
-    packetsReceived: 0,
-    bytesReceived: 0,
-    packetsDropped: 0,
-    streamsOpened: 0,
-    streamsAccepted: 0,
-    streamsRefused: 0,
-  };
-  handlers: TransportHandlers | undefined;
-  async start(handlers: TransportHandlers) {
-    this.handlers = handlers;
-    return SELF;
-  }
-  send(): void {}
-  flush(): void {}
-  connect(): Promise<never> {
-    return new Promise(() => {});
-  }
-  async close(): Promise<void> {}
-}
 
 let stop: () => Promise<void> = async () => {};
 afterEach(() => stop());
@@ -54,7 +29,8 @@ afterEach(() => stop());
  * names.
  */
 async function sharedHost(backend: 'js' | 'auto') {
-  const transport = new Silence();
+  const transport = new FakeTransport();
+  transport.connectResult = () => new Promise(() => {});
   const tuning = { gossipIntervalMs: 0, probeIntervalMs: 0 };
   const { settings, hooks } = resolveOptions({ name: 'a', thread: 'inline', backend, rngSeed: 1, transport, tuning });
   const runs = [];
@@ -66,9 +42,8 @@ async function sharedHost(backend: 'js' | 'auto') {
   const host = new NodeRuntime(settings, hooks, true, sink);
   stop = () => host.stop();
   await host.start(false);
-  const out = new Uint8Array(1024);
   const hear = (alive): void => {
-    transport.handlers?.packet(SELF, out.slice(0, encodeAlive(out, 0, alive)));
+    transport.handlers?.packet(SELF, encodeMessage({ type: 'alive', ...alive }));
     transport.handlers?.turn();
   };
   const join = (from: number, to: number, incarnation = 1): void => {
@@ -131,7 +106,6 @@ it('a reader makes no copies in shared memory, which the garbage collector does 
   const slice = vi.spyOn(SharedArrayBuffer.prototype, 'slice');
   expect(new SharedTableReader(host.arenas() as SharedArenas).read()).toHaveLength(11);
   expect(slice).not.toHaveBeenCalled();
-  slice.mockRestore();
 });
 
 it('a reader keeps its last list when the engine changes a large table during each copy', async () => {
@@ -184,7 +158,6 @@ it.each(['js', 'auto'])('after all its events, a read compares only the own row 
   const reader = new SharedTableReader(host.arenas(), cache);
   expect(reader.read()).toHaveLength(51);
   expect(changed.mock.calls.flatMap(([slots]) => [...slots])).toEqual([0]);
-  changed.mockRestore();
 });
 
 it.each(['js', 'auto'])('a read is current, whichever events were late or merged away (%s)', async (backend) => {
@@ -230,7 +203,6 @@ it('finding a member after a change copies one row, however many there are', asy
   const changed = vi.spyOn(RowCopier.prototype, 'changed');
   expect(new SharedTableReader(host.arenas()).find('member-399')?.address.port).toBe(7946);
   expect(changed.mock.calls.map(([slots]) => slots.length)).toEqual([1]);
-  changed.mockRestore();
 });
 
 it('rows that stay do not keep the batches that they came in', async () => {

@@ -1,23 +1,22 @@
 // Snapshots of replicated maps on full disks, and beside files and links of other programs.
 import { execFile } from 'node:child_process';
-import { mkdtemp, readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ClusterMap } from 'hearsay';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { startNode } from '../helpers/clusters.ts';
+import { repoPath } from '../helpers/files.ts';
+import { testFolder } from '../helpers/folders.ts';
 
 const run = promisify(execFile);
 const LIMIT_BYTES = 64 * 1024;
 const HOUR_S = 3600;
 
 let directory = '';
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'hearsay-snapshot-'));
+beforeEach(() => {
+  directory = testFolder();
 });
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const text = (value: Uint8Array | undefined): string | undefined => value && Buffer.from(value).toString();
 
@@ -32,7 +31,7 @@ describe('a snapshot', () => {
     'a snapshot that does not fit on the disk fails, and the old one stays',
     async () => {
       const file = join(directory, 'm.map');
-      const script = fileURLToPath(new URL('../helpers/full-disk.mjs', import.meta.url));
+      const script = repoPath('test/helpers/full-disk.mjs');
       // sh counts in blocks of 512 bytes.
       const command = `ulimit -f ${LIMIT_BYTES / 512}; exec "$0" "$@"`;
       const { stdout } = await run('sh', ['-c', command, process.execPath, script, file, `${LIMIT_BYTES}`]);

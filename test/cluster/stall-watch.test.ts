@@ -1,11 +1,10 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { answerStallWatch, STALL_WATCH_BYTES, StallWatch } from '../../src/cluster/bridge/stall-watch.ts';
 import { systemClock } from '../../src/cluster/bridge/system-clock.ts';
 
 /** A watch with 1,000 ms, in virtual time. */
 function setUp() {
   vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
   const memory = new SharedArrayBuffer(STALL_WATCH_BYTES);
   const reports: boolean[] = [];
   const application = { isBlocked: false, pings: 0, answered: 0 };

@@ -1,15 +1,15 @@
 // An option that is given as undefined has its default.
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
 import { TUNING } from '../../src/protocol/base/tuning.ts';
 import { NETWORK_DEFAULTS, Simulation } from '../../src/sim/index.ts';
+import { readText } from '../helpers/files.ts';
 
 const unset = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, undefined]));
 
 /** Every optional property of a type, as undefined. */
 function all(file: string, type: string): object {
-  const source = readFileSync(new URL(`../../src/${file}.ts`, import.meta.url), 'utf8');
+  const source = readText(`src/${file}.ts`);
   const body = new RegExp(`^export \\w+ ${type}\\b[^]*?^\\}`, 'm').exec(source)?.[0] ?? '';
   const names = [...body.matchAll(/^ {2}readonly (\w+)\?:/gm)].map(([, name]) => name);
   expect(names.length, type).toBeGreaterThan(0);

@@ -33,25 +33,15 @@ describe('the order of members', () => {
     ]);
   });
 
+  const joinOf = (name: string) => {
+    const added = { name: [name], address: [''], state: 'a', since: [0], zone: [0], service: [0], version: [0] };
+    return { run: '', number: 1, at: 0, added: { ...added, trip: [-1] } };
+  };
+
   test('nobody moves when a member joins or is forgotten', () => {
     const members = membersNamed(Array.from({ length: 20 }, (_, i) => `m-${i + 2}`));
     const before = orderMembers(members);
-    members.after({
-      run: '',
-      number: 1,
-      at: 0,
-      added: {
-        name: ['m-1'],
-        address: [''],
-        state: 'a',
-        since: [0],
-        zone: [0],
-        service: [0],
-        version: [0],
-        trip: [-1],
-      },
-      states: [[3, '-', 0]],
-    });
+    members.after({ ...joinOf('m-1'), states: [[3, '-', 0]] });
     const after = orderMembers(members, before);
     expect(after.groups[0]?.ids).toEqual([...(before.groups[0]?.ids ?? []), 20]);
   });
@@ -59,12 +49,7 @@ describe('the order of members', () => {
   test('the order is made anew when more than a tenth of the members are new', () => {
     const members = membersNamed(['b', 'c']);
     const before = orderMembers(members);
-    members.after({
-      run: '',
-      number: 1,
-      at: 0,
-      added: { name: ['a'], address: [''], state: 'a', since: [0], zone: [0], service: [0], version: [0], trip: [-1] },
-    });
+    members.after(joinOf('a'));
     expect(orderMembers(members, before).groups[0]?.ids).toEqual([2, 0, 1]);
   });
 });

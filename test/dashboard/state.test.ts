@@ -53,10 +53,7 @@ describe('following an agent', () => {
     follower = agent.follow();
     await vi.advanceTimersByTimeAsync(0);
   });
-  afterEach(() => {
-    follower.end();
-    vi.useRealTimers();
-  });
+  afterEach(() => follower.end());
 
   test('a snapshot comes first, then the changes after it', () => {
     agent.say(1);

@@ -10,7 +10,7 @@ import type { StreamConnection } from '../../src/util/stream-connection.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { EMPTY_PARTS, encodeSync } from '../../src/wire/sync-message.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import { type Group, single, type TestNode } from '../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -76,8 +76,7 @@ function node(
   members: number,
   config: Partial<EngineConfig> = {},
 ): { group: Group; made: TestNode; streams: NodeStreams } {
-  const group = new Group();
-  const made = group.add('a', { probeIntervalMs: 0, gossipIntervalMs: 0, pushPullIntervalMs: 0, ...config });
+  const { group, a: made } = single({ probeIntervalMs: 0, gossipIntervalMs: 0, pushPullIntervalMs: 0, ...config });
   tell(group, made, members);
   const jobs = new PoolJobs();
   jobs.start('js', '');

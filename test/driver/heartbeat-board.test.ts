@@ -68,6 +68,11 @@ class KeptGroup extends Group {
 
 const KEY = new Uint8Array(16).fill(1);
 const NEXT_KEY = new Uint8Array(16).fill(2);
+const ROTATION = [
+  ['add', NEXT_KEY],
+  ['use', NEXT_KEY],
+  ['remove', KEY],
+] as const;
 const NO_PROBES = { probeIntervalMs: 3_600_000, gossipIntervalMs: 0, pushPullIntervalMs: 0 };
 
 describe('a board of heartbeats', () => {
@@ -110,11 +115,7 @@ describe('a board of heartbeats', () => {
 
   it('heartbeats follow a key rotation at once', () => {
     const group = new KeptGroup(3, NO_PROBES, KEY);
-    for (const [step, key] of [
-      ['add', NEXT_KEY],
-      ['use', NEXT_KEY],
-      ['remove', KEY],
-    ] as const)
+    for (const [step, key] of ROTATION)
       for (const node of group.nodes.values()) group.act(node, (engine) => engine.config.keyring?.[step](key));
     const probes = group.sum('ringProbesSent');
     group.run(1000);
@@ -125,11 +126,7 @@ describe('a board of heartbeats', () => {
 
   it('heartbeats with a removed key no longer count', () => {
     const group = new KeptGroup(3, NO_PROBES, KEY);
-    for (const [step, key] of [
-      ['add', NEXT_KEY],
-      ['use', NEXT_KEY],
-      ['remove', KEY],
-    ] as const)
+    for (const [step, key] of ROTATION)
       for (const name of ['n0', 'n1']) group.act(group.node(name), (engine) => engine.config.keyring?.[step](key));
     group.run(2000);
     expect([group.node('n0').status('n2'), group.node('n0').status('n1')]).toEqual([2, 0]);

@@ -1,35 +1,38 @@
 import { Cluster, type ClusterEventMap, type ClusterEventName, type ClusterOptions, type Member } from 'hearsay';
-import { afterEach } from 'vitest';
+import { onTestFinished } from 'vitest';
 
 /** Ends a test that waits for something that never happens, and says for what. A busy machine needs long. */
 export const TIMEOUT_MS = 50_000;
 
-const open = new Set<Cluster>();
+const open: Cluster[] = [];
 
-afterEach(async () => {
-  await Promise.all([...open].map((cluster) => cluster.stop()));
-  open.clear();
-});
+async function stopAll(): Promise<void> {
+  await Promise.all(open.splice(0).map((cluster) => cluster.stop()));
+}
 
 /**
  * Starts a node on a free loopback port, and stops it after the test. `From` is the class from the sources,
  * for tests that use internal parts.
  */
 export async function startNode(name: string, options: ClusterOptions = {}, From = Cluster): Promise<Cluster> {
+  onTestFinished(stopAll);
   const cluster = await From.start({ name, bind: '127.0.0.1:0', profile: 'local', ...options });
-  open.add(cluster);
+  open.push(cluster);
   return cluster;
 }
 
 /** Starts `names.length` nodes that join through the first one, and waits until all see all. */
-export async function startNodes(names: readonly string[], options: ClusterOptions = {}): Promise<Cluster[]> {
+export async function startNodes<const Names extends readonly string[]>(
+  names: Names,
+  options: ClusterOptions = {},
+): Promise<{ [K in keyof Names]: Cluster }> {
   const [first, ...rest] = names;
   const seed = await startNode(first as string, options);
   const others: Cluster[] = [];
   for (const name of rest) others.push(await startNode(name, { ...options, seeds: [seed.self.address] }));
   const all = [seed, ...others];
   await Promise.all(all.map((cluster) => untilMembers(cluster, (members) => members.length === names.length)));
-  return all;
+  return all as { [K in keyof Names]: Cluster };
 }
 
 /** Resolves when the members satisfy the condition. Checks again after each membership event. */

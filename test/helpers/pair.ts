@@ -8,6 +8,7 @@ import { OWN_LAYERS } from '../../src/layers/index.ts';
 import { type EngineConfig, type EngineOptions, lan } from '../../src/protocol/base/config.ts';
 import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
+import { EventHeap } from '../../src/sim/time/event-heap.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
@@ -141,7 +142,6 @@ class TestStream implements StreamConnection {
 
 interface Step {
   readonly atMs: number;
-  readonly order: number;
   readonly node: TestNode | undefined;
   readonly run: () => void;
 }
@@ -168,8 +168,7 @@ export class Group {
   readonly #options: GroupOptions;
   readonly #prng: Prng;
   readonly #byAddress = new Map<string, TestNode>();
-  readonly #heap: Step[] = [];
-  #order = 0;
+  readonly #heap = new EventHeap<Step>();
   #shared: Pick<EngineKernels, 'codec' | 'stateCodec' | 'names' | 'profiles' | 'sync'> | undefined;
 
   constructor(options: GroupOptions = {}) {
@@ -374,8 +373,8 @@ export class Group {
 
   #drive(endMs: number, condition: () => boolean): boolean {
     let steps = 0;
-    for (let step = this.#heap[0]; step !== undefined && step.atMs <= endMs; step = this.#heap[0]) {
-      this.#pop();
+    for (let step = this.#heap.next; step !== undefined && step.atMs <= endMs; step = this.#heap.next) {
+      this.#heap.pop();
       steps = step.atMs > this.nowMs ? 0 : steps + 1;
       if (steps > STEPS_AT_ONE_TIME_MAX) throw new Error(`${steps} steps without time going on at ${this.nowMs} ms`);
       this.nowMs = Math.max(this.nowMs, step.atMs);
@@ -393,39 +392,8 @@ export class Group {
   }
 
   #at(atMs: number, node: TestNode | undefined, run: () => void): void {
-    const step: Step = { atMs, order: this.#order++, node, run };
-    const heap = this.#heap;
-    let at = heap.length;
-    heap.push(step);
-    while (at > 0) {
-      const up = (at - 1) >> 1;
-      const parent = heap[up] as Step;
-      if (isBefore(parent, step)) break;
-      heap[at] = parent;
-      at = up;
-    }
-    heap[at] = step;
+    this.#heap.push(atMs, { atMs, node, run });
   }
-
-  #pop(): void {
-    const heap = this.#heap;
-    const last = heap.pop() as Step;
-    if (heap.length === 0) return;
-    let at = 0;
-    for (;;) {
-      let child = 2 * at + 1;
-      if (child >= heap.length) break;
-      if (child + 1 < heap.length && isBefore(heap[child + 1] as Step, heap[child] as Step)) child++;
-      if (isBefore(last, heap[child] as Step)) break;
-      heap[at] = heap[child] as Step;
-      at = child;
-    }
-    heap[at] = last;
-  }
-}
-
-function isBefore(a: Step, b: Step): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
 }
 
 /** Two nodes, a and b, that know each other. */
@@ -438,6 +406,20 @@ export function pair(
   const b = group.add('b', config);
   group.joinAll();
   return { group, a, b };
+}
+
+/** One node, a, that knows nobody. */
+export function single(config: Partial<EngineConfig> = {}, options: GroupOptions = {}): { group: Group; a: TestNode } {
+  const group = new Group(options);
+  return { group, a: group.add('a', config) };
+}
+
+/** The nodes n0, n1, ..., which have joined through n0. */
+export function formed(count: number, config: Partial<EngineConfig> = {}, options: GroupOptions = {}) {
+  const group = new Group(options);
+  const nodes = group.addMany(count, config);
+  group.joinAll();
+  return { group, nodes };
 }
 
 /** UTF-8 bytes. */

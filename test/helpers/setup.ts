@@ -1,9 +1,10 @@
-import { expect } from 'vitest';
+import { afterEach, vi } from 'vitest';
+// This file runs again for each test file, and its imports do not. Each further tester would slow `toEqual` down.
+import './byte-equality.ts';
 
-// `toEqual` compares byte arrays element by element, which took most of the time of some tests.
-expect.addEqualityTesters([
-  (a: unknown, b: unknown) => {
-    if (!(a instanceof Uint8Array && b instanceof Uint8Array && a.constructor === b.constructor)) return undefined;
-    return Buffer.compare(a, b) === 0;
-  },
-]);
+// Test files share their process.
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  vi.unstubAllGlobals();
+});

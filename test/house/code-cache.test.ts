@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { buildSync } from 'esbuild';
-import { afterAll, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { engineFile, WORKER_FILE } from '../../src/pool/worker-file.ts';
+import { suiteFolder } from '../helpers/folders.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-cache-'));
+const folder = suiteFolder();
 const file = join(folder, 'worker.cjs');
 const cache = `${file}.cache`;
 const source = (word) => `(async () => console.log((await import('node:path')).basename(__filename), '${word}'))();`;
@@ -22,7 +22,6 @@ beforeEach(() => {
   writeFileSync(file, source('old'));
   call('writeCodeCache');
 });
-afterAll(() => rmSync(folder, { recursive: true }));
 
 it('a bundle runs from its code cache, and can import modules', () => {
   expect(call('runWithCodeCache')).toBe('true\nworker.cjs old\n');

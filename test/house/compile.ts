@@ -1,11 +1,9 @@
 // Compiles a small program against the package, with a compiler and settings that users have.
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-
-const root = fileURLToPath(new URL('../..', import.meta.url));
+import { ROOT, repoPath } from '../helpers/files.ts';
+import { testFolder } from '../helpers/folders.ts';
 
 const PROGRAM = `
 import { subscribe } from 'node:diagnostics_channel';
@@ -39,19 +37,23 @@ export function complaintsOf(
   extension: string,
   program = PROGRAM,
 ): string {
-  const project = mkdtempSync(join(tmpdir(), 'hearsay-types-'));
-  try {
-    mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
-    symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');
-    symlinkSync(join(root, 'node_modules/@types/node'), join(project, 'node_modules/@types/node'), 'junction');
-    writeFileSync(join(project, `main.${extension}`), program);
-    const compilerOptions = { ...settings, strict: true, noEmit: true, types: ['node'], skipLibCheck: false };
-    writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: [`main.${extension}`] }));
-    execFileSync(process.execPath, [join(root, 'node_modules', compiler, 'bin', 'tsc'), '-p', project]);
-    return '';
-  } catch (error) {
-    return String((error as { stdout?: Buffer }).stdout ?? error);
-  } finally {
-    rmSync(project, { recursive: true, force: true });
-  }
+  const compilerOptions = { ...settings, skipLibCheck: false };
+  return compile(compiler, compilerOptions, { [`main.${extension}`]: program });
+}
+
+/** Compiles these files under `strict` in a project that has the package installed. Returns the errors. */
+export function compile(compiler: string, options: object, files: Readonly<Record<string, string>>): string {
+  const project = testFolder();
+  mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
+  symlinkSync(ROOT, join(project, 'node_modules', 'hearsay'), 'junction');
+  symlinkSync(repoPath('node_modules/@types/node'), join(project, 'node_modules/@types/node'), 'junction');
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(project, file), text);
+  const compilerOptions = { ...options, strict: true, noEmit: true, types: ['node'] };
+  writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  const tsc = repoPath(`node_modules/${compiler}/bin/tsc`);
+  const { status, stdout, stderr } = spawnSync(process.execPath, [tsc], { cwd: project, encoding: 'utf8' });
+  return status === 0
+    ? stdout
+    : `exit code ${status}
+${stdout}${stderr}`;
 }

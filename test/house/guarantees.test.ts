@@ -1,8 +1,7 @@
 // Each guarantee of docs/guarantees.md is a table row with an id. A comment above a test names the id that it checks.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
-
-const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+import { readText } from '../helpers/files.ts';
 
 function problemsOf(page: string, tests: string): string[] {
   const rows = page
@@ -23,8 +22,8 @@ function problemsOf(page: string, tests: string): string[] {
 
 it('each guarantee has a test, and each id that a test names exists', () => {
   const files = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' });
-  const tests = files.filter((file) => file.endsWith('.test.ts')).map((file) => read(`test/${file}`));
-  expect(problemsOf(read('docs/guarantees.md'), tests.join('\n'))).toEqual([]);
+  const tests = files.filter((file) => file.endsWith('.test.ts')).map((file) => readText(`test/${file}`));
+  expect(problemsOf(readText('docs/guarantees.md'), tests.join('\n'))).toEqual([]);
 });
 
 it('the check finds prose, a missing test, a repeated id and an unknown id', () => {

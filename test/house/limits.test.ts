@@ -10,6 +10,7 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
 import { isStreamType } from '../../src/wire/stream-body.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
+import { readText } from '../helpers/files.ts';
 import { createCodec, indexed } from '../kernels/packet-codec.fixtures.ts';
 
 /** Tables of limits. The page names each of their numbers, as `table.field`. */
@@ -73,10 +74,7 @@ function complaintsAbout({ cells }: Row, constants: Readonly<Record<string, numb
 }
 
 /** The measurements of `make attack` are left out, because they are no limits. */
-const page = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8').replace(
-  /<!-- attack:start -->.*<!-- attack:end -->/s,
-  '',
-);
+const page = readText('docs/limits.md').replace(/<!-- attack:start -->.*<!-- attack:end -->/s, '');
 const rows = rowsOf(page);
 
 const src = new URL('../../src/', import.meta.url);

@@ -1,15 +1,13 @@
 // Links between the documents, and the pages that sources name. package.test.ts checks the packed ones.
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { readText, repoPath } from '../helpers/files.ts';
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 const withoutCode = (page: string): string => page.replace(/^```.*?^```/gms, '');
 
 function filesIn(folder: string, pattern: RegExp): string[] {
-  return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+  return readdirSync(repoPath(folder), { recursive: true, encoding: 'utf8' })
     .filter((name) => pattern.test(name))
     .map((name) => join(folder, name));
 }
@@ -34,7 +32,8 @@ function brokenLinks(path: string, page: string): string[] {
   return links.flatMap(([, link = '']) => {
     const [file = '', anchor] = link.split('#');
     const target = file === '' ? path : join(dirname(path), file);
-    const works = existsSync(join(root, target)) && (anchor === undefined || anchorsOf(read(target)).includes(anchor));
+    const works =
+      existsSync(repoPath(target)) && (anchor === undefined || anchorsOf(readText(target)).includes(anchor));
     return works ? [] : [`${path}: ${link}`];
   });
 }
@@ -43,14 +42,14 @@ test('every link of the manual and the reference leads to an existing file and h
   const pages = filesIn('docs', /\.md$/);
   expect(pages.length).toBeGreaterThan(20);
   const all = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', ...pages];
-  expect(all.flatMap((path) => brokenLinks(path, read(path)))).toEqual([]);
+  expect(all.flatMap((path) => brokenLinks(path, readText(path)))).toEqual([]);
 });
 
 test('every page that a comment or a message names exists', () => {
   const sources = ['src', 'scripts', 'bench', 'examples'].flatMap((folder) => filesIn(folder, /\.(tsx?|mjs)$/));
-  const named = new Set(sources.flatMap((path) => read(path).match(/\bdocs\/[\w/-]+\.md/g) ?? []));
+  const named = new Set(sources.flatMap((path) => readText(path).match(/\bdocs\/[\w/-]+\.md/g) ?? []));
   expect(named.size).toBeGreaterThan(20);
-  expect([...named].filter((page) => !existsSync(join(root, page)))).toEqual([]);
+  expect([...named].filter((page) => !existsSync(repoPath(page)))).toEqual([]);
 });
 
 test('the link check finds a missing file, heading and picture', () => {

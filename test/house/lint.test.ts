@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
-const EXCEPTIONS_MAX = 78;
+const EXCEPTIONS_MAX = 75;
 const root = new URL('../../', import.meta.url);
 const { includes } = JSON.parse(readFileSync(new URL('biome.json', root), 'utf8')).files as { includes: string[] };
 

@@ -1,16 +1,15 @@
 // @module-tag slow
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { transformSync } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { loadNative } from '../../src/kernels/native.ts';
+import { ROOT, readText } from '../helpers/files.ts';
+import { suiteFolder } from '../helpers/folders.ts';
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const scratch = mkdtempSync(join(tmpdir(), 'hearsay-package-'));
+const scratch = suiteFolder();
 const app = join(scratch, 'app');
 /** The files that npm packed, and what an empty project contains after it has installed them. */
 let packed: { filename: string; files: { path: string; size: number }[] };
@@ -18,7 +17,7 @@ let packed: { filename: string; files: { path: string; size: number }[] };
  * What npm printed when it installed the tarball. It announces each script in a line that starts with `> `.
  */
 let installOutput: string;
-const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
+const manifest = JSON.parse(readText('package.json')) as {
   name: string;
   version: string;
   scripts: Record<string, string>;
@@ -36,15 +35,13 @@ function npm(cwd: string, ...args: string[]): string {
 const node = (...args: string[]): string => execFileSync(process.execPath, args, { cwd: app, encoding: 'utf8' }).trim();
 
 beforeAll(() => {
-  const output = npm(root, 'pack', '--json', `--pack-destination=${scratch}`);
+  const output = npm(ROOT, 'pack', '--json', `--pack-destination=${scratch}`);
   // Lifecycle scripts print before the JSON.
   packed = JSON.parse(output.slice(output.indexOf('[\n')))[0];
   mkdirSync(app);
   writeFileSync(join(app, 'package.json'), '{ "name": "app", "version": "1.0.0" }');
   installOutput = npm(app, 'install', '--foreground-scripts', join(scratch, packed.filename));
 });
-
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
 describe('the npm package', () => {
   const paths = (): string[] => packed.files.map(({ path }) => path);
@@ -86,7 +83,7 @@ describe('the npm package', () => {
     const broken = paths()
       .filter((path) => path.endsWith('.md'))
       .flatMap((path) =>
-        [...readFileSync(join(root, path), 'utf8').matchAll(/(?:\]\(|\bsrc(?:set)?=")(?![a-z]+:|#)([^)"#\s]+)/g)]
+        [...readText(path).matchAll(/(?:\]\(|\bsrc(?:set)?=")(?![a-z]+:|#)([^)"#\s]+)/g)]
           .map(([, link = '']) => posix.join(posix.dirname(path), link))
           .filter((target) => !isThere(target))
           .map((target) => `${path}: ${target}`),
@@ -104,10 +101,10 @@ describe('the npm package', () => {
     for (const name of ['preinstall', 'install', 'postinstall']) expect(manifest.scripts).not.toHaveProperty(name);
     expect(manifest.scripts).toHaveProperty('prepare');
     expect(readFileSync(join(app, 'node_modules/hearsay/package.json'), 'utf8')).not.toContain('"prepare"');
-    expect(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))).toEqual(manifest);
+    expect(JSON.parse(readText('package.json'))).toEqual(manifest);
     expect(installOutput).toContain('added 1 package');
     expect(installOutput).not.toMatch(/^> /m);
-    expect(readFileSync(join(root, 'package.json'), 'utf8')).toContain('"gypfile": false');
+    expect(readText('package.json')).toContain('"gypfile": false');
   });
 
   test('import and require give the same names', () => {

@@ -1,17 +1,15 @@
 // The modules of docs/recipes.md that need no other package, as printed, against the built package.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Simulation } from 'hearsay/sim';
-import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { ROOT, readText, repoPath } from '../helpers/files.ts';
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const page = readFileSync(join(root, 'docs/recipes.md'), 'utf8');
+const page = readText('docs/recipes.md');
 // Inside the repository, where `hearsay` resolves to dist/.
-mkdirSync(join(root, 'out'), { recursive: true });
-const folder = mkdtempSync(join(root, 'out', 'recipes-'));
+mkdirSync(repoPath('out'), { recursive: true });
+const folder = mkdtempSync(join(ROOT, 'out', 'recipes-'));
 afterAll(() => rmSync(folder, { recursive: true }));
-afterEach(() => vi.useRealTimers());
 
 let loads = 0;
 /** Evaluates a recipe anew. A member that it starts stays out of every other cluster on this machine. */

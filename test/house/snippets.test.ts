@@ -1,27 +1,13 @@
 // @module-tag slow
 // The code in the documents for users compiles against the published types, and runs. The recipes run in
 // recipes.test.ts, and in `make interop` where they need other packages.
-import { spawnSync } from 'node:child_process';
-import {
-  copyFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { readdirSync } from 'node:fs';
+import { basename } from 'node:path';
 import { transformSync } from 'esbuild';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Folder, freePort } from '../../scripts/programs.mjs';
-
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const project = mkdtempSync(join(tmpdir(), 'hearsay-snippets-'));
-afterAll(() => rmSync(project, { recursive: true }));
+import { CLI, readText, repoPath } from '../helpers/files.ts';
+import { compile } from './compile.ts';
 
 /** What a fragment may use without declaring it. */
 const CONTEXT = `
@@ -42,14 +28,14 @@ const IMPORTED = ['layer/least-busy.js', 'simulated-service/shard-router.mjs'];
 
 /** The blocks of JavaScript and TypeScript, named by document and line. Settings files are not code. */
 function snippetsOf(document: string): [file: string, code: string][] {
-  const text = readFileSync(join(root, document), 'utf8');
+  const text = readText(document);
   return [...text.matchAll(/```(js|ts)\n(?!\/\/ \S+\.json)(.*?)```/gs)].map(({ 1: language, 2: code = '', index }) => [
     `${document.replace(/\W/g, '-')}-${text.slice(0, index).split('\n').length}.m${language}`,
     code,
   ]);
 }
 
-const PAGES = readdirSync(join(root, 'docs'))
+const PAGES = readdirSync(repoPath('docs'))
   .filter((name) => name.endsWith('.md') && name !== 'recipes.md')
   .map((name) => `docs/${name}`);
 
@@ -60,28 +46,12 @@ test('every snippet of the README and the manual compiles under strict', () => {
   const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));
   const snippets = [...['README.md', ...PAGES].flatMap(snippetsOf), ...recipes];
   expect(snippets.length).toBeGreaterThan(40);
-  mkdirSync(join(project, 'node_modules', '@types'), { recursive: true });
-  symlinkSync(root, join(project, 'node_modules', 'hearsay'), 'junction');
-  symlinkSync(join(root, 'node_modules/@types/node'), join(project, 'node_modules/@types/node'), 'junction');
-  for (const [file, code] of [...snippets, ['context.d.ts', CONTEXT]]) writeFileSync(join(project, file), code);
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
-  for (const path of IMPORTED) copyFileSync(join(root, 'examples', path), join(project, basename(path)));
+  const imported = IMPORTED.map((path) => [basename(path), readText(`examples/${path}`)]);
+  const files = Object.fromEntries([...snippets, ...imported, ['context.d.ts', CONTEXT]]);
   // JavaScript has no annotations, so a parameter may be implicitly untyped.
-  const strictness = { strict: true, noImplicitAny: false, allowJs: true, checkJs: true };
-  const compilerOptions = {
-    ...strictness,
-    module: 'nodenext',
-    target: 'esnext',
-    noEmit: true,
-    types: ['node'],
-    skipLibCheck: true,
-  };
-  writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  const { stdout, status } = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin/tsc')], {
-    cwd: project,
-    encoding: 'utf8',
-  });
-  expect({ stdout, status }).toEqual({ stdout: '', status: 0 });
+  const javaScript = { noImplicitAny: false, allowJs: true, checkJs: true };
+  const options = { ...javaScript, module: 'nodenext', target: 'esnext', skipLibCheck: true };
+  expect(compile('typescript', options, { ...files, 'package.json': '{ "type": "module" }' })).toBe('');
 });
 
 function newFolder(): Folder {
@@ -92,7 +62,7 @@ function newFolder(): Folder {
 
 test('every snippet of the manual runs', async () => {
   const folder = newFolder();
-  const copy = (path: string, name = basename(path)) => folder.write(name, readFileSync(join(root, path), 'utf8'));
+  const copy = (path: string, name = basename(path)) => folder.write(name, readText(path));
   folder.write('package.json', '{ "type": "module" }');
   copy('test/house/snippet-world.mjs');
   copy('dist/cjs/worker.cjs', 'hearsay-worker.cjs');
@@ -116,7 +86,7 @@ test('the snippet of docs/dns.md gets the port of a service from an agent', asyn
   const dns = `127.0.0.1:${await freePort()}`;
   folder.write('web.json', '{ "service": { "name": "web", "port": 8080 } }');
   const addresses = ['--bind', '127.0.0.1:0', '--http', '127.0.0.1:0', '--dns', dns];
-  await folder.node([join(root, 'dist/cli/main.js'), 'agent', ...addresses, '--config', 'web.json']).until(dns);
+  await folder.node([CLI, 'agent', ...addresses, '--config', 'web.json']).until(dns);
   folder.write('resolver.cjs', `require('node:dns').setServers(['${dns}']);`);
   folder.write('ask.mjs', `${snippetsOf('docs/dns.md')[0]?.[1]}console.log(port);`);
   const program = folder.node(['--require', './resolver.cjs', 'ask.mjs']);

@@ -1,6 +1,6 @@
 // @module-tag slow
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { readText } from '../helpers/files.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { complaintsOf } from './compile.ts';
 
@@ -41,12 +41,11 @@ type None<_ extends never> = true;
 `;
 
 test("the README's first program compiles under the checks of tsc --init, and every option accepts undefined", () => {
-  const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
-  const first = /```(?:js|ts)\n(.*?)```/s.exec(read('README.md'))?.[1];
+  const first = /```(?:js|ts)\n(.*?)```/s.exec(readText('README.md'))?.[1];
   expect(first).toContain('Cluster.start(');
   const entries = { hearsay: 'src/index.ts', 'hearsay/sim': 'src/sim/index.ts' };
   const types = Object.entries(entries).flatMap(([entry, path]) =>
-    [...read(path).matchAll(/\b(\w+Options|Tuning|InstanceFilter)\b(?! as)/g)].map(
+    [...readText(path).matchAll(/\b(\w+Options|Tuning|InstanceFilter)\b(?! as)/g)].map(
       ([name]) => `import('${entry}').${name}`,
     ),
   );

@@ -1,15 +1,14 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { type Backend, chooseBackend, chooseBackendFrom } from '../../src/kernels/backend.ts';
 import { loadNative, loadNativeFrom, nativeClass } from '../../src/kernels/native.ts';
+import { suiteFolder } from '../helpers/folders.ts';
 
 const NOTHING_LOADED = (): { problem: string } => ({ problem: 'hearsay has no native code for beos-m68k' });
-const scratch = mkdtempSync(join(tmpdir(), 'hearsay-backend-'));
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+const scratch = suiteFolder();
 
 const hasAddon = loadNative().addon !== undefined;
 /** Both backends if the addon is built. A machine without a compiler has only the one in TypeScript. */

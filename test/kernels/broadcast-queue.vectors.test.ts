@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import type { BroadcastQueue } from '../../src/kernels/contract.ts';
 import { QUEUE, QUEUE_ENTRY } from '../../src/kernels/layout.ts';
+import { vectors } from '../helpers/files.ts';
 import {
   ENGINES,
   enqueue,
@@ -32,7 +32,7 @@ interface Scenario {
   steps: Step[];
 }
 
-const vectors = JSON.parse(readFileSync(new URL('../vectors/broadcast-queue.json', import.meta.url), 'utf8')) as {
+const recorded = vectors('broadcast-queue') as {
   scenarios: Scenario[];
 };
 
@@ -69,7 +69,7 @@ function queueOrder(queue: BroadcastQueue): [number, number][] {
 }
 
 describe.each(ENGINES)('memberlist vectors on %s', (engine) => {
-  test.each(vectors.scenarios)('the queue sends what memberlist sends: $note', (scenario) => {
+  test.each(recorded.scenarios)('the queue sends what memberlist sends: $note', (scenario) => {
     const queue = makeQueue(engine);
     const extra = extraBytes(scenario);
     const limit = transmitLimit(scenario);

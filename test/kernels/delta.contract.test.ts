@@ -6,15 +6,9 @@ import { CODEC, RECORD } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { alive, bring, ENGINES, type RecordSpec } from './member-table.fixtures.ts';
-import { SyncRig, someMember, stir } from './sync.fixtures.ts';
+import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
-const OPTIONS = {
-  capacity: 512,
-  nameHeapBytes: 512 * 128,
-  profileHeapBytes: 512 * 512,
-  records: 512,
-  outCapacity: 1024,
-};
+const OPTIONS = { ...sizesFor(512), outCapacity: 1024 };
 
 function filled(engine: (typeof ENGINES)[number], members: number): { rig: SyncRig; specs: RecordSpec[] } {
   const prng = new Prng(members);

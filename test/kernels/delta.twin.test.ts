@@ -5,7 +5,7 @@ import { grownPacketCodecArena } from '../../src/kernels/arenas/packet-codec.ts'
 import { Hash64 } from '../../src/kernels/js/hash64.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ENGINES } from './member-table.fixtures.ts';
-import { SyncRig, someMember, stir } from './sync.fixtures.ts';
+import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
 const EPISODES = Number(process.env['HEARSAY_TWIN_EPISODES'] ?? 40);
 const DAMAGES = 60;
@@ -16,13 +16,7 @@ describe.skipIf(ENGINES.length < 2)('delta kernels in TypeScript and C++', () =>
     for (let seed = 1; seed <= EPISODES; seed++) {
       const prng = new Prng(seed);
       const capacity = 1 + prng.below(300);
-      const options = {
-        capacity,
-        nameHeapBytes: capacity * 128,
-        profileHeapBytes: capacity * 512,
-        records: capacity,
-        outCapacity: capacity + 1,
-      };
+      const options = sizesFor(capacity);
       const sizes = { capacity, blockBytes: 2000 + prng.below(60000), dictionaryCapacity: 1 << prng.below(8) };
       const specs = Array.from({ length: 1 + prng.below(capacity) }, (_, i) => someMember(prng, i));
       const budget = 1300 + prng.below(sizes.blockBytes - 1300);

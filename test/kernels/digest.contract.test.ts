@@ -1,13 +1,13 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { Hash64 } from '../../src/kernels/js/hash64.ts';
 import { DIGEST } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { DIGEST_CELL_BYTES } from '../../src/wire/constants.ts';
+import { vectors } from '../helpers/files.ts';
 import { alive, bring, ENGINES, type RecordSpec } from './member-table.fixtures.ts';
-import { SyncRig, someMember } from './sync.fixtures.ts';
+import { SyncRig, sizesFor, someMember } from './sync.fixtures.ts';
 
-const VECTORS = JSON.parse(readFileSync(new URL('../vectors/hash64.json', import.meta.url), 'utf8')) as {
+const VECTORS = vectors('hash64') as {
   readonly xxh3: readonly (readonly [number, string, string])[];
   readonly siphash24: readonly string[];
 };
@@ -56,13 +56,7 @@ describe('the published hashes', () => {
 function twoRigs(engine: (typeof ENGINES)[number], members = 200): { a: SyncRig; b: SyncRig; specs: RecordSpec[] } {
   const prng = new Prng(3);
   const specs = Array.from({ length: members }, (_, i) => someMember(prng, i));
-  const options = {
-    capacity: 256,
-    nameHeapBytes: 256 * 128,
-    profileHeapBytes: 256 * 512,
-    records: members,
-    outCapacity: 512,
-  };
+  const options = { ...sizesFor(256), records: members, outCapacity: 512 };
   const a = new SyncRig(engine, options);
   const b = new SyncRig(engine, options);
   for (const rig of [a, b]) rig.setKey(KEY, 99);

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/util/prng.ts';
 import { ENGINES, type Rig } from './member-table.fixtures.ts';
-import { SyncRig, someMember, stir } from './sync.fixtures.ts';
+import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
 const EPISODES = Number(process.env['HEARSAY_TWIN_EPISODES'] ?? 60);
 
@@ -14,13 +14,7 @@ describe.skipIf(ENGINES.length < 2)('digest kernels in TypeScript and C++', () =
     for (let seed = 1; seed <= EPISODES; seed++) {
       const prng = new Prng(seed);
       const capacity = 1 + prng.below(300);
-      const options = {
-        capacity,
-        nameHeapBytes: capacity * 128,
-        profileHeapBytes: capacity * 512,
-        records: capacity,
-        outCapacity: capacity + 1,
-      };
+      const options = sizesFor(capacity);
       const sizes = {
         capacity,
         cellCapacity: 4 + prng.below(400),

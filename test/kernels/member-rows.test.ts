@@ -1,12 +1,10 @@
 // The sequence lock of the member table in TypeScript. Some machines (arm64) reorder stores, but not every
 // test run has one. So this test checks the order of the atomic operations, which keep the stores in order
 // there.
-import { afterEach, expect, it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { createMemberTableArena } from '../../src/kernels/arenas/member-table.ts';
 import { MemberRows } from '../../src/kernels/js/member-rows.ts';
 import { HEADER } from '../../src/kernels/layout.ts';
-
-afterEach(() => vi.restoreAllMocks());
 
 it('a writer reads the sequence word again after raising it, so that no change is visible before the lock', () => {
   const rows = new MemberRows(createMemberTableArena({ capacity: 4, nameCapacity: 4, rngSeed: 1 }));

@@ -5,7 +5,17 @@ import { MERGE_FLAG, NEED, PICK } from '../../src/kernels/contract.ts';
 import { CHAIN_MAX, HEADER, NO_RECORD, ROW_FLAG, TABLE } from '../../src/kernels/layout.ts';
 import { EXT, LEAP_MAX, MESSAGE, META_BYTES_MAX, STATUS } from '../../src/wire/constants.ts';
 import { collidingStrings } from '../helpers/collisions.ts';
-import { alive, bring, dead, nodeState, Rig, suspect, type TableEngine, VSN } from './member-table.fixtures.ts';
+import {
+  alive,
+  bring,
+  dead,
+  nodeState,
+  Rig,
+  startedRig,
+  suspect,
+  type TableEngine,
+  VSN,
+} from './member-table.fixtures.ts';
 
 const word = (sequence: number, bits = 0): number => ((sequence << EXT.sequenceShift) | EXT.present | bits) >>> 0;
 
@@ -100,8 +110,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
 
     it('members are counted by status', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       [STATUS.alive, STATUS.alive, STATUS.suspect, STATUS.dead, STATUS.left, STATUS.left].forEach((status, i) => {
         bring(rig, 1, `n${i}`, status, 1);
       });
@@ -120,8 +129,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
 
     it('a member that cannot talk to this node is ignored, whichever of them is too old', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       const odd = [[1, 5, 200, 0, 0, 0], [3, 7, 3, 0, 0, 0], [1, 5, 2, 2, 5, 4], [1, 5, 2, 0, 0, 1], []];
       for (const [i, vsn] of odd.entries()) rig.merge(1, [alive(`odd${i}`, 1, { vsn })]);
       expect(rig.live).toBe(1);
@@ -272,8 +280,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
 
     it('the sequence word is even after each call, unless the caller made it odd', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       const seq = rig.word(HEADER.seq);
       expect(seq & 1).toBe(0);
       rig.merge(1, [alive('n1', 1)]);
@@ -357,8 +364,7 @@ export function memberTableContract(engine: TableEngine): void {
 
   describe(`member table, ${engine.name}: disputed metadata`, () => {
     it('other metadata at the known incarnation marks the member until its next incarnation', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       rig.merge(0, [alive('n1', 3, { meta: 'one' })]);
       for (const [incarnation, meta, flags] of [
         [3, 'one', 0],
@@ -377,8 +383,7 @@ export function memberTableContract(engine: TableEngine): void {
 
   describe(`member table, ${engine.name}: accusing`, () => {
     it('an accusation makes other members suspect, confirms a suspicion, or declares them dead', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       bring(rig, 0, 'n1', STATUS.alive, 3);
       const slot = rig.slot('n1');
       expect(rig.table.accuse(10, slot, MESSAGE.suspect, 3)).toBe(1);
@@ -451,8 +456,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
 
     it('no record can change our own extension word', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       const count = rig.word(HEADER.changeCount);
       rig.table.setOwnExt(word(1));
       rig.table.setOwnExt(word(1));
@@ -465,8 +469,7 @@ export function memberTableContract(engine: TableEngine): void {
     });
 
     it('an extension word from our earlier life is refuted, and one that is only old is not', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       rig.table.setOwnExt(word(2));
       const echo = (incarnation: number, ext: number): number =>
         rig.merge(1, [alive('self', incarnation, { ip: '10.0.0.1', ext })]);

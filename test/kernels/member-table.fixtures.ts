@@ -318,6 +318,13 @@ export class Rig {
   }
 }
 
+/** A rig whose local member has started. */
+export function startedRig(engine: TableEngine, options: RigOptions = {}): Rig {
+  const rig = new Rig(engine, options);
+  rig.start();
+  return rig;
+}
+
 export const STATUS_NAMES = ['alive', 'suspect', 'dead', 'left'] as const;
 
 /** Brings a member to a status at an incarnation, as messages would. */

@@ -7,7 +7,7 @@ import { formatIp, parseIp } from '../../src/util/address.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { isForeign } from '../helpers/foreign.ts';
-import { transitions } from '../helpers/transitions.ts';
+import { type AliveJson, type MessageJson, transitions } from '../helpers/transitions.ts';
 import {
   alive,
   bring,
@@ -21,57 +21,7 @@ import {
   suspect,
 } from './member-table.fixtures.ts';
 
-interface NodeJson {
-  readonly addr: string;
-  readonly port: number;
-  readonly incarnation: number;
-  readonly meta: string;
-  readonly state: (typeof STATUS_NAMES)[number];
-  readonly vsn: readonly number[];
-  readonly state_age_ms?: number;
-}
-interface AliveJson {
-  readonly Addr: string;
-  readonly AddrBytes?: number;
-  readonly Incarnation: number;
-  readonly Meta: string | null;
-  readonly Node: string;
-  readonly Port: number;
-  readonly Vsn: readonly number[] | null;
-}
-interface AccusationJson {
-  readonly Incarnation: number;
-  readonly Node: string;
-  readonly From: string;
-}
-interface StateJson extends Omit<AliveJson, 'Node'> {
-  readonly Name: string;
-  readonly State: (typeof STATUS_NAMES)[number];
-}
-interface MessageJson {
-  readonly alive?: AliveJson;
-  readonly bootstrap?: boolean;
-  readonly suspect?: AccusationJson;
-  readonly dead?: AccusationJson;
-  readonly merge?: readonly StateJson[];
-}
-interface Case {
-  readonly note: string;
-  readonly existing: Readonly<Record<string, NodeJson>>;
-  readonly messages: readonly MessageJson[];
-  readonly after: Readonly<Record<string, NodeJson>>;
-  readonly events: readonly { readonly event: string; readonly node: string; readonly other_addr?: string }[];
-  readonly queued: readonly { readonly key: string; readonly hex: string }[];
-  readonly suspicion_timers: Readonly<Record<string, unknown>>;
-  readonly health_before: number;
-  readonly health_after: number;
-  readonly own_incarnation_after: number;
-  readonly dead_node_reclaim_ms?: number;
-  readonly local_node_has_left?: boolean;
-  readonly alive_delegate?: boolean;
-}
-
-const cases = transitions<Case>();
+const cases = transitions();
 
 const NOW_MS = 100_000;
 const TYPE_OF: Readonly<Record<string, string>> = {

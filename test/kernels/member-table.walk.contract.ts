@@ -4,7 +4,7 @@ import { PICK } from '../../src/kernels/contract.ts';
 import { HEADER, NO_RECORD, TABLE } from '../../src/kernels/layout.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { alive, bring, dead, Rig, suspect, type TableEngine } from './member-table.fixtures.ts';
+import { alive, bring, dead, Rig, startedRig, suspect, type TableEngine } from './member-table.fixtures.ts';
 
 const word = (sequence: number): number => ((sequence << EXT.sequenceShift) | EXT.present) >>> 0;
 
@@ -17,8 +17,7 @@ function fill(rig: Rig, count: number): void {
 export function memberTableWalkContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: probing order`, () => {
     it('each round of probes visits every other living member once, in a new order', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       fill(rig, 20);
       bring(rig, 0, 'n3', STATUS.suspect, 1);
       rig.merge(0, [dead('n4', 1), dead('n5', 1, 'n5')]);
@@ -35,15 +34,13 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('no member is picked for a probe when nobody else lives', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       bring(rig, 0, 'n1', STATUS.dead, 1);
       expect(rig.table.nextProbe(1, 1000)).toBe(-1);
     });
 
     it('members that were dead or left for long enough are forgotten at the end of a round', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       fill(rig, 4);
       rig.merge(100, [dead('n0', 1), dead('n1', 1, 'n1'), alive('zero', 0)]);
       rig.merge(150, [dead('n2', 1)]);
@@ -62,8 +59,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('a node never forgets itself', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       rig.setWord(TABLE.leaving, 1);
       rig.table.accuse(1, rig.slot('self'), MESSAGE.dead, 1);
       rig.setWord(TABLE.probeIndex, rig.live);
@@ -72,8 +68,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('forgetting members stops when the output is full, and continues in the next round', () => {
-      const rig = new Rig(engine, { outCapacity: 3 });
-      rig.start();
+      const rig = startedRig(engine, { outCapacity: 3 });
       for (let i = 0; i < 5; i++) bring(rig, 0, `n${i}`, STATUS.dead, 1);
       rig.setWord(TABLE.probeIndex, rig.live);
       rig.table.nextProbe(100, 1);
@@ -84,8 +79,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('the row of a forgotten member is used again with a higher generation', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       bring(rig, 0, 'old', STATUS.dead, 9, { ext: word(3) });
       const slot = rig.slot('old');
       rig.setWord(TABLE.probeIndex, rig.live);
@@ -108,8 +102,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: sampling`, () => {
     for (const members of [7, 40]) {
       it(`random picks among ${members} members are distinct, of the wanted kinds, and equally frequent`, () => {
-        const rig = new Rig(engine);
-        rig.start();
+        const rig = startedRig(engine);
         fill(rig, members);
         rig.merge(50, [suspect('n0', 1), dead('n1', 1), dead('n2', 1, 'n2')]);
         const except = rig.slot('n3');
@@ -132,8 +125,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     }
 
     it('dead members are picked only while they are fresh, and members that left only when asked for', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       bring(rig, 100, 'gone', STATUS.dead, 1);
       bring(rig, 100, 'left', STATUS.left, 1);
       rig.merge(100, [alive('never', 0)]);
@@ -145,8 +137,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('members that were heard directly are picked first when asked for, and others fill up', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       fill(rig, 40);
       const heard = ['n3', 'n17', 'n30'].map((name) => rig.slot(name));
       for (const slot of heard) rig.hear(slot);
@@ -164,8 +155,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('everybody is picked in a small cluster', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       fill(rig, 3);
       for (let i = 0; i < 50; i++) expect(rig.table.sample(1, 3, PICK.alive, 0, -1)).toBe(3);
     });
@@ -226,8 +216,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('parts of the table that are written one by one add up to the whole', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       fill(rig, 9);
       // A free slot in the middle.
       const gone = rig.rowAt(4).name;
@@ -245,8 +234,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('a buffer that is too short stays empty, and the needed length is returned', () => {
-      const rig = new Rig(engine);
-      rig.start();
+      const rig = startedRig(engine);
       const long = new Uint8Array(500);
       const end = rig.table.encodeState(long, 10);
       const short = new Uint8Array(end - 1);
@@ -299,8 +287,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
     });
 
     it('the member table works in shared memory', () => {
-      const rig = new Rig(engine, { shared: true });
-      rig.start();
+      const rig = startedRig(engine, { shared: true });
       expect(rig.table.arena).toBeInstanceOf(SharedArrayBuffer);
       expect(rig.row('self')?.status).toBe(STATUS.alive);
     });

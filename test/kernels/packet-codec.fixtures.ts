@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { createPacketCodecArena, type PacketCodecOptions } from '../../src/kernels/arenas/packet-codec.ts';
 import type { Arena, PacketCodec } from '../../src/kernels/contract.ts';
 import { JsPacketCodec } from '../../src/kernels/js/packet-codec.ts';
@@ -210,8 +209,4 @@ export function lzw(input: Uint8Array): Uint8Array {
 
 export function compressed(input: Uint8Array): Uint8Array {
   return message(MESSAGE.compress, { Algo: 0, Buf: lzw(input) });
-}
-
-export function vectors<T>(name: string): T {
-  return JSON.parse(readFileSync(new URL(`../vectors/${name}.json`, import.meta.url), 'utf8')) as T;
 }

@@ -3,7 +3,8 @@ import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { crc32 } from '../../src/wire/crc.ts';
 import { MsgpackWriter } from '../../src/wire/msgpack.ts';
-import { compound, lzw, message, vectors } from './packet-codec.fixtures.ts';
+import { vectors } from '../helpers/files.ts';
+import { compound, lzw, message } from './packet-codec.fixtures.ts';
 
 const KINDS = [
   MESSAGE.ping,

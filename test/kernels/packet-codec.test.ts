@@ -3,6 +3,18 @@ import type { PacketCodec } from '../../src/kernels/contract.ts';
 import { CODEC } from '../../src/kernels/layout.ts';
 import { bytesOf, concatBytes, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE, REJECT } from '../../src/wire/constants.ts';
+import { vectors } from '../helpers/files.ts';
+import type { Fields, HexValue } from '../wire/encode.ts';
+import type {
+  AcceptCase,
+  CompoundCase,
+  Exchange,
+  LayerCase,
+  LzwCase,
+  LzwDecodeCase,
+  MessageCase,
+  TraceEntry,
+} from '../wire/vector-types.ts';
 import { packetCodecBodyContract } from './packet-codec.body-contract.ts';
 import { packetCodecContract } from './packet-codec.contract.ts';
 import {
@@ -14,54 +26,7 @@ import {
   record,
   recordOf,
   resultOf,
-  vectors,
 } from './packet-codec.fixtures.ts';
-
-interface Hex {
-  hex: string;
-}
-type Fields = Record<string, number | boolean | string | Hex | null>;
-
-interface MessageCase {
-  message: string;
-  type: number | null;
-  note: string;
-  fields: Fields | null;
-  hex: string;
-  legacy_hex?: string;
-}
-interface AcceptCase {
-  case: string;
-  target: string;
-  hex: string;
-  current: { ok: boolean; fields?: Fields };
-}
-interface CompoundVectors {
-  encode: { hex: string; parts: string[]; note: string }[];
-  decode: { hex: string; parts: string[]; note: string; truncated: number; error?: string }[];
-}
-interface LzwVectors {
-  cases: { note: string; input?: string; lzw?: string; message?: string }[];
-  decode: { note: string; body: string; error: string }[];
-}
-interface LayersCase {
-  key: unknown;
-  label: string;
-  packet: string;
-  payload: string;
-}
-interface TraceEntry {
-  kind: string;
-  hex: string;
-  decoded: Record<string, unknown>;
-}
-interface StreamVectors {
-  exchanges: { variant: string; exchange: string; stream: { hex: string; decoded?: { pushPull?: PushPull } }[] }[];
-}
-interface PushPull {
-  header: { Nodes: number; UserStateLen: number };
-  nodes: Fields[];
-}
 
 const KINDS: Readonly<Record<string, number>> = {
   ping: MESSAGE.ping,
@@ -169,7 +134,7 @@ for (const { name, make } of ENGINES) {
 
     it('compounds are split like memberlist does, but one that was cut short is refused whole', () => {
       const codec = createCodec(make);
-      const { encode, decode } = vectors<CompoundVectors>('compound');
+      const { encode, decode } = vectors<{ encode: CompoundCase[]; decode: CompoundCase[] }>('compound');
       for (const { hex, parts, note, truncated, error } of [
         ...encode.map((row) => ({ ...row, truncated: 0, error: undefined })),
         ...decode,
@@ -193,7 +158,7 @@ for (const { name, make } of ENGINES) {
 
     it('data is compressed and decompressed byte for byte as in memberlist', () => {
       const codec = createCodec(make);
-      const { cases, decode } = vectors<LzwVectors>('compress-lzw');
+      const { cases, decode } = vectors<{ cases: LzwCase[]; decode: LzwDecodeCase[] }>('compress-lzw');
       let compared = 0;
       for (const { note, input, lzw } of cases) {
         if (input === undefined || lzw === undefined) continue;
@@ -216,7 +181,7 @@ for (const { name, make } of ENGINES) {
     });
 
     it('a packet in all its layers gives the same records as its plain payload', () => {
-      const { cases } = vectors<{ cases: LayersCase[] }>('packet-layers');
+      const { cases } = vectors<{ cases: LayerCase[] }>('packet-layers');
       const plain = cases.filter(({ key, label }) => key === null && label === '');
       expect(plain.length).toBeGreaterThan(5);
       for (const { packet, payload } of plain) {
@@ -236,7 +201,7 @@ for (const { name, make } of ENGINES) {
     });
 
     it('every push/pull of the recorded memberlist streams is read', () => {
-      const { exchanges } = vectors<StreamVectors>('streams');
+      const { exchanges } = vectors<{ exchanges: Exchange[] }>('streams');
       const codec = createCodec(make);
       let read = 0;
       for (const { variant, exchange, stream } of exchanges) {
@@ -271,7 +236,9 @@ function recordsOf(codec: PacketCodec, datagram: Uint8Array): ReadRecord[] {
 function annotated(part: Record<string, unknown>): ReadRecord {
   const [name, fields] = Object.entries(part).find(([key]) => key !== 'crc') as [string, unknown];
   if (name === 'user') {
-    return record(MESSAGE.user, { data: typeof fields === 'string' ? toHex(bytesOf(fields)) : (fields as Hex).hex });
+    return record(MESSAGE.user, {
+      data: typeof fields === 'string' ? toHex(bytesOf(fields)) : (fields as HexValue).hex,
+    });
   }
   return expected(KINDS[name] as number, fields as Fields);
 }

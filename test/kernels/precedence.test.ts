@@ -41,58 +41,43 @@ const LIVING = [STATUS.alive, STATUS.suspect];
 const GONE = [STATUS.dead, STATUS.left];
 
 const NEVER: Outcomes = ['ignore', 'ignore', 'ignore'];
+const NEWER_ONLY: Outcomes = ['ignore', 'ignore', 'accept'];
+const NOT_OLDER: Outcomes = ['ignore', 'accept', 'accept'];
+const CONFIRMS: Outcomes = ['ignore', 'confirm', 'confirm'];
 const TABLE_BY_HAND: readonly Line[] = [
   // §9.2, alive about others: only a higher incarnation counts, whatever the status.
-  { who: 'other', known: ANY, news: 'alive', outcomes: ['ignore', 'ignore', 'accept'] },
+  { who: 'other', known: ANY, news: 'alive', outcomes: NEWER_ONLY },
   // ... a running timer makes no difference, nor does our own leaving or starting.
-  {
-    who: 'other',
-    known: [STATUS.suspect],
-    news: 'alive',
-    when: ['suspicion'],
-    outcomes: ['ignore', 'ignore', 'accept'],
-  },
-  { who: 'other', known: ANY, news: 'alive', when: ['leaving'], outcomes: ['ignore', 'ignore', 'accept'] },
-  { who: 'other', known: ANY, news: 'alive', when: ['bootstrap'], outcomes: ['ignore', 'ignore', 'accept'] },
+  { who: 'other', known: [STATUS.suspect], news: 'alive', when: ['suspicion'], outcomes: NEWER_ONLY },
+  { who: 'other', known: ANY, news: 'alive', when: ['leaving'], outcomes: NEWER_ONLY },
+  { who: 'other', known: ANY, news: 'alive', when: ['bootstrap'], outcomes: NEWER_ONLY },
   // ... a permitted new address of a dead or left member: any incarnation.
   { who: 'other', known: GONE, news: 'alive', when: ['addressUpdate'], outcomes: ['accept', 'accept', 'accept'] },
   // §9.2, alive about ourselves.
   { who: 'self', known: ANY, news: 'alive', outcomes: ['ignore', 'refuteIfDifferent', 'refute'] },
-  { who: 'self', known: ANY, news: 'alive', when: ['bootstrap'], outcomes: ['ignore', 'accept', 'accept'] },
+  { who: 'self', known: ANY, news: 'alive', when: ['bootstrap'], outcomes: NOT_OLDER },
   { who: 'self', known: ANY, news: 'alive', when: ['leaving'], outcomes: NEVER },
   { who: 'self', known: ANY, news: 'alive', when: ['leaving', 'bootstrap'], outcomes: NEVER },
   // §9.3, suspect.
-  { who: 'other', known: [STATUS.alive], news: 'suspect', outcomes: ['ignore', 'accept', 'accept'] },
+  { who: 'other', known: [STATUS.alive], news: 'suspect', outcomes: NOT_OLDER },
   { who: 'other', known: [STATUS.suspect], news: 'suspect', outcomes: NEVER },
-  {
-    who: 'other',
-    known: [STATUS.suspect],
-    news: 'suspect',
-    when: ['suspicion'],
-    outcomes: ['ignore', 'confirm', 'confirm'],
-  },
+  { who: 'other', known: [STATUS.suspect], news: 'suspect', when: ['suspicion'], outcomes: CONFIRMS },
   { who: 'other', known: GONE, news: 'suspect', outcomes: NEVER },
   { who: 'self', known: [STATUS.alive], news: 'suspect', outcomes: ['ignore', 'refute', 'refute'] },
   { who: 'self', known: [STATUS.alive], news: 'suspect', when: ['leaving'], outcomes: ['ignore', 'refute', 'refute'] },
   { who: 'self', known: GONE, news: 'suspect', outcomes: NEVER },
   // §9.4, dead, and left, which is a dead from the member itself.
-  { who: 'other', known: LIVING, news: 'dead', outcomes: ['ignore', 'accept', 'accept'] },
-  {
-    who: 'other',
-    known: [STATUS.suspect],
-    news: 'dead',
-    when: ['suspicion'],
-    outcomes: ['ignore', 'accept', 'accept'],
-  },
+  { who: 'other', known: LIVING, news: 'dead', outcomes: NOT_OLDER },
+  { who: 'other', known: [STATUS.suspect], news: 'dead', when: ['suspicion'], outcomes: NOT_OLDER },
   { who: 'other', known: GONE, news: 'dead', outcomes: NEVER },
-  { who: 'other', known: LIVING, news: 'left', outcomes: ['ignore', 'accept', 'accept'] },
+  { who: 'other', known: LIVING, news: 'left', outcomes: NOT_OLDER },
   // ... a member that was declared dead may have left after all.
-  { who: 'other', known: [STATUS.dead], news: 'left', outcomes: ['ignore', 'accept', 'accept'] },
+  { who: 'other', known: [STATUS.dead], news: 'left', outcomes: NOT_OLDER },
   { who: 'other', known: [STATUS.left], news: 'left', outcomes: NEVER },
   { who: 'self', known: LIVING, news: 'dead', outcomes: ['ignore', 'refute', 'refute'] },
   { who: 'self', known: LIVING, news: 'left', outcomes: ['ignore', 'refute', 'refute'] },
-  { who: 'self', known: LIVING, news: 'dead', when: ['leaving'], outcomes: ['ignore', 'accept', 'accept'] },
-  { who: 'self', known: LIVING, news: 'left', when: ['leaving'], outcomes: ['ignore', 'accept', 'accept'] },
+  { who: 'self', known: LIVING, news: 'dead', when: ['leaving'], outcomes: NOT_OLDER },
+  { who: 'self', known: LIVING, news: 'left', when: ['leaving'], outcomes: NOT_OLDER },
   { who: 'self', known: GONE, news: 'dead', when: ['leaving'], outcomes: NEVER },
   { who: 'self', known: [STATUS.left], news: 'left', when: ['leaving'], outcomes: NEVER },
 ];

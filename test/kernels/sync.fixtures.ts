@@ -10,6 +10,15 @@ import { bytesOf } from '../../src/util/bytes.ts';
 import type { Prng } from '../../src/util/prng.ts';
 import { alive, bring, type RecordSpec, Rig, type RigOptions, type TableEngine } from './member-table.fixtures.ts';
 
+/** Arena sizes for `capacity` members of someMember(). */
+export const sizesFor = (capacity: number): RigOptions => ({
+  capacity,
+  nameHeapBytes: capacity * 128,
+  profileHeapBytes: capacity * 512,
+  records: capacity,
+  outCapacity: capacity + 1,
+});
+
 /** A member table with the kernels that compare and carry it. */
 export class SyncRig extends Rig {
   readonly digest: Digest;

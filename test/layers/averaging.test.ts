@@ -15,16 +15,12 @@ import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
-function cluster(n: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: n, ...options });
-  sim.addNodes(n);
-  sim.acquaint();
-  sim.run(2000);
-  return sim;
-}
+const cluster = (n: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(n, { seed: n, ...options }, 2000);
 
 function ask(engine: GossipEngine, nowMs: number, cycles?: number): number {
   return engine.commandLayer(nowMs, 'averaging', 'estimate', { cycles });

@@ -6,16 +6,12 @@ import { BACKLOG_MAX, Backlog } from '../../src/layers/broadcast/backlog.ts';
 import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
 import { layersOf } from '../../src/layers/index.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
-import { oneWay, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import { oneWay, type Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
-function together(count: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: 3, profile: 'lan', ...options });
-  sim.addNodes(count);
-  sim.acquaint();
-  sim.run(5000);
-  return sim;
-}
+const together = (count: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(count, { seed: 3, profile: 'lan', ...options }, 5000);
 
 const isCopy = (bytes: Uint8Array): boolean =>
   bytes[0] === MESSAGE.layer && bytes[1] === 5 && bytes[2] === KIND.message;

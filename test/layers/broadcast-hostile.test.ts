@@ -17,22 +17,18 @@ import {
 import { ORDERED_MAX, OrderedReceiver } from '../../src/layers/broadcast/order.ts';
 import { PART_BYTES } from '../../src/layers/broadcast/part.ts';
 import { ringPosition } from '../../src/protocol/base/ring.ts';
-import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import type { SimNode, Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { TAGGED } from '../../src/wire/sender-tag.ts';
+import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const LAYER = 5;
 
-function together(count: number, network: SimulationOptions['network'] = {}): Simulation {
-  const sim = new Simulation({ seed: 12, profile: 'lan', network });
-  sim.addNodes(count);
-  sim.acquaint();
-  sim.run(5000);
-  return sim;
-}
+const together = (count: number, network: SimulationOptions['network'] = {}): Simulation =>
+  acquainted(count, { seed: 12, profile: 'lan', network }, 5000);
 
 function message(id: string, text: string, more: Partial<TreeMessage> = {}): Uint8Array {
   return encodeMessage({

@@ -5,14 +5,10 @@ import { HEADER, ROW } from '../../src/kernels/layout.ts';
 import { LATENCY, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
-function together(count: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: 3, profile: 'lan', ...options });
-  sim.addNodes(count);
-  sim.acquaint();
-  sim.run(5000);
-  return sim;
-}
+const together = (count: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(count, { seed: 3, profile: 'lan', ...options }, 5000);
 
 /** How often each node has got each message. */
 const received = (sim: Simulation): Map<string, readonly string[]> =>

@@ -1,14 +1,12 @@
 // Questions to all members over a tree, whose answers are combined on their way back, in virtual time.
 import { describe, expect, it } from 'vitest';
-import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import type { Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
 /** Each program answers what `answer` says for its number. */
 function together(count: number, answer: (i: number) => string | number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: 8, profile: 'lan', ...options });
-  sim.addNodes(count);
-  sim.acquaint();
-  sim.run(5000);
+  const sim = acquainted(count, { seed: 8, profile: 'lan', ...options }, 5000);
   for (let i = 0; i < count; i++) sim.cluster(`n${i}`).answer(() => answer(i));
   return sim;
 }

@@ -1,5 +1,4 @@
 // Coordinates on acks, in simulated clusters: the round trip between any two members (protocol §26).
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../src/index.ts';
 import {
@@ -14,11 +13,10 @@ import { ORIGIN } from '../../src/layers/coordinates/vivaldi.ts';
 import type { LayerPort, MemberRef } from '../../src/protocol/layer.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
+import { vectors } from '../helpers/files.ts';
 
 /** Coordinates that a Serf client has computed. */
-const { coordinates: serf } = JSON.parse(
-  readFileSync(new URL('../vectors/serf-coordinates.json', import.meta.url), 'utf8'),
-) as {
+const { coordinates: serf } = vectors('serf-coordinates') as {
   readonly coordinates: {
     readonly note: string;
     readonly hex: string;

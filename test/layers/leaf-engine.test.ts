@@ -11,17 +11,9 @@ import { LeafEngine, type LeafEvent } from '../../src/leaf/engine.ts';
 import { openPacket, sealPacket } from '../../src/leaf/packet.ts';
 import type { Address } from '../../src/util/address.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
+import { sealOptions } from '../wire/seal-options.ts';
 
-const SEAL = new PacketSeal({
-  keyring: undefined,
-  label: new Uint8Array(0),
-  protocolVersion: 2,
-  verifyIncoming: true,
-  verifyOutgoing: true,
-  compression: true,
-  skipInboundLabelCheck: false,
-  nonces: () => {},
-});
+const SEAL = new PacketSeal(sealOptions({ compression: true }));
 
 function at(host: number): Address {
   return { ip: Uint8Array.of(10, 0, 0, host), port: 7946 };
@@ -79,6 +71,14 @@ class Stage {
   }
 }
 
+/** A leaf that its seed, host 1, has taken. The seed names these hosts. */
+function attachedToSeed(...places: readonly number[]): Stage {
+  const stage = new Stage(1);
+  stage.until(0);
+  stage.attach(1, 7, ...places);
+  return stage;
+}
+
 describe('a leaf', () => {
   it('repeats the cookie of a core member, and attaches to one only at first', () => {
     const stage = new Stage(1);
@@ -91,18 +91,14 @@ describe('a leaf', () => {
   });
 
   it('does not attach twice to a core member that has two addresses', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 2);
+    const stage = attachedToSeed(2);
     expect(stage.until(10)).toEqual(['hello to 2']);
     expect(stage.say(2, LEAF_MESSAGE.proof, 5, [7])).toEqual([]);
     expect(stage.engine.cores).toEqual([at(1)]);
   });
 
   it('leaves the seed when the two core members that its name prefers have taken it', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 2, 3, 1);
+    const stage = attachedToSeed(2, 3, 1);
     stage.until(10);
     stage.attach(2, 8, 2, 3, 1);
     expect(stage.engine.cores).toEqual([at(1), at(2)]);
@@ -112,9 +108,7 @@ describe('a leaf', () => {
   });
 
   it('gives up a core member after five beats without an answer, and asks the others', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 1, 2);
+    const stage = attachedToSeed(1, 2);
     expect(stage.until(2000).filter((line) => line.endsWith('1'))).toEqual(['beat to 1']);
     stage.until(4000);
     expect(stage.engine.cores).toEqual([at(1)]);
@@ -127,9 +121,7 @@ describe('a leaf', () => {
   });
 
   it('asks again for all broadcasts when an answer may belong to an earlier beat', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 2, 3, 1);
+    const stage = attachedToSeed(2, 3, 1);
     stage.until(10);
     stage.say(2, LEAF_MESSAGE.proof, 5, [8]);
     stage.say(2, LEAF_MESSAGE.welcome, 102, [0]);
@@ -143,9 +135,7 @@ describe('a leaf', () => {
   });
 
   it('reads what has arrived before it gives up a core member, when its own process was busy', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 1);
+    const stage = attachedToSeed(1);
     stage.until(4400);
     stage.nowMs = 9000;
     stage.engine.tick(9000);
@@ -162,9 +152,7 @@ describe('a leaf', () => {
   });
 
   it('waits longer for a core member whose answers take long', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 1);
+    const stage = attachedToSeed(1);
     // Two beats and two answers: the first beat was not lost.
     stage.until(3000);
     stage.say(1, LEAF_MESSAGE.pulse, 101, [0]);
@@ -176,9 +164,7 @@ describe('a leaf', () => {
   });
 
   it('asks seldom for a second core member when there is only one', () => {
-    const stage = new Stage(1);
-    stage.until(0);
-    stage.attach(1, 7, 1, 2);
+    const stage = attachedToSeed(1, 2);
     const hellos: string[] = [];
     for (let second = 1; second <= 600; second++) {
       hellos.push(...stage.until(1000 * second).filter((line) => line.startsWith('hello')));

@@ -5,15 +5,10 @@ import { type SimLeaf, Simulation } from '../../src/sim/index.ts';
 import type { Address } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { acquainted, broadcast } from '../helpers/simulations.ts';
 
 const LAYER = 7;
 const FROM: Address = { ip: Uint8Array.of(12, 0, 0, 1), port: 1 };
-
-function broadcast(sim: Simulation, node: string, text: string): void {
-  sim.act(node, (engine, now) =>
-    engine.commandLayer(now, 'broadcast', 'send', { data: bytesOf(text), wantsReport: false }),
-  );
-}
 
 /** A core member, and a leaf that the test plays. */
 class Core {
@@ -67,9 +62,7 @@ describe('a core member', () => {
 describe('a leaf', () => {
   /** Members and a leaf, whose core members then die. Returns a survivor. */
   function bereaved(count: number, deaths: number): { sim: Simulation; leaf: SimLeaf; survivor: string } {
-    const sim = new Simulation({ seed: 5, profile: 'lan' });
-    sim.addNodes(count);
-    sim.acquaint();
+    const sim = acquainted(count, { seed: 5, profile: 'lan' });
     const leaf = sim.addLeaf('leaf', ['n0']);
     sim.until(() => leaf.engine.isComplete, 10_000);
     sim.run(5000);

@@ -4,13 +4,10 @@ import { DELIVERY, FRAME, textField } from '../../src/layers/leaves/message.ts';
 import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type SimLeaf, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { acquainted, broadcast } from '../helpers/simulations.ts';
 
-function core(count: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: 26, profile: 'lan', ...options });
-  sim.addNodes(count);
-  sim.acquaint();
-  return sim;
-}
+const core = (count: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(count, { seed: 26, profile: 'lan', ...options });
 
 function attached(sim: Simulation, count: number): SimLeaf[] {
   const leaves = Array.from({ length: count }, (_, i) => sim.addLeaf(`leaf${i}`, ['n0']));
@@ -141,12 +138,6 @@ function ask<T>(sim: Simulation, node: string, command: string, args?: unknown):
   sim.check(checker);
   sim.until(() => outcome !== undefined, 10_000);
   return (outcome as unknown as { readonly value: T }).value;
-}
-
-function broadcast(sim: Simulation, node: string, text: string): void {
-  sim.act(node, (engine, now) =>
-    engine.commandLayer(now, 'broadcast', 'send', { data: bytesOf(text), wantsReport: false }),
-  );
 }
 
 function send(leaf: SimLeaf, to: string, text: string): void {

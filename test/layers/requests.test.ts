@@ -7,6 +7,7 @@ import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
 function together(count: number, options: SimulationOptions = {}, node: NodeOptions = {}): Simulation {
   const sim = new Simulation({ seed: 3, ...options });
@@ -76,10 +77,7 @@ describe('ask()', () => {
   });
 
   it('ask() sends at most two thousand questions a second, so that the answers flood nobody', () => {
-    const sim = new Simulation({ seed: 3, profile: 'lan', history: 100 });
-    sim.addNodes(400);
-    sim.acquaint();
-    sim.run(100);
+    const sim = acquainted(400, { seed: 3, profile: 'lan', history: 100 }, 100);
     const startMs = sim.nowMs;
     const before = sim.packetsSent;
     const to = [...sim.nodes.keys()].slice(1);

@@ -1,7 +1,7 @@
 // Network coordinates: the same numbers as Serf's (test/vectors/vivaldi.json holds what its client computed).
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { type Coordinate, distance, ORIGIN, Vivaldi } from '../../src/layers/coordinates/vivaldi.ts';
+import { vectors } from '../helpers/files.ts';
 
 interface SerfCoordinate {
   readonly Vec: number[];
@@ -10,7 +10,7 @@ interface SerfCoordinate {
   readonly Adjustment: number;
 }
 
-const vectors = JSON.parse(readFileSync(new URL('../vectors/vivaldi.json', import.meta.url), 'utf8')) as {
+const recorded = vectors('vivaldi') as {
   readonly start: SerfCoordinate;
   readonly others: Record<string, SerfCoordinate>;
   readonly steps: { readonly node: string; readonly rtt_ns: number; readonly result: SerfCoordinate }[];
@@ -23,15 +23,15 @@ const read = (serf: SerfCoordinate): Coordinate => ({
   height: serf.Height,
   adjustment: serf.Adjustment,
 });
-const other = (name: string): Coordinate => read(vectors.others[name] as SerfCoordinate);
+const other = (name: string): Coordinate => read(recorded.others[name] as SerfCoordinate);
 const numbersOf = ({ vec, error, height, adjustment }: Coordinate): number[] => [...vec, error, height, adjustment];
 
 describe('Vivaldi', () => {
   it("Vivaldi coordinates move as in Serf's client, step by step", () => {
-    const own = new Vivaldi(() => 0, read(vectors.start));
+    const own = new Vivaldi(() => 0, read(recorded.start));
     const lately: Record<string, number[]> = { n1: [], n2: [], n3: [] };
-    expect(vectors.steps).toHaveLength(36);
-    for (const { node, rtt_ns, result } of vectors.steps) {
+    expect(recorded.steps).toHaveLength(36);
+    for (const { node, rtt_ns, result } of recorded.steps) {
       expect(own.update(other(node), rtt_ns / 1e9, lately[node] as number[])).toBe(true);
       const expected = numbersOf(read(result));
       numbersOf(own.own).forEach((value, i) => {
@@ -41,7 +41,7 @@ describe('Vivaldi', () => {
     }
   });
 
-  it.each(vectors.distances)('the distance between $a and $b is $distance_ns ns', ({ a, b, distance_ns }) => {
+  it.each(recorded.distances)('the distance between $a and $b is $distance_ns ns', ({ a, b, distance_ns }) => {
     expect(Math.round(1e9 * distance(other(a), other(b)))).toBe(distance_ns);
   });
 
@@ -52,9 +52,9 @@ describe('Vivaldi', () => {
     ['a negative round trip', ORIGIN, -1e-9],
     ['a round trip above 10 s', ORIGIN, 10.000000001],
   ])('Vivaldi ignores %s', (_, coordinate, roundTrip) => {
-    const own = new Vivaldi(() => 0, read(vectors.start));
+    const own = new Vivaldi(() => 0, read(recorded.start));
     expect(own.update(coordinate, roundTrip, [])).toBe(false);
-    expect(own.own).toEqual(read(vectors.start));
+    expect(own.own).toEqual(read(recorded.start));
   });
 
   it('two members at the same point move apart', () => {

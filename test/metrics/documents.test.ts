@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
 import { Names } from '../../src/agent/dns/names.ts';
@@ -8,8 +7,8 @@ import { countRequests } from '../../src/agent/metrics/requests.ts';
 import { metricsRoutes } from '../../src/agent/metrics/routes.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { fakeContext } from '../agent/fake-context.ts';
+import { readText } from '../helpers/files.ts';
 
-const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const namesIn = (text: string): Set<string> => new Set(text.match(/\b(?:hearsay|process)_[a-z_]+\b/g));
 
 /** Names of all metrics that an agent has. */
@@ -27,18 +26,18 @@ async function names(): Promise<Set<string>> {
 }
 
 test('docs/metrics.md explains exactly the metrics that an agent has', async () => {
-  expect([...namesIn(read('docs/metrics.md'))].sort()).toEqual([...(await names())].sort());
+  expect([...namesIn(readText('docs/metrics.md'))].sort()).toEqual([...(await names())].sort());
 });
 
 test.each(['alerts.yml', 'grafana.json'])('%s asks only for metrics that exist', async (file) => {
   const known = await names();
-  const asked = [...namesIn(read(`examples/monitoring/${file}`))].map((name) => name.replace(/_bucket$/, ''));
+  const asked = [...namesIn(readText(`examples/monitoring/${file}`))].map((name) => name.replace(/_bucket$/, ''));
   expect(asked.length).toBeGreaterThan(1);
   expect(asked.filter((name) => !known.has(name))).toEqual([]);
 });
 
 test('the program of docs/metrics.md serves the metrics of its node', async () => {
-  const [, program = ''] = /```js\n(.*?)```/s.exec(read('docs/metrics.md')) ?? [];
+  const [, program = ''] = /```js\n(.*?)```/s.exec(readText('docs/metrics.md')) ?? [];
   const folder = new Folder();
   try {
     const onThisMachine = program

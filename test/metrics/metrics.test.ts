@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { metricsText } from '../../src/metrics/index.ts';
 import { histogram } from '../../src/metrics/metric.ts';
 import { metricsToText } from '../../src/metrics/text.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { joined } from '../helpers/simulations.ts';
 
 /** Values by name and labels, as a scraper reads them. */
 function parse(text: string): Map<string, number> {
@@ -13,10 +13,7 @@ function parse(text: string): Map<string, number> {
 }
 
 test('the metrics of a node say how many members it knows and how fast they answer', async () => {
-  const sim = new Simulation({ seed: 3 });
-  sim.addNodes(5);
-  sim.joinAll();
-  sim.run(20_000);
+  const sim = joined(5, { seed: 3 }, 20_000);
   sim.crash('n4');
   sim.until(() => sim.cluster('n0').member('n4')?.status === 'dead', 60_000);
   // The others hear of it.
@@ -35,10 +32,7 @@ test('the metrics of a node say how many members it knows and how fast they answ
 });
 
 test('no metric has the name of a member as a label', async () => {
-  const sim = new Simulation({ seed: 3 });
-  sim.addNodes(3);
-  sim.joinAll();
-  sim.run(10_000);
+  const sim = joined(3, { seed: 3 }, 10_000);
   expect(await metricsText(sim.cluster('n0'))).not.toMatch(/"n[0-2]"/);
 });
 

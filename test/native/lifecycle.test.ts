@@ -1,8 +1,8 @@
 // @module-tag slow
 import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { hasNativeClass, loadNative } from '../../src/kernels/native.ts';
+import { repoPath } from '../helpers/files.ts';
 
 /**
  * Runs a child process. Returns its output and how it ended: a crash appears as a signal, a memory leak on
@@ -12,7 +12,7 @@ function child(
   file: string,
   ...args: string[]
 ): { code: number | null; signal: string | null; out: string; err: string } {
-  const path = fileURLToPath(new URL(`children/${file}`, import.meta.url));
+  const path = repoPath(`test/native/children/${file}`);
   const done = spawnSync(process.execPath, ['--expose-gc', path, ...args], { encoding: 'utf8', timeout: 60_000 });
   return { code: done.status, signal: done.signal, out: done.stdout.trim(), err: done.stderr.trim() };
 }

@@ -3,23 +3,17 @@ import { connect } from 'node:net';
 import { expect, it } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import { jobPool } from '../../src/pool/pool.ts';
-import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
 import { nextEvent, startNode } from '../helpers/clusters.ts';
-import { text } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const NODES = 4000;
 const last = `m${NODES - 1}`;
 
 /** A push/pull with many members that do not exist, as the bytes of a plain stream. */
 function state(): Uint8Array {
-  const out = new Uint8Array(64 + NODES * 128);
-  let at = encodePushPullHeader(out, 0, { nodes: NODES, userStateLength: 0, join: false });
-  for (let i = 0; i < NODES; i++) {
-    const addr = Uint8Array.of(127, 77, i >> 8, i & 255);
-    const vsn = Uint8Array.of(1, 5, 2, 0, 0, 0);
-    at = encodeNodeState(out, at, { name: text(`m${i}`), addr, port: 9, meta: null, incarnation: 1, state: 0, vsn });
-  }
-  return out.slice(0, at);
+  const fieldsOf = (i: number) => ({ addr: Uint8Array.of(127, 77, i >> 8, i & 255), port: 9, meta: null });
+  const states = Array.from({ length: NODES }, (_, i) => nodeState(`m${i}`, '', fieldsOf(i)));
+  return encodePushPull(false, states);
 }
 
 /** Exchanges state with a node, as a stranger would. Resolves when the node has answered. */

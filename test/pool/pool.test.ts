@@ -1,32 +1,19 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { BackendName } from '../../src/kernels/contract.ts';
 import { loadNative } from '../../src/kernels/native.ts';
 import { type PoolInput, runJob } from '../../src/pool/jobs.ts';
 import { JobPool } from '../../src/pool/pool.ts';
 import { readCompress } from '../../src/wire/decode.ts';
-import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { type OpenJob, type PackJob, pack } from '../../src/wire/stream-job.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
-import { text } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const BACKENDS: BackendName[] = loadNative().addon ? ['native', 'js'] : ['js'];
-function state(nodes: number): Uint8Array {
-  const out = new Uint8Array(64 + nodes * 96);
-  let at = encodePushPullHeader(out, 0, { nodes, userStateLength: 0, join: false });
-  for (let i = 0; i < nodes; i++) {
-    const addr = Uint8Array.of(10, 0, i >> 8, i & 255);
-    at = encodeNodeState(out, at, {
-      name: text(`m${i}`),
-      addr,
-      port: 7946,
-      meta: null,
-      incarnation: 1,
-      state: 0,
-      vsn: null,
-    });
-  }
-  return out.slice(0, at);
+function state(length: number): Uint8Array {
+  const fieldsOf = (i: number) => ({ addr: Uint8Array.of(10, 0, i >> 8, i & 255), meta: null, vsn: null });
+  const states = Array.from({ length }, (_, i) => nodeState(`m${i}`, '', fieldsOf(i)));
+  return encodePushPull(false, states);
 }
 
 const message = state(10_000);
@@ -40,16 +27,12 @@ const openJob: OpenJob = {
   limits: STREAM_LIMITS,
 };
 
-const open: JobPool[] = [];
 /** A pool with one user, released after the test. */
 function started(pool: JobPool): JobPool {
   pool.acquire();
-  open.push(pool);
+  onTestFinished(() => pool.release());
   return pool;
 }
-afterEach(async () => {
-  for (const pool of open.splice(0)) await pool.release();
-});
 
 describe('the job pool', () => {
   it.each(BACKENDS)(

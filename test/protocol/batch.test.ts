@@ -5,49 +5,20 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { type Address, parseIp } from '../../src/util/address.ts';
 import { toHex } from '../../src/util/bytes.ts';
-import { encodeAlive, encodeDead, encodeSuspect, encodeUser } from '../../src/wire/messages.ts';
-import { Group, type TestNode, text } from '../helpers/pair.ts';
+import { aliveBytes, deadBytes, pingBytes, suspectBytes, userBytes } from '../helpers/messages.ts';
+import { formed, Group, type TestNode, text } from '../helpers/pair.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
-import { encodePing } from '../wire/encode.ts';
 
 /** The address of the node itself. News of newcomers counts only when a member sends it. */
 const FROM: Address = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };
 
-function message(encode: (out: Uint8Array) => number): Uint8Array {
-  const out = new Uint8Array(1024);
-  return out.slice(0, encode(out));
-}
-
 /** News, an accusation of the receiver, a ping and a user message. */
 function packets(): Uint8Array[] {
-  const vsn = Uint8Array.of(1, 5, 2, 0, 0, 0);
-  const alive = (i: number): Uint8Array =>
-    message((out) =>
-      encodeAlive(out, 0, {
-        incarnation: 1,
-        node: text(`m${i}`),
-        addr: Uint8Array.of(10, 1, 0, i),
-        port: 7946,
-        meta: null,
-        vsn,
-      }),
-    );
-  return [
-    alive(1),
-    alive(2),
-    message((out) => encodeSuspect(out, 0, { incarnation: 1, node: text('a'), from: text('m1') })),
-    message((out) =>
-      encodePing(out, 0, { seqNo: 5, node: text('a'), sourceAddr: null, sourcePort: 0, sourceNode: text('') }),
-    ),
-    message((out) => encodeUser(out, 0, text('hello'))),
-    Uint8Array.of(99),
-  ];
+  const members = [1, 2].map((i) => aliveBytes(`m${i}`, Uint8Array.of(10, 1, 0, i)));
+  return [...members, suspectBytes('a', 1, 'm1'), pingBytes(5, 'a'), userBytes('hello'), Uint8Array.of(99)];
 }
 
-function engine(): {
-  engine: GossipEngine;
-  kernels: ReturnType<ReturnType<typeof chooseBackend>['createEngineKernels']>;
-} {
+function engine() {
   const kernels = chooseBackend('js').createEngineKernels({ rngSeed: 1 });
   const address = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };
   const made = new GossipEngine(lan({ name: 'a', address, compression: false }), kernels);
@@ -86,12 +57,7 @@ describe('many packets in one turn', () => {
     const datagrams = 4 * kernels.codec.packetCapacity;
     // A full gossip packet in a cluster where many members fail at once.
     const deaths = (packet: number): Uint8Array =>
-      compound(
-        ...Array.from({ length: 38 }, (_, i) =>
-          message((out) => encodeDead(out, 0, { incarnation: 1, node: text(`m${packet}.${i}`), from: text('m1') })),
-        ),
-        message((out) => encodeUser(out, 0, text(`${packet}`))),
-      );
+      compound(...Array.from({ length: 38 }, (_, i) => deadBytes(`m${packet}.${i}`, 1, 'm1')), userBytes(`${packet}`));
     for (let packet = 0; packet < datagrams; packet++) busy.addPacket(1, FROM, deaths(packet));
     busy.handleInbox(1);
     expect(Object.values(busy.stats.rejected).filter((count) => count > 0)).toEqual([]);
@@ -127,9 +93,7 @@ describe('many packets in one turn', () => {
 
 describe('the member table that readers share', () => {
   it('the sequence word of the shared table is even after every turn, also after it has grown', () => {
-    const group = new Group();
-    const nodes = group.addMany(80);
-    group.joinAll();
+    const { group, nodes } = formed(80);
     group.crash('n3');
     group.run(40_000);
     const { table } = (nodes[0] as TestNode).kernels;

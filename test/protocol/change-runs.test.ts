@@ -4,22 +4,14 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { UPDATES_KEPT, UpdateMemory } from '../../src/protocol/table/update-memory.ts';
 import { textOf } from '../../src/util/bytes.ts';
-import { encodeAlive, encodeSuspect } from '../../src/wire/messages.ts';
+import { aliveBytes, suspectBytes } from '../helpers/messages.ts';
 import { text } from '../helpers/pair.ts';
 import { compound } from '../kernels/packet-codec.fixtures.ts';
 
 const SELF = { ip: Uint8Array.of(10, 0, 0, 1), port: 7946 };
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 
-function message(encode) {
-  const out = new Uint8Array(256);
-  return out.slice(0, encode(out));
-}
-
-function alive(i, incarnation, meta) {
-  const fields = { node: text(`m${i}`), addr: Uint8Array.of(10, 1, 0, i), port: 7946, vsn: VSN };
-  return message((out) => encodeAlive(out, 0, { ...fields, incarnation, meta: text(meta) }));
-}
+const alive = (i, incarnation, meta) =>
+  aliveBytes(`m${i}`, Uint8Array.of(10, 1, 0, i), { incarnation, meta: text(meta) });
 
 describe.each(['js', 'auto'])('a run of metadata updates (%s)', (backend) => {
   it('ends at each change with other effects, and all events keep their order', () => {
@@ -35,7 +27,7 @@ describe.each(['js', 'auto'])('a run of metadata updates (%s)', (backend) => {
       return events;
     };
     hear(...[1, 2, 3, 4, 5].map((i) => alive(i, 1, 'old')));
-    hear(message((out) => encodeSuspect(out, 0, { incarnation: 1, node: text('m3'), from: text('m1') })));
+    hear(suspectBytes('m3', 1, 'm1'));
     const changes = [alive(1, 2, 'new'), alive(2, 2, 'new'), alive(3, 2, 'new'), alive(4, 2, 'old')];
     expect(hear(...changes, alive(6, 1, 'new'), alive(5, 2, 'new'))).toEqual([
       'update m1 new',

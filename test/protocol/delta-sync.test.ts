@@ -12,13 +12,18 @@ import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
-import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
-import { decodeSync as decodeWithin, encodeSync, SYNC_PART, type SyncMessage } from '../../src/wire/sync-message.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import {
+  decodeSync as decodeWithin,
+  EMPTY_PARTS,
+  encodeSync,
+  SYNC_PART,
+  type SyncMessage,
+} from '../../src/wire/sync-message.ts';
+import { Group, single, type TestNode } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const BACKENDS: readonly BackendName[] = hasNativeClass('Digest') ? ['js', 'native'] : ['js'];
 const FROM = { ip: Uint8Array.of(10, 9, 9, 9), port: 4000 };
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 
 const decodeSync = (bytes: Uint8Array): SyncMessage | number => decodeWithin(bytes, 1 << 17, 8192);
 
@@ -35,21 +40,11 @@ const ghosts = (count: number, first = 0): Ghost[] =>
 
 /** A push/pull with these members. */
 function telling(members: readonly Ghost[]): Uint8Array {
-  const out = new Uint8Array(256 + members.length * 160);
-  let at = encodePushPullHeader(out, 0, { nodes: members.length, userStateLength: 0, join: false });
-  for (const { name, incarnation, state, meta } of members) {
+  const states = members.map(({ name, incarnation, state = STATUS.alive, meta = 'role=worker zone=a' }) => {
     const index = Number(name.slice(5));
-    at = encodeNodeState(out, at, {
-      name: bytesOf(name),
-      addr: Uint8Array.of(10, 1, index >> 8, index & 255),
-      port: 7946,
-      meta: bytesOf(meta ?? 'role=worker zone=a'),
-      incarnation,
-      state: state ?? STATUS.alive,
-      vsn: VSN,
-    });
-  }
-  return out.subarray(0, at);
+    return nodeState(name, meta, { addr: Uint8Array.of(10, 1, index >> 8, index & 255), incarnation, state });
+  });
+  return encodePushPull(false, states);
 }
 
 /** A node with these settings does nothing by itself. Only the test starts something. */
@@ -453,8 +448,7 @@ describe('sync messages', () => {
 });
 
 test('names of a large table are hashed in one turn, and compared in a later one', () => {
-  const group = new Group({ backend: 'js' });
-  const node = group.add('a', QUIET);
+  const { group, a: node } = single(QUIET, { backend: 'js' });
   tell(group, node, ghosts(17_000));
   const hash = vi.spyOn(JsDigest.prototype, 'hashTable');
   const { engine } = node;
@@ -465,7 +459,6 @@ test('names of a large table are hashed in one turn, and compared in a later one
     turns.push(`${hash.mock.calls.length - calls} ${engine.stats.syncsWhole}`);
   }
   expect(turns.slice(0, 6)).toEqual([...Array(5).fill('1 0'), '0 1']);
-  hash.mockRestore();
 });
 
 test('a member with a large table opens an exchange in several turns, also when another one comes between', () => {
@@ -480,27 +473,11 @@ test('a member with a large table opens an exchange in several turns, also when 
   const steps = [2048, 4096, 8192, 16_384, 24_576].flatMap((rows) => Array(4).fill(rows));
   expect(hash.mock.calls.map(([, rows]) => rows).sort()).toEqual(steps.sort());
   expect(b.engine.stats.syncsEqual).toBe(2);
-  hash.mockRestore();
 });
 
 function opening(): Uint8Array {
-  return encodeSync({
-    version: 1,
-    step: 1,
-    parts: 0,
-    key: Uint32Array.of(1, 2, 3, 4),
-    salt: 9,
-    items: 3,
-    sumLow: 1,
-    sumHigh: 2,
-    cells: 0,
-    sketch: new Uint8Array(0),
-    rangeBits: 0,
-    ranges: new Uint8Array(0),
-    blocks: [],
-    wants: new Uint32Array(0),
-    userState: new Uint8Array(0),
-  });
+  const key = Uint32Array.of(1, 2, 3, 4);
+  return encodeSync({ ...EMPTY_PARTS, version: 1, step: 1, parts: 0, key, salt: 9, items: 3, sumLow: 1, sumHigh: 2 });
 }
 
 /** Like tell(), without waiting. */

@@ -3,19 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import { EVIDENCE } from '../../src/wire/constants.ts';
-import { encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
+import { deadBytes, suspectBytes } from '../helpers/messages.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
-function cluster(count, options = {}) {
-  const sim = new Simulation({ seed: 5, history: 0, ...options });
-  sim.addNodes(count);
-  sim.acquaint();
-  sim.run(10_000);
-  return sim;
-}
+const cluster = (count, options = {}) => acquainted(count, { seed: 5, history: 0, ...options }, 10_000);
 
 const sum = (sim, read) => sim.up.reduce((total, { engine }) => total + read(engine.stats), 0);
 const deaths = (sim) => sum(sim, (stats) => stats.memberEvents.dead);
@@ -23,9 +17,7 @@ const watcherOf = (sim, name) => sim.up.find(({ engine }) => engine.watchTarget?
 
 /** n0 hears that n1 has declared a member dead. */
 function accuse(sim, name, evidence = 0, from = sim.node('n1').address) {
-  const out = new Uint8Array(100);
-  const end = encodeDead(out, 0, { incarnation: 1, node: bytesOf(name), from: bytesOf('n1'), evidence });
-  sim.act('n0', (engine, nowMs) => engine.handlePacket(nowMs, from, out.subarray(0, end)));
+  sim.act('n0', (engine, nowMs) => engine.handlePacket(nowMs, from, deadBytes(name, 1, 'n1', evidence)));
 }
 
 describe.each(['fast', 'lan'])('a dead declaration in %s', (profile) => {
@@ -185,16 +177,12 @@ it.each([1, 2, 3])('two sites 300 ms apart without a zone do not flap, and know 
 it('a suspicion that arrives among real deaths gets its own check', () => {
   for (let seed = 1; seed <= 4; seed++) {
     const sim = cluster(60, { seed, tuning: { probeIntervalMs: 0, ringIntervalMs: 60_000 } });
-    const encoded = (encode, name) => {
-      const out = new Uint8Array(100);
-      return out.subarray(0, encode(out, 0, { incarnation: 1, node: bytesOf(name), from: bytesOf('n1') }));
-    };
     const crashed = Array.from({ length: 25 }, (_, i) => `n${30 + i}`);
     for (const name of crashed) sim.crash(name);
     const packet = new Uint8Array(1400);
     const end = encodeCompound(packet, 0, [
-      ...crashed.map((name) => encoded(encodeDead, name)),
-      encoded(encodeSuspect, 'n2'),
+      ...crashed.map((name) => deadBytes(name, 1, 'n1')),
+      suspectBytes('n2', 1, 'n1'),
     ]);
     sim.act('n0', (engine, nowMs) => engine.handlePacket(nowMs, sim.node('n1').address, packet.subarray(0, end)));
     sim.run(2000);

@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { STATUS } from '../../src/wire/constants.ts';
-import { Group, pair, text } from '../helpers/pair.ts';
+import { Group, pair, single, text } from '../helpers/pair.ts';
 
 describe('joining', () => {
   it('a node that starts knows itself and reports that it joined', () => {
-    const group = new Group();
-    const a = group.add('a', { meta: text('red') });
+    const { a } = single({ meta: text('red') });
     expect(a.story()).toEqual(['join a']);
     expect(a.engine.self).toMatchObject({ name: 'a', incarnation: 1, status: STATUS.alive, vsn: [1, 5, 2, 0, 0, 0] });
     expect(Buffer.from(a.engine.self.meta).toString()).toBe('red');
@@ -23,8 +22,7 @@ describe('joining', () => {
   });
 
   it('a join that nobody answers fails with the reason', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     const request = group.act(a, (engine, now) => engine.join(now, [{ ip: Uint8Array.of(10, 9, 9, 9), port: 1 }]));
     group.run(20_000);
     expect(a.done(request)).toEqual({ ok: false, detail: 'timed out' });

@@ -10,16 +10,12 @@ import { formatAddress } from '../../src/util/address.ts';
 import { bytesOf, fromHex } from '../../src/util/bytes.ts';
 import { RoundTrips } from '../../src/util/round-trips.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import { formed, type Group, type TestNode } from '../helpers/pair.ts';
+import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-function cluster(n: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: n, profile: 'fast', history: 100, ...options });
-  sim.addNodes(n);
-  sim.acquaint();
-  sim.run(3000);
-  return sim;
-}
+const cluster = (n: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(n, { seed: n, profile: 'fast', history: 100, ...options }, 3000);
 
 /** Crashes these members. Returns the time, in ms, until each survivor declared each of them dead. */
 function kill(sim: Simulation, names: readonly string[], limitMs = 60_000): number[] {
@@ -77,9 +73,7 @@ describe('the ring', () => {
 describe('beats', () => {
   /** Three members that know each other. `decoded` counts decoded datagrams from then on. */
   function settled(options: Partial<EngineConfig> = {}): { group: Group; decoded: () => number } {
-    const group = new Group({ preset: fast });
-    const nodes = group.addMany(3, options);
-    group.joinAll();
+    const { group, nodes } = formed(3, options, { preset: fast });
     group.run(5000);
     const { codec } = (nodes[0] as TestNode).kernels;
     const index = codec.index.bind(codec);
@@ -92,9 +86,7 @@ describe('beats', () => {
   }
 
   it.each(['n2', 'n3', 'n5', 'n6'])('repeated copies of the beats of %s do not hide its death', (name) => {
-    const group = new Group({ preset: fast, trace: true });
-    group.addMany(8);
-    group.joinAll();
+    const { group } = formed(8, {}, { preset: fast, trace: true });
     // At rest there are few random probes, which could find it by chance.
     group.run(12_000);
     const victim = group.node(name);
@@ -117,9 +109,7 @@ describe('beats', () => {
   });
 
   it('a member whose inbox drops packets stays alive because it answers over TCP', () => {
-    const group = new Group({ preset: fast });
-    group.addMany(8);
-    group.joinAll();
+    const { group } = formed(8, {}, { preset: fast });
     group.run(5000);
     group.rule(({ to, via }) => (to === 'n3' && via === 'packet' ? 'drop' : undefined));
     const others = [...group.nodes.values()].filter(({ name }) => name !== 'n3');

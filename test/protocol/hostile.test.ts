@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { HEADER, INTERNER } from '../../src/kernels/layout.ts';
 import { fast } from '../../src/protocol/base/config.ts';
@@ -7,23 +6,16 @@ import { concatBytes, fromHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
-import { encodeAlive } from '../../src/wire/messages.ts';
 import { collidingStrings } from '../helpers/collisions.ts';
-import { Group, pair, type TestNode, text } from '../helpers/pair.ts';
+import { vectors } from '../helpers/files.ts';
+import { aliveBytes } from '../helpers/messages.ts';
+import { formed, Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
 
 const SENDER = { ip: Uint8Array.of(10, 0, 0, 2), port: 7946 };
 
-function alive(node: string | Uint8Array, incarnation: number, meta: Uint8Array | null = null): Uint8Array {
-  const out = new Uint8Array(1024);
-  const message = {
-    incarnation,
-    node: typeof node === 'string' ? text(node) : node,
-    addr: Uint8Array.of(10, 3, 3, 3),
-    port: 7946,
-    meta,
-    vsn: Uint8Array.of(1, 5, 2, 0, 0, 0),
-  };
-  return out.slice(0, encodeAlive(out, 0, message));
+function alive(name: string | Uint8Array, incarnation: number, meta: Uint8Array | null = null): Uint8Array {
+  const node = typeof name === 'string' ? text(name) : name;
+  return aliveBytes('', Uint8Array.of(10, 3, 3, 3), { node, incarnation, meta });
 }
 
 function rejections(node: TestNode): number {
@@ -32,9 +24,7 @@ function rejections(node: TestNode): number {
 
 describe('packets', () => {
   it('packets that arrive twice, late or out of order change nothing the second time', () => {
-    const group = new Group({ trace: true });
-    const nodes = group.addMany(5);
-    group.joinAll();
+    const { group, nodes } = formed(5, {}, { trace: true });
     group.act(nodes[1] as TestNode, (engine, now) => engine.setMeta(now, text('v2')));
     group.run(10_000);
     const stories = nodes.map((node) => node.story());
@@ -63,9 +53,7 @@ describe('packets', () => {
   });
 
   it('real packets with random changes never throw and never damage the member table', () => {
-    const layers = JSON.parse(
-      readFileSync(new URL('../vectors/memberlist-messages.json', import.meta.url), 'utf8'),
-    ) as object;
+    const layers = vectors('memberlist-messages') as object;
     const samples = [...JSON.stringify(layers).matchAll(/"([0-9a-f]{16,600})"/g)].map((match) =>
       fromHex(match[1] as string),
     );
@@ -98,16 +86,14 @@ describe('packets', () => {
   });
 
   it('packets with ever new names fill the member table up to its limit and no further', () => {
-    const group = new Group();
-    const a = group.add('a', { membersMax: 500, probeIntervalMs: 0 });
+    const { group, a } = single({ membersMax: 500, probeIntervalMs: 0 });
     for (let i = 0; i < 3000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     expect([a.engine.memberCount, a.engine.stats.refusedByMembersMax]).toEqual([500, 2501]);
     expect(a.kernels.table.capacity).toBeLessThanOrEqual(500);
   });
 
   it('a flood of new names makes the news queue grow in few steps, because each step copies it', () => {
-    const group = new Group();
-    const a = group.add('a', { probeIntervalMs: 0, gossipIntervalMs: 0 });
+    const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
     const steps = vi.spyOn(a.kernels.queue, 'rehome');
     for (let i = 0; i < 10_000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     expect(a.kernels.queue.capacity).toBe(ENTRIES_MAX);
@@ -115,8 +101,7 @@ describe('packets', () => {
   });
 
   it('the search for leaders does not read the names of members that cannot lead', () => {
-    const group = new Group({ preset: fast });
-    const a = group.add('a');
+    const { group, a } = single({}, { preset: fast });
     for (let i = 0; i < 3000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     const reads = vi.spyOn(a.kernels.names, 'bytes');
     group.run(1000);
@@ -125,8 +110,7 @@ describe('packets', () => {
   });
 
   it('at most 64 members with colliding names or metadata are taken, and the rest uses no memory', () => {
-    const group = new Group();
-    const a = group.add('a', { probeIntervalMs: 0 });
+    const { group, a } = single({ probeIntervalMs: 0 });
     const strings = collidingStrings(1000);
     for (const name of strings) group.inject(a.address, a, alive(name, 1));
     expect([a.engine.memberCount, a.engine.stats.rejected['collision']]).toEqual([65, 936]);
@@ -138,8 +122,7 @@ describe('packets', () => {
   });
 
   it('a full member table still follows the members that it has', () => {
-    const group = new Group();
-    const a = group.add('a', { membersMax: 64, probeIntervalMs: 0 });
+    const { group, a } = single({ membersMax: 64, probeIntervalMs: 0 });
     for (let i = 0; i < 100; i++) group.inject(a.address, a, alive(`m${i}`, 1));
     const known = group.act(a, (engine) => engine.members()).filter(({ name }) => name !== 'a');
     // This is more memory than the table had for addresses and metadata at the beginning.
@@ -150,8 +133,7 @@ describe('packets', () => {
   });
 
   it('metadata that changes through every size needs no more memory than its largest value', () => {
-    const group = new Group();
-    const a = group.add('a', { probeIntervalMs: 0, gossipIntervalMs: 0 });
+    const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
     const members = 200;
     for (let size = 16; size <= 512; size += 16) {
       for (let i = 0; i < members; i++) group.inject(a.address, a, alive(`m${i}`, size, text(`m${i}`.padEnd(size))));
@@ -212,8 +194,7 @@ describe('encrypted clusters', () => {
   });
 
   it('packets with a wrong key, no key or another label are ignored and counted by reason', () => {
-    const group = new Group();
-    const a = group.add('a', { keyring: ring(key(1)), label: 'blue' });
+    const { group, a } = single({ keyring: ring(key(1)), label: 'blue' });
     const strangers: [string, object, string][] = [
       ['wrongKey', { keyring: ring(key(2)), label: 'blue' }, 'decryptFailed'],
       ['plain', { label: 'blue' }, 'notEncrypted'],

@@ -2,11 +2,10 @@
 import { expect, it } from 'vitest';
 import { ipOf } from '../../src/loadtest/addresses.ts';
 import { introduction, stateOf } from '../../src/loadtest/introduction.ts';
-import { Group } from '../helpers/pair.ts';
+import { single } from '../helpers/pair.ts';
 
 it('a stream of a member that has just joined a large cluster is accepted, and so are hundreds more', () => {
-  const group = new Group();
-  const node = group.add('a');
+  const { group, a: node } = single();
   const know = (members: number): void => {
     const message = introduction(members, [7946], stateOf(node.engine));
     group.act(node, (engine, nowMs) => engine.handleStream(nowMs, node.address, message));

@@ -1,8 +1,9 @@
 // Layers: what the engine does for them, and what it requires of them (docs/layers.md).
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../../src/protocol/layer.ts';
-import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import type { Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { joined } from '../helpers/simulations.ts';
 
 /** A layer that records everything that happens to it. */
 class Diary implements Layer {
@@ -71,9 +72,7 @@ const KIND: LayerKind<string | undefined> = {
 };
 
 function group(nodes = 3, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: 1, layers: [{ kind: KIND }], ...options });
-  sim.addNodes(nodes);
-  sim.joinAll();
+  const sim = joined(nodes, { seed: 1, layers: [{ kind: KIND }], ...options });
   for (const diary of diaries.values()) diary.lines = [];
   return sim;
 }
@@ -275,9 +274,7 @@ describe('a layer that fails', () => {
       us += 60_000;
       return us;
     };
-    const sim = new Simulation({ tuning: { stopwatch: { nowUs: later, workedUs: later } } });
-    sim.addNodes(2);
-    sim.joinAll();
+    const sim = joined(2, { tuning: { stopwatch: { nowUs: later, workedUs: later } } });
     sim.act('n0', (engine, now) => engine.send(now, 'n1', bytesOf('hello'), false));
     sim.run(5000);
     expect(sim.node('n1').messages()).toEqual(['hello']);

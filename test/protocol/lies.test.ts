@@ -6,8 +6,9 @@ import { fast, lan } from '../../src/protocol/base/config.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { encodeAlive, encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
-import { Group, pair, type TestNode, text } from '../helpers/pair.ts';
+import { aliveBytes, deadBytes, suspectBytes } from '../helpers/messages.ts';
+import { formed, type Group, pair, type TestNode, text } from '../helpers/pair.ts';
+import { encoded } from '../wire/encode.ts';
 
 const LIAR = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
 const MEMBERS = 12;
@@ -27,17 +28,13 @@ const CHOICES: readonly (readonly [string, (known: number) => number])[] = [
 ];
 
 function cluster(): { group: Group; nodes: TestNode[]; victim: TestNode } {
-  const group = new Group();
-  const nodes = group.addMany(MEMBERS);
-  group.joinAll();
+  const { group, nodes } = formed(MEMBERS);
   group.run(5000);
   return { group, nodes, victim: nodes[3] as TestNode };
 }
 
-function message(encode: (out: Uint8Array) => number): Uint8Array {
-  const out = new Uint8Array(65_536);
-  return out.slice(0, encode(out));
-}
+const forgedMeta = ({ name, address }: TestNode, incarnation: number): Uint8Array =>
+  aliveBytes(name, address.ip, { incarnation, port: address.port, meta: text('forged') });
 
 const isAliveEverywhere = (nodes: readonly TestNode[], name: string): boolean =>
   nodes.every((node) => node.status(name) === STATUS.alive);
@@ -48,12 +45,7 @@ function expectItIsHeard({ group, nodes, victim }: ReturnType<typeof cluster>): 
   group.until(() => nodes.every((node) => textOf(node.engine.member(victim.name)?.meta ?? text('')) === 'news'), 5000);
   const accuser = nodes[0] as TestNode;
   const incarnation = accuser.engine.member(victim.name)?.incarnation as number;
-  const accusation = { incarnation, node: text(victim.name), from: text(accuser.name) };
-  group.inject(
-    LIAR,
-    accuser,
-    message((out) => encodeSuspect(out, 0, accusation)),
-  );
+  group.inject(LIAR, accuser, suspectBytes(victim.name, incarnation, accuser.name));
   expect(accuser.status(victim.name)).toBe(STATUS.suspect);
   group.until(() => isAliveEverywhere(nodes, victim.name), REFUTED_MS);
 }
@@ -65,9 +57,7 @@ describe('a forged death', () => {
         const made = cluster();
         const { group, nodes, victim } = made;
         const incarnation = choose(victim.engine.self.incarnation);
-        const death = message((out) =>
-          encodeDead(out, 0, { incarnation, node: text(victim.name), from: text('somebody') }),
-        );
+        const death = deadBytes(victim.name, incarnation, 'somebody');
         for (const node of nodes.slice(0, told)) group.inject(LIAR, node, death);
         group.run(REFUTED_MS);
         expect(isAliveEverywhere(nodes, victim.name)).toBe(true);
@@ -83,19 +73,13 @@ it('the accused hears at once of a forged death, and refutes it before gossip ha
     [fast, 20],
     [lan, 250],
   ] as const) {
-    const group = new Group({ preset });
-    const nodes = group.addMany(4);
-    group.joinAll();
+    const { group, nodes } = formed(4, {}, { preset });
     group.run(30_000);
     const [told, victim] = nodes as [TestNode, TestNode];
     for (let i = 0; i < 10; i++) {
-      const accusation = { incarnation: victim.engine.self.incarnation, node: text(victim.name), from: text('x') };
-      group.inject(
-        LIAR,
-        told,
-        message((out) => encodeDead(out, 0, accusation)),
-      );
-      const isRefuted = () => told.engine.member(victim.name).incarnation > accusation.incarnation;
+      const { incarnation } = victim.engine.self;
+      group.inject(LIAR, told, deadBytes(victim.name, incarnation, 'x'));
+      const isRefuted = () => told.engine.member(victim.name).incarnation > incarnation;
       expect(group.until(isRefuted, REFUTED_MS)).toBeLessThan(limitMs);
       expect(told.story()).not.toContain(`dead ${victim.name}`);
       group.run(1000);
@@ -107,9 +91,8 @@ describe('repeated lies', () => {
   it('many lies in one datagram raise the incarnation of a member by only one step per second', () => {
     const made = cluster();
     const { group, nodes, victim } = made;
-    const accusation = { incarnation: 0xffffffff, node: text(victim.name), from: text('somebody') };
-    const part = message((out) => encodeSuspect(out, 0, accusation));
-    const datagram = message((out) => encodeCompound(out, 0, new Array<Uint8Array>(100).fill(part)));
+    const part = suspectBytes(victim.name, 0xffffffff, 'somebody');
+    const datagram = encoded((out, at) => encodeCompound(out, at, new Array<Uint8Array>(100).fill(part)));
     for (let i = 0; i < 10; i++) for (const node of nodes) group.inject(LIAR, node, datagram);
     group.run(REFUTED_MS);
     expect(isAliveEverywhere(nodes, victim.name)).toBe(true);
@@ -130,16 +113,7 @@ describe('forged metadata', () => {
     const { group, nodes } = cluster();
     const [misled, ...victims] = nodes as [TestNode, ...TestNode[]];
     for (const victim of victims) {
-      const forged = message((out) =>
-        encodeAlive(out, 0, {
-          incarnation: victim.engine.self.incarnation + 1,
-          node: text(victim.name),
-          addr: victim.address.ip,
-          port: victim.address.port,
-          meta: text('forged'),
-          vsn: Uint8Array.of(1, 5, 2, 0, 0, 0),
-        }),
-      );
+      const forged = forgedMeta(victim, victim.engine.self.incarnation + 1);
       // The others know the true change already, so they ignore what the misled one passes on.
       group.act(victim, (engine, now) => engine.setMeta(now, text('true')));
       group.inject(LIAR, misled, forged);
@@ -154,16 +128,7 @@ describe('forged metadata', () => {
     it(`forged metadata at ${what} is replaced by the metadata that the member sends`, () => {
       const made = cluster();
       const { group, nodes, victim } = made;
-      const forged = message((out) =>
-        encodeAlive(out, 0, {
-          incarnation: choose(victim.engine.self.incarnation),
-          node: text(victim.name),
-          addr: victim.address.ip,
-          port: victim.address.port,
-          meta: text('forged'),
-          vsn: Uint8Array.of(1, 5, 2, 0, 0, 0),
-        }),
-      );
+      const forged = forgedMeta(victim, choose(victim.engine.self.incarnation));
       group.inject(LIAR, nodes[0] as TestNode, forged);
       group.run(REFUTED_MS);
       expect(nodes.map((node) => textOf(node.engine.member(victim.name)?.meta ?? text('?')))).toEqual(

@@ -1,16 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { lan } from '../../src/protocol/base/config.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { encodeAlive, encodeDead } from '../../src/wire/messages.ts';
-import { Group, pair, type TestNode, text } from '../helpers/pair.ts';
+import { aliveBytes, deadBytes } from '../helpers/messages.ts';
+import { formed, Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
 
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
-
-function alive(node: string, incarnation: number, ip: number[], port = 7946, meta = ''): Uint8Array {
-  const out = new Uint8Array(1024);
-  const message = { incarnation, node: text(node), addr: Uint8Array.from(ip), port, meta: text(meta), vsn: VSN };
-  return out.slice(0, encodeAlive(out, 0, message));
-}
+const alive = (name: string, incarnation: number, ip: number[], port = 7946, meta = ''): Uint8Array =>
+  aliveBytes(name, Uint8Array.from(ip), { incarnation, port, meta: text(meta) });
 
 function metaOf(node: TestNode, name: string): string {
   return Buffer.from(node.engine.member(name)?.meta ?? []).toString();
@@ -32,8 +27,7 @@ describe('metadata', () => {
   });
 
   it('a metadata change ends at once when there are no other members', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     const request = group.act(a, (engine, now) => engine.setMeta(now, text('v2')));
     expect(a.done(request)?.ok).toBe(true);
   });
@@ -68,9 +62,7 @@ describe('leaving', () => {
   });
 
   it('a member that left is shown as left, and never as suspect or dead', () => {
-    const group = new Group();
-    const nodes = group.addMany(4);
-    group.joinAll();
+    const { group, nodes } = formed(4);
     const leaver = nodes[3] as TestNode;
     const request = group.act(leaver, (engine, now) => engine.leave(now));
     group.until(() => leaver.done(request) !== undefined, 5000);
@@ -84,8 +76,7 @@ describe('leaving', () => {
   });
 
   it('leaving ends at once when there are no other members, also the second time', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     const first = group.act(a, (engine, now) => engine.leave(now));
     const second = group.act(a, (engine, now) => engine.leave(now));
     expect([a.done(first)?.ok, a.done(second)?.ok]).toEqual([true, true]);
@@ -104,9 +95,7 @@ describe('leaving', () => {
   });
 
   it('members that leave at the same time do not wait for each other', () => {
-    const group = new Group();
-    const nodes = group.addMany(3);
-    group.joinAll();
+    const { group, nodes } = formed(3);
     const requests = nodes.map((node) => group.act(node, (engine, now) => engine.leave(now)));
     group.until(() => nodes.every((node, i) => node.done(requests[i] as number) !== undefined), 500);
     expect(nodes.map((node, i) => node.done(requests[i] as number)?.ok)).toEqual([true, true, true]);
@@ -170,13 +159,10 @@ describe('addresses and names', () => {
   });
 
   it('the memory of forgotten members is used again', () => {
-    const group = new Group({ preset: lan });
-    const a = group.add('a', { gossipToTheDeadMs: 100, probeIntervalMs: 20, probeTimeoutMs: 10 });
+    const { group, a } = single({ gossipToTheDeadMs: 100, probeIntervalMs: 20, probeTimeoutMs: 10 }, { preset: lan });
     for (let i = 0; i < 1000; i++) {
       group.inject(a.address, a, alive(`guest${i}`, 1, [10, 1, i >> 8, i & 255], 7946, `meta ${i}`));
-      const out = new Uint8Array(256);
-      const name = text(`guest${i}`);
-      group.inject(a.address, a, out.slice(0, encodeDead(out, 0, { incarnation: 1, node: name, from: name })));
+      group.inject(a.address, a, deadBytes(`guest${i}`, 1, `guest${i}`));
       if (i % 10 === 9) group.run(1000);
     }
     group.run(5000);

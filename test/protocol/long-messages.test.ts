@@ -12,7 +12,7 @@ import { COPIED_BYTES_MAX, concatBytes } from '../../src/util/bytes.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import { StreamSeal } from '../../src/wire/stream.ts';
 import { copiedBy } from '../helpers/copies.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import { Group, single, type TestNode } from '../helpers/pair.ts';
 import { encoded } from '../wire/encode.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 import { sealOptions } from '../wire/seal-options.ts';
@@ -47,8 +47,7 @@ describe('a long message', () => {
   });
 
   it('becomes an event without a copy', () => {
-    const group = new Group();
-    const node = group.add('a', QUIET);
+    const { group, a: node } = single(QUIET);
     const copied = copiedBy(() => group.act(node, (engine, now) => engine.handleStream(now, FROM, LETTER)));
     expect(copied).toBeLessThan(TURN_BYTES_MAX);
     expect(node.events.some((event) => event.type === 'message' && isSame(event.payload, PAYLOAD))).toBe(true);
@@ -125,8 +124,7 @@ describe('a table of members with long, random metadata', () => {
   }
 
   it('is not copied again while it grows', () => {
-    const group = new Group();
-    const node = group.add('a', QUIET);
+    const { group, a: node } = single(QUIET);
     const arenas = new Set<unknown>();
     fill(group, node, 32_000, () => {
       if (node.engine.memberCount > 10_000) arenas.add(node.kernels.profiles.arena);
@@ -154,8 +152,7 @@ describe('a table of members with long, random metadata', () => {
   });
 
   it('gives a state that a member with a key can read, also when compression makes it longer', () => {
-    const group = new Group();
-    const node = group.add('a', QUIET);
+    const { group, a: node } = single(QUIET);
     fill(group, node, 32_000);
     const state = new StateDraft(
       node.kernels.table,
@@ -177,6 +174,5 @@ describe('a table of members with long, random metadata', () => {
     group.act(a, (engine, now) => engine.exchange(now, 'b'));
     group.run(1000);
     expect(hash.mock.calls.slice(0, 4).map(([, rows]) => rows)).toEqual([1024, 2048, 3072, 4096]);
-    hash.mockRestore();
   });
 });

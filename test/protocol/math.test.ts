@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import {
   ceilLog2,
@@ -14,14 +13,12 @@ import {
   transmitLimit,
   worstDetectionPeriods,
 } from '../../src/protocol/base/math.ts';
+import { vectors } from '../helpers/files.ts';
 
 const NS_PER_MS = 1e6;
-const vectors = JSON.parse(readFileSync(new URL('../vectors/formulas.json', import.meta.url), 'utf8')) as Record<
-  string,
-  { columns: string[]; rows: number[][] }
->;
+const formulas = vectors('formulas') as Record<string, { columns: string[]; rows: number[][] }>;
 function rows(name: string): number[][] {
-  const found = vectors[name]?.rows ?? [];
+  const found = formulas[name]?.rows ?? [];
   expect(found.length).toBeGreaterThan(10);
   return found;
 }

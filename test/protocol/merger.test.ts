@@ -2,12 +2,13 @@
 import { describe, expect, it } from 'vitest';
 import type { GossipEngine } from '../../src/protocol/engine.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { encodeAlive, encodeDead, encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
-import { Group, text } from '../helpers/pair.ts';
+import { encodePushPullHeader } from '../../src/wire/messages.ts';
+import { aliveBytes, deadBytes } from '../helpers/messages.ts';
+import { Group, single, text } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const QUIET = { gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 const FROM = { ip: Uint8Array.of(10, 0, 0, 99), port: 40000 };
-const VSN = Uint8Array.of(1, 5, 2, 0, 0, 0);
 const nameOf = (i: number): string => `member ${i}`;
 const addressOf = (i: number): Uint8Array => Uint8Array.of(10, 20, i >> 8, i & 255);
 
@@ -20,29 +21,14 @@ function state(
     userState = '',
   }: { prefix?: string; padding?: (i: number) => number; userState?: string } = {},
 ): Uint8Array {
-  const room = Array.from({ length: count }, (_, i) => 700 + padding(i)).reduce((sum, bytes) => sum + bytes, 1024);
-  let out = new Uint8Array(room + userState.length);
-  let at = encodePushPullHeader(out, 0, { nodes: count, userStateLength: userState.length, join: true });
-  for (let i = 0; i < count; i++) {
-    const meta = new Uint8Array(padding(i));
-    at = encodeNodeState(out, at, {
-      name: text(prefix + nameOf(i)),
-      addr: addressOf(i),
-      port: 7946,
-      meta,
-      incarnation: 5,
-      state: STATUS.alive,
-      vsn: VSN,
-    });
-  }
-  out.set(text(userState), at);
-  out = out.slice(0, at + userState.length);
-  return out;
+  const states = Array.from({ length: count }, (_, i) =>
+    nodeState(prefix + nameOf(i), '', { addr: addressOf(i), meta: new Uint8Array(padding(i)), incarnation: 5 }),
+  );
+  return encodePushPull(true, states, text(userState));
 }
 
 function lonely(options: Parameters<Group['add']>[1] = {}) {
-  const group = new Group();
-  const node = group.add('a', { ...QUIET, ...options });
+  const { group, a: node } = single({ ...QUIET, ...options });
   const take = (message: Uint8Array): void =>
     void group.act(node, (engine: GossipEngine, now) => engine.handleStream(now, FROM, message));
   const untilMerged = (count = 1): number => group.until(() => node.engine.stats.pushPullsMerged === count, 60_000);
@@ -103,22 +89,12 @@ describe('a large push/pull state', () => {
     const { group, node, take, untilMerged } = lonely();
     take(state(3000));
     group.until(() => node.engine.memberCount > 100, 1000);
-    const out = new Uint8Array(512);
     const last = nameOf(2999);
     expect(node.status(last)).toBeUndefined();
-    const alive = { incarnation: 9, node: text(last), addr: addressOf(2999), port: 7946, meta: null, vsn: VSN, ext: 0 };
-    group.inject(node.address, node, out.slice(0, encodeAlive(out, 0, alive)));
-    group.inject(
-      node.address,
-      node,
-      out.slice(0, encodeDead(out, 0, { incarnation: 9, node: text(last), from: text('b') })),
-    );
+    group.inject(node.address, node, aliveBytes(last, addressOf(2999), { incarnation: 9, ext: 0 }));
+    group.inject(node.address, node, deadBytes(last, 9, 'b'));
     const merged = nameOf(0);
-    group.inject(
-      node.address,
-      node,
-      out.slice(0, encodeDead(out, 0, { incarnation: 5, node: text(merged), from: text('b') })),
-    );
+    group.inject(node.address, node, deadBytes(merged, 5, 'b'));
     untilMerged();
     expect([node.status(last), node.status(merged)]).toEqual([STATUS.dead, STATUS.dead]);
     expect(node.engine.memberCount).toBe(3001);

@@ -5,7 +5,7 @@ import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeUserHeader } from '../../src/wire/messages.ts';
 import { encodeRumor } from '../../src/wire/rumor.ts';
-import { Group, pair, type TestNode, text } from '../helpers/pair.ts';
+import { formed, Group, pair, type TestNode, text } from '../helpers/pair.ts';
 
 function userStream(said: string, from?: string, type?: number): Uint8Array {
   const out = new Uint8Array(64);
@@ -133,9 +133,7 @@ describe('state of a map on a stream in the name of a member', () => {
 
 describe('a broadcast', () => {
   it('a broadcast reaches every member exactly once, however it got there', () => {
-    const group = new Group();
-    const nodes = group.addMany(40);
-    group.joinAll();
+    const { group, nodes } = formed(40);
     const first = nodes[0] as TestNode;
     group.act(first, (engine, now) => engine.broadcast(now, text('news')));
     group.until(() => nodes.slice(1).every((node) => heard(node, 'news') === 1), 10_000);
@@ -206,9 +204,7 @@ describe('a broadcast', () => {
   });
 
   it('neither broadcasts nor membership news can starve the other', () => {
-    const group = new Group({ latencyMs: 1 });
-    const nodes = group.addMany(20);
-    group.joinAll();
+    const { group, nodes } = formed(20, {}, { latencyMs: 1 });
     group.run(10_000);
     const [first] = nodes as [TestNode];
     let version = 0;
@@ -245,9 +241,7 @@ describe('a broadcast', () => {
   });
 
   it('broadcasts of two members with the same random seed are told apart', () => {
-    const group = new Group();
-    const nodes = group.addMany(3, { rngSeed: 7 });
-    group.joinAll();
+    const { group, nodes } = formed(3, { rngSeed: 7 });
     group.act(nodes[0] as TestNode, (engine, now) => engine.broadcast(now, text('one')));
     group.act(nodes[1] as TestNode, (engine, now) => engine.broadcast(now, text('two')));
     group.run(5000);
@@ -262,9 +256,7 @@ describe('a broadcast', () => {
 
 describe('the stalled state', () => {
   it('all members see within one probe round that a member has stalled, and that it goes on', () => {
-    const group = new Group();
-    const nodes = group.addMany(5);
-    group.joinAll();
+    const { group, nodes } = formed(5);
     const [a, b] = nodes as [TestNode, TestNode];
     group.act(b, (engine, now) => engine.setStalled(now, true));
     group.until(() => nodes.every((node) => node === b || node.engine.member('n1')?.stalled === true), 3000);

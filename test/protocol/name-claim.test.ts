@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { type EngineConfig, type EngineOptions, fast, lan } from '../../src/protocol/base/config.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { EXT, STATUS } from '../../src/wire/constants.ts';
-import { encodeAlive, encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
-import { Group, type GroupOptions, type TestNode, text } from '../helpers/pair.ts';
+import { aliveBytes } from '../helpers/messages.ts';
+import { formed, type Group, type GroupOptions, type TestNode } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const ELSEWHERE: Address = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
 
@@ -14,9 +15,7 @@ function cluster(
   options: GroupOptions = {},
   config: Partial<EngineConfig> = {},
 ): Group {
-  const group = new Group({ preset, ...options });
-  group.addMany(count, config);
-  group.joinAll();
+  const { group } = formed(count, config, { preset, ...options });
   group.run(2000);
   return group;
 }
@@ -105,18 +104,9 @@ describe('a wrong address', () => {
   it('a member that alone knows a wrong address of another one finds out', () => {
     const group = cluster(5, fast, {}, { disableTcpPings: true });
     const misled = group.node('n4');
-    const lie = new Uint8Array(100);
-    const length = encodeAlive(lie, 0, {
-      incarnation: 1,
-      node: text('n5'),
-      addr: ELSEWHERE.ip,
-      port: ELSEWHERE.port,
-      meta: null,
-      vsn: Uint8Array.of(1, 5, 2, 0, 0, 0),
-      ext: EXT.present | EXT.fast,
-    });
+    const lie = aliveBytes('n5', ELSEWHERE.ip, { port: ELSEWHERE.port, ext: EXT.present | EXT.fast });
     const letSpeak = group.rule(({ from }) => (from === 'n4' ? 'drop' : undefined));
-    group.inject(group.node('n0').address, misled, lie.subarray(0, length));
+    group.inject(group.node('n0').address, misled, lie);
     const { address } = group.add('n5');
     group.act(group.node('n5'), (engine, now) => engine.join(now, [group.node('n0').address]));
     group.run(200);
@@ -144,15 +134,11 @@ describe('a claim to our own name', () => {
     group.crash('n1');
     const node = startElsewhere(group, 'n1');
     expect(untilAllBelieve(group, 'n1', 5000)).toBeLessThan(5000);
-    const list = new Uint8Array(1024);
-    let end = encodePushPullHeader(list, 0, { join: true, nodes: 3, userStateLength: 0 });
-    for (const [i, name] of ['n1', 'new-0', 'new-1'].entries()) {
+    const states = ['n1', 'new-0', 'new-1'].map((name, i) => {
       const { ip: addr, port } = i === 0 ? address : { ip: Uint8Array.of(10, 1, 1, i), port: 7946 };
-      const vsn = Uint8Array.of(1, 5, 2, 0, 0, 0);
-      const incarnation = node.engine.self.incarnation + 1;
-      end = encodeNodeState(list, end, { addr, port, incarnation, meta: null, name: text(name), state: 0, vsn });
-    }
-    group.act(node, (engine, now) => engine.handleStream(now, ELSEWHERE, list.subarray(0, end)));
+      return nodeState(name, '', { addr, port, incarnation: node.engine.self.incarnation + 1, meta: null });
+    });
+    group.act(node, (engine, now) => engine.handleStream(now, ELSEWHERE, encodePushPull(true, states)));
     group.run(1000);
     for (const { engine } of [node, group.node('n0')]) expect(engine.member('new-1')?.status).toBe(STATUS.alive);
   });

@@ -4,16 +4,12 @@ import { validateConfig } from '../../src/protocol/base/config.ts';
 import { ArrivalWindow, phiNormal } from '../../src/protocol/probe/phi.ts';
 import { PHI_WATCHED } from '../../src/protocol/probe/phi-monitor.ts';
 import { oneWay, Simulation } from '../../src/sim/index.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
 const PHI = { phiThreshold: 8 };
 
-function cluster(nodes: number, seed = 1): Simulation {
-  const sim = new Simulation({ profile: 'lan', seed, tuning: PHI, rejoinIntervalMs: 0 });
-  sim.addNodes(nodes);
-  sim.acquaint();
-  sim.run(5000);
-  return sim;
-}
+const cluster = (nodes: number, seed = 1): Simulation =>
+  acquainted(nodes, { profile: 'lan', seed, tuning: PHI, rejoinIntervalMs: 0 }, 5000);
 
 describe('formulas of phi accrual', () => {
   it('phi reaches 1, 2, 3, 5, 8, 10 and 12 at the expected standard deviations', () => {
@@ -96,10 +92,11 @@ describe('engines with phi accrual', () => {
   });
 
   it('phi accrual: neither 2 % packet loss nor a short pause causes a death', () => {
-    const sim = new Simulation({ profile: 'lan', seed: 3, tuning: PHI, network: { loss: 0.02 }, rejoinIntervalMs: 0 });
-    sim.addNodes(20);
-    sim.acquaint();
-    sim.run(30_000);
+    const sim = acquainted(
+      20,
+      { profile: 'lan', seed: 3, tuning: PHI, network: { loss: 0.02 }, rejoinIntervalMs: 0 },
+      30_000,
+    );
     sim.pause('n3', 2500);
     sim.run(60_000);
     for (const { events } of sim.up) expect(events.some(({ type }) => type === 'dead')).toBe(false);

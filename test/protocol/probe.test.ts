@@ -3,10 +3,11 @@ import { lan } from '../../src/protocol/base/config.ts';
 import { fromHex } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { decodeMessage, type Message } from '../../src/wire/decode.ts';
-import { encodeAck, encodeIndirectPing } from '../../src/wire/messages.ts';
-import { Group, type LinkRule, pair, type TestNode, text } from '../helpers/pair.ts';
+import { encodeIndirectPing } from '../../src/wire/messages.ts';
+import { pingBytes } from '../helpers/messages.ts';
+import { formed, Group, type LinkRule, pair, single, type TestNode, text } from '../helpers/pair.ts';
 import { decodeCompound } from '../wire/decode-compound.ts';
-import { encodePing } from '../wire/encode.ts';
+import { encodeMessage } from '../wire/encode.ts';
 
 const PLAIN = { compression: false, extensions: false } as const;
 
@@ -100,9 +101,11 @@ describe('a probe', () => {
   });
 
   it('a failed probe does not delay the next one', () => {
-    const group = new Group({ trace: true });
-    group.addMany(8, { ...PLAIN, gossipIntervalMs: 0, pushPullIntervalMs: 0, awarenessMaxMultiplier: 1 });
-    group.joinAll();
+    const { group } = formed(
+      8,
+      { ...PLAIN, gossipIntervalMs: 0, pushPullIntervalMs: 0, awarenessMaxMultiplier: 1 },
+      { trace: true },
+    );
     group.run(1000);
     for (const name of ['n4', 'n5', 'n6', 'n7']) group.crash(name);
     group.trace.length = 0;
@@ -135,8 +138,11 @@ describe('a probe', () => {
 
   it('a suspect that refuted long ago repeats its refutation when somebody who missed it sends a ping', () => {
     const group = new Group({ trace: true });
-    const [a, , c] = group.addMany(5, { ...PLAIN, gossipIntervalMs: 0, pushPullIntervalMs: 0 }) as TestNode[];
-    if (a === undefined || c === undefined) throw new Error('five nodes were added');
+    const [a, , c] = group.addMany(5, { ...PLAIN, gossipIntervalMs: 0, pushPullIntervalMs: 0 }) as [
+      TestNode,
+      TestNode,
+      TestNode,
+    ];
     group.joinAll();
     group.run(1000);
     const heal = group.rule(({ from }) => (from === 'n1' ? 'drop' : undefined));
@@ -156,8 +162,7 @@ describe('a probe', () => {
   });
 
   it('a node without other members sends no probes', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     group.run(60_000);
     expect([a.engine.stats.probesSent, group.packetsSent]).toEqual([0, 0]);
   });
@@ -183,45 +188,30 @@ describe('a probe', () => {
 describe('acks', () => {
   it('an ack with an unknown number is ignored and counted', () => {
     const { group, a } = pair();
-    const out = new Uint8Array(64);
     group.inject(
       { ip: Uint8Array.of(10, 0, 0, 2), port: 7946 },
       a,
-      out.slice(0, encodeAck(out, 0, { seqNo: 1, payload: null })),
+      encodeMessage({ type: 'ack', seqNo: 1, payload: null }),
     );
     expect(a.engine.stats.acksUnknown).toBe(1);
   });
 
   it('an ack goes to the port that the ping names, on the host that sent the ping', () => {
-    const group = new Group({ trace: true });
-    const a = group.add('a', PLAIN);
-    const out = new Uint8Array(256);
-    const ping = {
-      seqNo: 7,
-      node: text('a'),
-      sourceAddr: Uint8Array.of(10, 0, 0, 2),
-      sourcePort: 999,
-      sourceNode: text('x'),
-    };
-    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 1 }, a, out.slice(0, encodePing(out, 0, ping)));
+    const { group, a } = single(PLAIN, { trace: true });
+    const ping = pingBytes(7, 'a', { sourceAddr: Uint8Array.of(10, 0, 0, 2), sourcePort: 999, sourceNode: text('x') });
+    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 1 }, a, ping);
     expect(sent(group, 'a')[0]).toMatchObject({ to: '10.0.0.2:999', message: { type: 'ack', seqNo: 7 } });
   });
 
   it('an ack goes back to the sender of the ping when the ping names no source', () => {
-    const group = new Group({ trace: true });
-    const a = group.add('a', PLAIN);
-    const out = new Uint8Array(256);
-    const ping = { seqNo: 7, node: text('a'), sourceAddr: null, sourcePort: 0, sourceNode: text('') };
-    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 77 }, a, out.slice(0, encodePing(out, 0, ping)));
+    const { group, a } = single(PLAIN, { trace: true });
+    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 77 }, a, pingBytes(7, 'a'));
     expect(sent(group, 'a')[0]).toMatchObject({ to: '10.0.0.2:77', message: { type: 'ack', seqNo: 7 } });
   });
 
   it('a ping meant for another name is not answered', () => {
-    const group = new Group();
-    const a = group.add('a');
-    const out = new Uint8Array(256);
-    const ping = { seqNo: 7, node: text('b'), sourceAddr: null, sourcePort: 0, sourceNode: text('') };
-    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 77 }, a, out.slice(0, encodePing(out, 0, ping)));
+    const { group, a } = single();
+    group.inject({ ip: Uint8Array.of(10, 0, 0, 2), port: 77 }, a, pingBytes(7, 'b'));
     expect([group.packetsSent, a.engine.stats.pingsForOthers]).toEqual([0, 1]);
   });
 
@@ -268,9 +258,7 @@ describe('the ping command', () => {
 
 describe('a process that slept', () => {
   it('a process that slept does not accuse others of what it missed', () => {
-    const group = new Group();
-    const nodes = group.addMany(6);
-    group.joinAll();
+    const { group, nodes } = formed(6);
     group.run(5000);
     const sleeper = nodes[2] as TestNode;
     group.pause('n2', 3000);

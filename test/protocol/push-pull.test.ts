@@ -3,10 +3,10 @@ import { chooseBackend } from '../../src/kernels/backend.ts';
 import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { encodeNodeState, encodePushPullHeader } from '../../src/wire/messages.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
-import { Group, pair, type TestNode, text } from '../helpers/pair.ts';
-import { encodePing } from '../wire/encode.ts';
+import { pingBytes, VSN } from '../helpers/messages.ts';
+import { Group, pair, single, type TestNode, text } from '../helpers/pair.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const QUIET = { gossipIntervalMs: 0, probeIntervalMs: 0 } as const;
 const FROM = { ip: Uint8Array.of(10, 0, 0, 99), port: 40000 };
@@ -19,21 +19,11 @@ interface Entry {
 }
 
 function body(entries: Entry[], { join = false, userState = '' } = {}): Uint8Array {
-  const out = new Uint8Array(256 + entries.length * 128 + userState.length);
-  let at = encodePushPullHeader(out, 0, { nodes: entries.length, userStateLength: userState.length, join });
-  for (const [i, { name, vsn, state, incarnation }] of entries.entries()) {
-    at = encodeNodeState(out, at, {
-      name: text(name),
-      addr: Uint8Array.of(10, 20, i >> 8, i & 255),
-      port: 7946,
-      meta: null,
-      incarnation: incarnation ?? 1,
-      state: state ?? STATUS.alive,
-      vsn: vsn === undefined ? Uint8Array.of(1, 5, 2, 0, 0, 0) : Uint8Array.from(vsn),
-    });
-  }
-  out.set(text(userState), at);
-  return out.slice(0, at + userState.length);
+  const states = entries.map(({ name, vsn = VSN, state = STATUS.alive, incarnation = 1 }, i) => {
+    const addr = Uint8Array.of(10, 20, i >> 8, i & 255);
+    return nodeState(name, '', { addr, meta: null, incarnation, state, vsn: Uint8Array.from(vsn) });
+  });
+  return encodePushPull(join, states, text(userState));
 }
 
 describe('the push/pull tick', () => {
@@ -50,8 +40,7 @@ describe('the push/pull tick', () => {
 
   it('push/pulls come at their interval, which grows above 32 members', () => {
     const count = (size: number): number => {
-      const group = new Group();
-      const a = group.add('a', { ...QUIET, pushPullIntervalMs: 1000 });
+      const { group, a } = single({ ...QUIET, pushPullIntervalMs: 1000 });
       const entries = Array.from({ length: size - 1 }, (_, i) => ({ name: `m${i}` }));
       if (size > 1) group.act(a, (engine, now) => engine.handleStream(now, FROM, body(entries)));
       group.run(61_000);
@@ -75,8 +64,7 @@ describe('the push/pull tick', () => {
 
 describe('an accepted push/pull', () => {
   it('an accepted push/pull is answered with the state before the merge, and with the join flag that came', () => {
-    const group = new Group();
-    const a = group.add('a', { compression: false });
+    const { group, a } = single({ compression: false });
     for (const join of [true, false]) {
       const answer = group.act(a, (engine, now) =>
         engine.handleStream(now, FROM, body([{ name: join ? 'x' : 'y' }], { join })),
@@ -92,8 +80,7 @@ describe('an accepted push/pull', () => {
   });
 
   it('a push/pull with incompatible protocol versions is answered but not merged', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     const answer = group.act(a, (engine, now) =>
       engine.handleStream(now, FROM, body([{ name: 'x', vsn: [1, 7, 6, 0, 0, 0] }])),
     );
@@ -104,8 +91,7 @@ describe('an accepted push/pull', () => {
 
   it('a long push/pull is merged except for a member with an incompatible version', () => {
     const entries = Array.from({ length: 40_000 }, (_, i) => ({ name: `member ${i}` }));
-    const group = new Group();
-    const a = group.add('a', QUIET);
+    const { group, a } = single(QUIET);
     const odd = { name: 'odd', vsn: [1, 5, 200, 0, 0, 0] };
     group.act(a, (engine, now) => engine.handleStream(now, FROM, body([...entries, odd])));
     group.until(() => a.engine.stats.pushPullsMerged === 1, 10_000);
@@ -116,8 +102,7 @@ describe('an accepted push/pull', () => {
   });
 
   it('a push/pull that is cut short or damaged changes nothing and is counted', () => {
-    const group = new Group();
-    const a = group.add('a', QUIET);
+    const { group, a } = single(QUIET);
     const whole = body([{ name: 'x' }, { name: 'y' }]);
     for (let length = 1; length < whole.length; length++) {
       group.act(a, (engine, now) => engine.handleStream(now, FROM, whole.subarray(0, length)));
@@ -128,8 +113,7 @@ describe('an accepted push/pull', () => {
   });
 
   it('a push/pull with too many members is merged up to the limit, and the rest is counted', () => {
-    const group = new Group();
-    const a = group.add('a', { ...QUIET, membersMax: 100 });
+    const { group, a } = single({ ...QUIET, membersMax: 100 });
     const entries = Array.from({ length: 150 }, (_, i) => ({ name: `m${i}` }));
     group.act(a, (engine, now) => engine.handleStream(now, FROM, body(entries)));
     group.until(() => a.engine.stats.pushPullsMerged === 1, 10_000);
@@ -137,8 +121,7 @@ describe('an accepted push/pull', () => {
   });
 
   it('a push/pull entry with an unknown status is skipped', () => {
-    const group = new Group();
-    const a = group.add('a');
+    const { group, a } = single();
     group.act(a, (engine, now) => engine.handleStream(now, FROM, body([{ name: 'x', state: 9 }, { name: 'y' }])));
     expect(
       a.engine
@@ -167,8 +150,7 @@ describe('user state', () => {
 
   it('an empty user state does not call the hook', () => {
     let calls = 0;
-    const group = new Group();
-    const a = group.add('a', { mergeRemoteState: () => void calls++ });
+    const { group, a } = single({ mergeRemoteState: () => void calls++ });
     group.act(a, (engine, now) => engine.handleStream(now, FROM, body([{ name: 'x' }])));
     expect([calls, a.engine.memberCount]).toEqual([0, 2]);
   });
@@ -197,8 +179,7 @@ describe('filters', () => {
   });
 
   it('members outside the allowed networks are refused and counted', () => {
-    const group = new Group();
-    const a = group.add('a', { ...QUIET, allowedCidrs: ['10.0.0.0/16'] });
+    const { group, a } = single({ ...QUIET, allowedCidrs: ['10.0.0.0/16'] });
     group.act(a, (engine, now) => engine.handleStream(now, FROM, body([{ name: 'x' }])));
     expect([a.status('x'), a.engine.stats.refusedByCidr]).toEqual([undefined, 1]);
   });
@@ -214,21 +195,12 @@ describe('filters', () => {
 
 describe('other streams', () => {
   const answerTo = (message: Uint8Array): { answer: Uint8Array; node: TestNode } => {
-    const group = new Group();
-    const node = group.add('a', { compression: false });
+    const { group, a: node } = single({ compression: false });
     return { answer: group.act(node, (engine, now) => engine.handleStream(now, FROM, message)).bytes, node };
   };
-  const ping = (name: string): Uint8Array => {
-    const out = new Uint8Array(128);
-    return out.slice(
-      0,
-      encodePing(out, 0, { seqNo: 5, node: text(name), sourceAddr: null, sourcePort: 0, sourceNode: text('') }),
-    );
-  };
-
   it('a ping on a stream is answered when it names us, and not when it names another member', () => {
-    expect(answerTo(ping('a')).answer[0]).toBe(2);
-    const { answer, node } = answerTo(ping('b'));
+    expect(answerTo(pingBytes(5, 'a')).answer[0]).toBe(2);
+    const { answer, node } = answerTo(pingBytes(5, 'b'));
     expect([answer.length, node.engine.stats.pingsForOthers]).toEqual([0, 1]);
   });
 

@@ -3,10 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
 import { ringPosition } from '../../src/protocol/base/ring.ts';
-import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { sum } from '../helpers/simulations.ts';
 
 /** Members of which nobody has had news for some seconds. */
 function calm(n: number, seed = 1, lanNames: readonly string[] = []): Simulation {
@@ -20,10 +20,9 @@ function calm(n: number, seed = 1, lanNames: readonly string[] = []): Simulation
 
 /** The sum of a counter over all members, per member and second of the next `ms`. */
 function rate(sim: Simulation, counter: 'probesSent' | 'packetsSent', ms: number): number {
-  const total = (): number => sim.up.reduce((sum, { engine }) => sum + (engine.stats as EngineStats)[counter], 0);
-  const before = total();
+  const before = sum(sim, counter);
   sim.run(ms);
-  return (total() - before) / sim.up.length / (ms / 1000);
+  return (sum(sim, counter) - before) / sim.up.length / (ms / 1000);
 }
 
 describe('a calm cluster', () => {

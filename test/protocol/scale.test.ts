@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import { pushGossipRounds, transmitLimit } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { Group, type GroupOptions, type TestNode, text } from '../helpers/pair.ts';
+import { formed, Group, type GroupOptions, type TestNode, text } from '../helpers/pair.ts';
 
 const hasNative = chooseBackend('auto').name === 'native';
 
@@ -13,9 +13,7 @@ const hasNative = chooseBackend('auto').name === 'native';
  * was sent, and all events.
  */
 function eventfulRun(options: GroupOptions): { trace: string[]; stories: string[][] } {
-  const group = new Group({ ...options, trace: true, loss: 0.05, latencyMs: 3 });
-  const nodes = group.addMany(12);
-  group.joinAll();
+  const { group, nodes } = formed(12, {}, { ...options, trace: true, loss: 0.05, latencyMs: 3 });
   group.act(nodes[2] as TestNode, (engine, now) => engine.setMeta(now, text('two')));
   group.act(nodes[3] as TestNode, (engine, now) => engine.broadcast(now, text('news')));
   group.act(nodes[4] as TestNode, (engine, now) => engine.setStalled(now, true));
@@ -73,9 +71,7 @@ describe('a hundred nodes', () => {
   });
 
   it('a hundred nodes detect a crash within the predicted time', () => {
-    const group = new Group();
-    const nodes = group.addMany(100);
-    group.joinAll();
+    const { group, nodes } = formed(100);
     group.run(20_000);
     group.crash('n42');
     const others = nodes.filter((node) => node.isUp);
@@ -90,9 +86,7 @@ describe('a hundred nodes', () => {
 
   it('SWIM §2.2: without failures each member sends a constant number of packets per period', () => {
     const perMember = (size: number): number => {
-      const group = new Group();
-      group.addMany(size);
-      group.joinAll();
+      const { group } = formed(size);
       group.run(20_000);
       const before = group.packetsSent;
       group.run(30_000);
@@ -104,9 +98,7 @@ describe('a hundred nodes', () => {
   });
 
   it('no member sends a piece of news more often than the transmit limit', () => {
-    const group = new Group();
-    const nodes = group.addMany(30);
-    group.joinAll();
+    const { group, nodes } = formed(30);
     group.run(20_000);
     const before = nodes.map((node) => node.engine.stats.broadcastsTransmitted);
     group.act(nodes[3] as TestNode, (engine, now) => engine.setMeta(now, text('new')));

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Shedding } from '../../src/protocol/packets/shedding.ts';
 import type { Context } from '../../src/protocol/table/context.ts';
-import { Simulation } from '../../src/sim/index.ts';
+import { acquainted } from '../helpers/simulations.ts';
 
 function shedding(isFast: boolean): { readonly shedding: Shedding; readonly stats: { ticksShed: number } } {
   const stats = { ticksShed: 0 };
@@ -35,10 +35,7 @@ describe('load shedding', () => {
   it.each(['fast', 'lan'] as const)(
     'all members learn of a crash even when all are late all the time (%s profile)',
     (profile) => {
-      const sim = new Simulation({ seed: 4, profile, history: 0, rejoinIntervalMs: 0 });
-      sim.addNodes(40);
-      sim.acquaint();
-      sim.run(3000);
+      const sim = acquainted(40, { seed: 4, profile, history: 0, rejoinIntervalMs: 0 }, 3000);
       sim.crash('n7');
       const isKnownToAll = (): boolean => sim.up.every(({ engine }) => (engine.member('n7')?.status ?? 0) >= 2);
       for (let round = 0; round < 40 || (round < 200 && !isKnownToAll()); round++) {

@@ -2,21 +2,13 @@
 // Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
 import { ringPosition } from '../../src/protocol/base/ring.ts';
-import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { acquainted, sum } from '../helpers/simulations.ts';
 
-function cluster(n: number, options: SimulationOptions = {}): Simulation {
-  const sim = new Simulation({ seed: n, profile: 'fast', history: 100, rejoinIntervalMs: 0, ...options });
-  sim.addNodes(n);
-  sim.acquaint();
-  sim.run(3000);
-  return sim;
-}
-
-const sum = (sim: Simulation, field: keyof EngineStats): number =>
-  sim.up.reduce((total, { engine }) => total + (engine.stats[field] as number), 0);
+const cluster = (n: number, options: SimulationOptions = {}): Simulation =>
+  acquainted(n, { seed: n, profile: 'fast', history: 100, rejoinIntervalMs: 0, ...options }, 3000);
 
 const leadersOf = (sim: Simulation): string[] => {
   const bits = sliceBits(sim.up.length);

@@ -7,7 +7,7 @@ import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { readNodeState } from '../../src/wire/decode.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import { single, type TestNode } from '../helpers/pair.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const BACKENDS: readonly BackendName[] = hasNativeClass('MemberTable') ? ['js', 'native'] : ['js'];
@@ -26,8 +26,7 @@ function read(message: Uint8Array): { names: string[]; userState: string } {
 
 describe.each(BACKENDS)('our state, written in turns, %s', (backend) => {
   function node(members: number): { made: TestNode; tell: (first: number, count: number) => void } {
-    const group = new Group({ backend });
-    const made = group.add('a', { probeIntervalMs: 0, gossipIntervalMs: 0, pushPullIntervalMs: 0 });
+    const { group, a: made } = single({ probeIntervalMs: 0, gossipIntervalMs: 0, pushPullIntervalMs: 0 }, { backend });
     const tell = (first: number, count: number): void => {
       const states = Array.from({ length: count }, (_, i) => nodeState(`m${first + i}`));
       const before = made.engine.memberCount;

@@ -8,15 +8,19 @@ import { GossipEngine } from '../../src/protocol/engine.ts';
 import { formatIp, parseIp } from '../../src/util/address.ts';
 import { bytesOf, textOf, toHex } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import {
-  encodeAlive,
-  encodeDead,
-  encodeNodeState,
-  encodePushPullHeader,
-  encodeSuspect,
-} from '../../src/wire/messages.ts';
+import { encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
 import { isForeign } from '../helpers/foreign.ts';
-import { transitions } from '../helpers/transitions.ts';
+import {
+  type AccusationJson,
+  type AliveJson,
+  type MessageJson,
+  type NodeJson,
+  type StateJson,
+  type Transition,
+  transitions,
+} from '../helpers/transitions.ts';
+import { encoded, encodeMessage } from '../wire/encode.ts';
+import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 /**
  * Replays every case of memberlist's own table of state transitions through the whole engine. Messages create
@@ -30,105 +34,33 @@ import { transitions } from '../helpers/transitions.ts';
  *   - a change of metadata raises the incarnation counter itself; nobody gives it a number.
  */
 
-interface NodeState {
-  addr: string;
-  incarnation: number;
-  meta: string;
-  port: number;
-  state: keyof typeof STATUS;
-  vsn: number[];
-  state_age_ms?: number;
-}
-interface AliveMessage {
-  Addr: string;
-  AddrBytes: number;
-  Incarnation: number;
-  Meta: string | null;
-  Node: string;
-  Port: number;
-  Vsn: number[] | null;
-}
-interface Accusation {
-  From: string;
-  Incarnation: number;
-  Node: string;
-}
-interface MergeEntry {
-  Addr: string;
-  Incarnation: number;
-  Meta: string;
-  Name: string;
-  Port: number;
-  State: keyof typeof STATUS;
-  Vsn: number[];
-}
-interface Message {
-  alive?: AliveMessage;
-  bootstrap?: boolean;
-  suspect?: Accusation;
-  dead?: Accusation;
-  merge?: MergeEntry[];
-}
-interface Case {
-  note: string;
-  existing: Record<string, NodeState>;
-  messages: Message[];
-  after: Record<string, NodeState>;
-  events: { event: string; node: string; other_addr?: string }[];
-  queued: { key: string; hex: string }[];
-  suspicion_timers: Record<string, { k: number; min_ms: number; max_ms: number }>;
-  health_before: number;
-  health_after: number;
-  own_incarnation_after: number;
-  dead_node_reclaim_ms?: number;
-  local_node_has_left?: boolean;
-  alive_delegate?: boolean;
-}
-
-const cases = transitions<Case>();
+const cases = transitions();
 const VSN = [1, 5, 2, 0, 0, 0];
 const STATUS_NAMES = ['alive', 'suspect', 'dead', 'left'];
 
-function message(encode: (out: Uint8Array) => number): Uint8Array {
-  const out = new Uint8Array(2048);
-  return out.subarray(0, encode(out));
-}
-
-function aliveBytes(alive: AliveMessage): Uint8Array {
+function aliveBytes(alive: AliveJson): Uint8Array {
   const v4 = parseIp(alive.Addr) as Uint8Array;
   const mapped = Uint8Array.from([...new Array<number>(10).fill(0), 255, 255, ...v4]);
-  return message((out) =>
-    encodeAlive(out, 0, {
-      incarnation: alive.Incarnation,
-      node: bytesOf(alive.Node),
-      addr: alive.AddrBytes === 16 ? mapped : v4,
-      port: alive.Port,
-      meta: alive.Meta === null ? null : bytesOf(alive.Meta),
-      vsn: alive.Vsn === null ? null : Uint8Array.from(alive.Vsn),
-    }),
-  );
-}
-
-function accusationBytes(encode: typeof encodeSuspect, { From, Incarnation, Node }: Accusation): Uint8Array {
-  return message((out) => encode(out, 0, { incarnation: Incarnation, node: bytesOf(Node), from: bytesOf(From) }));
-}
-
-function pushPullBytes(entries: MergeEntry[]): Uint8Array {
-  return message((out) => {
-    let at = encodePushPullHeader(out, 0, { nodes: entries.length, userStateLength: 0, join: false });
-    for (const entry of entries) {
-      at = encodeNodeState(out, at, {
-        name: bytesOf(entry.Name),
-        addr: parseIp(entry.Addr) as Uint8Array,
-        port: entry.Port,
-        meta: bytesOf(entry.Meta),
-        incarnation: entry.Incarnation,
-        state: STATUS[entry.State],
-        vsn: Uint8Array.from(entry.Vsn),
-      });
-    }
-    return at;
+  return encodeMessage({
+    type: 'alive',
+    incarnation: alive.Incarnation,
+    node: bytesOf(alive.Node),
+    addr: alive.AddrBytes === 16 ? mapped : v4,
+    port: alive.Port,
+    meta: alive.Meta === null ? null : bytesOf(alive.Meta),
+    vsn: alive.Vsn === null ? null : Uint8Array.from(alive.Vsn),
   });
+}
+
+function accusationBytes(encode: typeof encodeSuspect, { From, Incarnation, Node }: AccusationJson): Uint8Array {
+  return encoded((out, at) => encode(out, at, { incarnation: Incarnation, node: bytesOf(Node), from: bytesOf(From) }));
+}
+
+function pushPullBytes(entries: readonly StateJson[]): Uint8Array {
+  const states = entries.map(({ Name, Meta, Addr, Port: port, Incarnation: incarnation, State, Vsn }) =>
+    nodeState(Name, Meta, { addr: parseIp(Addr), port, incarnation, state: STATUS[State], vsn: Uint8Array.from(Vsn) }),
+  );
+  return encodePushPull(false, states);
 }
 
 /** An engine in the state in which all cases start. The test moves its clock. */
@@ -138,7 +70,7 @@ class Replay {
   readonly asked: string[] = [];
   nowMs = 1_000_000;
 
-  constructor(testCase: Case, backend: 'js' | 'native') {
+  constructor(testCase: Transition, backend: 'js' | 'native') {
     const { alive_delegate, dead_node_reclaim_ms, existing, health_before } = testCase;
     this.kernels = chooseBackend(backend).createEngineKernels({ rngSeed: 1 });
     const config = lan({
@@ -183,8 +115,8 @@ class Replay {
   }
 
   /** The events since the last call. */
-  settle(): Case['events'] {
-    const events: Case['events'] = [];
+  settle(): Transition['events'] {
+    const events: Transition['events'] = [];
     for (let event = this.engine.pollEvent(); event; event = this.engine.pollEvent()) {
       if (event.type === 'join' || event.type === 'update') events.push({ event: event.type, node: event.member.name });
       if (event.type === 'dead' || event.type === 'leave') events.push({ event: 'leave', node: event.member.name });
@@ -210,7 +142,7 @@ class Replay {
     this.engine.handlePacket(this.nowMs, this.engine.self.address, bytes);
   }
 
-  apply({ alive, bootstrap, suspect, dead, merge }: Message): void {
+  apply({ alive, bootstrap, suspect, dead, merge }: MessageJson): void {
     if (alive && bootstrap) this.engine.setMeta(this.nowMs, bytesOf(alive.Meta ?? ''));
     else if (alive) this.packet(aliveBytes(alive));
     if (suspect) this.packet(accusationBytes(encodeSuspect, suspect));
@@ -235,10 +167,10 @@ class Replay {
     );
   }
 
-  queued(): Case['queued'] {
+  queued(): Transition['queued'] {
     const { queue, names } = this.kernels;
     const { entriesOffset: entries, heap } = broadcastQueueSections(queue.arena);
-    const found: Case['queued'] = [];
+    const found: Transition['queued'] = [];
     for (let i = 0; i < (queue.u32[HEADER.capacity >>> 2] as number); i++) {
       const at = entries + i * QUEUE_ENTRY.stride;
       if (queue.u8[at + QUEUE_ENTRY.state] === 0) continue;
@@ -256,7 +188,7 @@ class Replay {
    * Brings a member into the given state. A suspect member has no timer here, so its state must be written
    * into the table directly.
    */
-  #prepare(name: string, state: NodeState): void {
+  #prepare(name: string, state: NodeJson): void {
     const { addr, incarnation, meta, port, vsn } = state;
     this.packet(
       aliveBytes({ Addr: addr, AddrBytes: 4, Incarnation: incarnation, Meta: meta, Node: name, Port: port, Vsn: vsn }),
@@ -282,7 +214,7 @@ class Replay {
  */
 const ASKS_FIRST = 'alive about ourselves from a different address: name conflict';
 
-function expectedQueue(testCase: Case): Case['queued'] {
+function expectedQueue(testCase: Transition): Transition['queued'] {
   if (testCase.note === ASKS_FIRST)
     return testCase.messages.map(({ alive }) => ({ key: 'self', hex: toHex(aliveBytes(alive as AliveMessage)) }));
   return testCase.queued.map(({ key, hex }) => ({

@@ -6,9 +6,9 @@ import { TableView } from '../../src/protocol/table/table-view.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { EVIDENCE, EXT, MESSAGE } from '../../src/wire/constants.ts';
-import { Group, pair, type TestNode } from '../helpers/pair.ts';
+import { pingBytes } from '../helpers/messages.ts';
+import { formed, type Group, pair, type TestNode } from '../helpers/pair.ts';
 import { compound, compressed, message, type Value } from '../kernels/packet-codec.fixtures.ts';
-import { encodePing } from '../wire/encode.ts';
 
 const STRANGER: Address = { ip: Uint8Array.of(192, 0, 2, 1), port: 4000 };
 const VICTIM: Address = { ip: Uint8Array.of(198, 51, 100, 7), port: 53 };
@@ -59,7 +59,6 @@ describe('a stranger', () => {
       // One search for the sender, and for a relay a second one for the target.
       expect(search.mock.calls.length).toBeLessThanOrEqual(2 * ANSWERS_MAX);
     }
-    search.mockRestore();
   });
 
   it('a stranger gets at most three times as many bytes as it sent', () => {
@@ -113,17 +112,8 @@ it('packets and streams from outside the allowed networks are dropped, whatever 
 });
 
 describe('a member', () => {
-  const request = (from: TestNode, source: Address): Uint8Array => {
-    const out = new Uint8Array(200);
-    const end = encodePing(out, 0, {
-      seqNo: 7,
-      node: bytesOf('a'),
-      sourceAddr: source.ip,
-      sourcePort: source.port,
-      sourceNode: bytesOf(from.name),
-    });
-    return out.slice(0, end);
-  };
+  const request = (from: TestNode, source: Address): Uint8Array =>
+    pingBytes(7, 'a', { sourceAddr: source.ip, sourcePort: source.port, sourceNode: bytesOf(from.name) });
 
   it('a member gets a full answer, also when its packets come from another of its addresses', () => {
     const { group, a, b } = pair({ trace: true }, LONG_ACKS);
@@ -144,9 +134,7 @@ describe('a member', () => {
 });
 
 it('a member that tells of many deaths is looked up once', () => {
-  const group = new Group();
-  const nodes = group.addMany(12);
-  group.joinAll();
+  const { group, nodes } = formed(12);
   const [a, b, ...others] = nodes as [TestNode, TestNode, ...TestNode[]];
   const deaths = others.map(({ name }) =>
     message(MESSAGE.dead, { Incarnation: 1, Node: name, From: 'b', Hs: EVIDENCE.confirmed }),
@@ -164,9 +152,7 @@ describe('a newcomer of whom a stranger tells', () => {
     message(MESSAGE.alive, { Incarnation: 1, Node: name, Addr: ip, Port: port, Vsn: Uint8Array.of(1, 5, 2, 0, 0, 0) });
 
   it('gets two pings, and no member believes in it while it is silent', () => {
-    const group = new Group({ trace: true });
-    const nodes = group.addMany(12);
-    group.joinAll();
+    const { group, nodes } = formed(12, {}, { trace: true });
     group.run(5000);
     const lies = Array.from({ length: 100 }, (_, i) => alive(`x${i}`, VICTIM));
     for (const bytes of [lies[0] as Uint8Array, compound(...lies)]) {
@@ -178,20 +164,16 @@ describe('a newcomer of whom a stranger tells', () => {
 
   it('is looked for at once, but the sender of other alive messages only once in many datagrams', () => {
     const { group, a, b } = pair();
-    const size = vi.spyOn(TableView.prototype, 'slotsEnd', 'get').mockReturnValue(6400);
+    vi.spyOn(TableView.prototype, 'slotsEnd', 'get').mockReturnValue(6400);
     const search = vi.spyOn(TableView.prototype, 'slotAt').mockReturnValue(-1);
     for (let i = 0; i < 100; i++) group.inject(STRANGER, a, alive('b', b.address));
     expect(search).toHaveBeenCalledTimes(1);
     group.inject(STRANGER, a, alive('new', VICTIM));
     expect(search).toHaveBeenCalledTimes(2);
-    search.mockRestore();
-    size.mockRestore();
   });
 
   it('is seen by all when it answers', () => {
-    const group = new Group();
-    const nodes = group.addMany(5);
-    group.joinAll();
+    const { group, nodes } = formed(5);
     const late = group.add('late');
     group.inject(STRANGER, nodes[0] as TestNode, alive('late', late.address));
     expect(nodes[0]?.status('late')).toBeUndefined();
@@ -199,9 +181,7 @@ describe('a newcomer of whom a stranger tells', () => {
   });
 
   it('is seen by all when the first ping is lost', () => {
-    const group = new Group();
-    const nodes = group.addMany(5);
-    group.joinAll();
+    const { group, nodes } = formed(5);
     const late = group.add('late');
     const heal = group.partition(
       nodes.map(({ name }) => name),

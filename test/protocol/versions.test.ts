@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { isAllowed, type Network, parseCidr } from '../../src/protocol/base/cidr.ts';
 import { VersionCheck } from '../../src/protocol/sync/versions.ts';
 import { parseIp } from '../../src/util/address.ts';
 import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
+import { vectors } from '../helpers/files.ts';
 import { pair } from '../helpers/pair.ts';
 import { message } from '../kernels/packet-codec.fixtures.ts';
 
@@ -13,9 +13,7 @@ interface Case {
   local_alive_vsn: number[][];
   remote: { state: keyof typeof STATUS; vsn: number[] | null }[];
 }
-const { cases } = JSON.parse(
-  readFileSync(new URL('../vectors/version-verification.json', import.meta.url), 'utf8'),
-) as { cases: Case[] };
+const { cases } = vectors('version-verification') as { cases: Case[] };
 
 /**
  * memberlist also refuses lists for members that are gone. We accept them, because nobody needs to talk to

@@ -2,45 +2,15 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Check, Checker, planCheck } from '../../src/registry/check.ts';
-import type { Clock } from '../../src/util/clock.ts';
-
-/** A clock that stands still until the test moves it. */
-function handClock(): { clock: Clock; forward: (ms: number) => Promise<void> } {
-  let nowMs = 0;
-  let timers: { atMs: number; run: () => void }[] = [];
-  const clock: Clock = {
-    now: () => nowMs,
-    wallMs: () => nowMs,
-    soon: (run) => run(),
-    after: (ms, run) => {
-      const timer = { atMs: nowMs + ms, run };
-      timers.push(timer);
-      return () => {
-        timers = timers.filter((other) => other !== timer);
-      };
-    },
-    during: (promise) => promise,
-  };
-  const forward = async (ms: number): Promise<void> => {
-    nowMs += ms;
-    const due = timers.filter(({ atMs }) => atMs <= nowMs);
-    timers = timers.filter(({ atMs }) => atMs > nowMs);
-    for (const { run } of due) run();
-    await settled();
-  };
-  return { clock, forward };
-}
-
-/** Resolves when all promises that can settle have settled. */
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+import { TestClock } from '../agent/view/stubs.ts';
 
 function startChecker(check: Check): { told: boolean[]; checker: Checker; forward: (ms: number) => Promise<void> } {
-  const { clock, forward } = handClock();
+  const clock = new TestClock();
   const plan = planCheck(check, '127.0.0.1', 80);
   if (typeof plan === 'string') throw new Error(plan);
   const told: boolean[] = [];
   const checker = new Checker(plan, clock, (isPassing) => told.push(isPassing));
-  return { told, checker, forward };
+  return { told, checker, forward: (ms) => clock.pass(ms) };
 }
 
 describe('a check', () => {

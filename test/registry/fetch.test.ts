@@ -1,27 +1,23 @@
 // registry.fetch() against HTTP servers on loopback. Membership is simulated, so a death needs no real time.
 import { getEventListeners, once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { runInNewContext } from 'node:vm';
-import { afterEach, describe, expect, it, vi } from 'vitest';
-import { Simulation } from '../../src/sim/index.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
+import { listening } from '../helpers/servers.ts';
+import { joined } from '../helpers/simulations.ts';
 
 const WEB = 'http://web.service.hearsay';
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
-const servers: Server[] = [];
-afterEach(() => {
-  vi.unstubAllGlobals();
-  for (const server of servers.splice(0)) server.close().closeAllConnections();
-});
+let lastServer: Server;
 
 async function listen(handler: Handler): Promise<{ host: string; port: number }> {
-  const server = createServer(handler).listen(0, '127.0.0.1');
-  servers.push(server);
-  await once(server, 'listening');
-  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const server = createServer(handler);
+  lastServer = server;
+  onTestFinished(() => server.close().closeAllConnections());
+  return { host: '127.0.0.1', port: await listening(server) };
 }
 
 const answers: Handler = (_, response) => response.end('ok');
@@ -30,18 +26,15 @@ const resets: Handler = (request) => request.socket.destroy();
 /** On a loopback address of its own where there is one, so that no other test can take the port. */
 const CLOSED_HOST = HAS_LOOPBACK_RANGE ? '127.0.0.77' : '127.0.0.1';
 async function closedAddress(): Promise<{ host: string; port: number }> {
-  const server = createServer().listen(0, CLOSED_HOST);
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
+  const server = createServer();
+  const port = await listening(server, CLOSED_HOST);
   await once(server.close(), 'close');
   return { host: CLOSED_HOST, port };
 }
 
 /** Member nI runs an instance with handler I, or one that refuses connections. `seen` lists the requests. */
 async function service(...handlers: (Handler | 'refuses')[]) {
-  const sim = new Simulation({ seed: 1, profile: 'fast' });
-  sim.addNodes(handlers.length + 1);
-  sim.joinAll();
+  const sim = joined(handlers.length + 1, { seed: 1, profile: 'fast' });
   const seen: string[] = [];
   for (const [i, handler] of handlers.entries()) {
     const noting: Handler = async (request, response) => {
@@ -246,7 +239,7 @@ describe('registry.fetch', () => {
     const { fetch } = await service(answers);
     await times(8, async () => (await fetch(WEB)).text());
     await new Promise(setImmediate);
-    servers[0]?.closeAllConnections();
+    lastServer.closeAllConnections();
     expect(await (await fetch(WEB)).text()).toBe('ok');
   });
 

@@ -1,18 +1,13 @@
 // The registry between real processes on loopback.
 import { type ChildProcess, spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { afterEach, expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { startNode, TIMEOUT_MS } from '../helpers/clusters.ts';
-
-const children: ChildProcess[] = [];
-afterEach(() => {
-  for (const child of children.splice(0)) child.kill('SIGKILL');
-});
+import { repoPath } from '../helpers/files.ts';
 
 function startService(name: string, seed: string): ChildProcess {
-  const script = fileURLToPath(new URL('../../examples/services/instance.mjs', import.meta.url));
+  const script = repoPath('examples/services/instance.mjs');
   const child = spawn(process.execPath, [script, 'web', name, seed], { stdio: 'inherit' });
-  children.push(child);
+  onTestFinished(() => void child.kill('SIGKILL'));
   return child;
 }
 

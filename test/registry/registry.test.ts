@@ -4,12 +4,12 @@ import { INSTANCES_MAX } from '../../src/registry/record.ts';
 import type { Registry, RegistryOptions } from '../../src/registry/registry.ts';
 import type { Instance, InstanceChange } from '../../src/registry/types.ts';
 import { Simulation } from '../../src/sim/index.ts';
+import { joined } from '../helpers/simulations.ts';
 
 /** A cluster of `count` nodes that all know each other, and their registries. */
 function startRegistries(count: number, options?: RegistryOptions): { sim: Simulation; registries: Registry[] } {
-  const sim = new Simulation({ seed: 1, profile: 'fast' });
-  const nodes = sim.addNodes(count);
-  sim.joinAll();
+  const sim = joined(count, { seed: 1, profile: 'fast' });
+  const nodes = sim.up;
   return { sim, registries: nodes.map(({ name }) => sim.cluster(name).registry(options)) };
 }
 
@@ -98,9 +98,7 @@ describe('a registry', () => {
   });
 
   it('a new registry knows at once what others registered, and forgets the ports of its earlier life', async () => {
-    const sim = new Simulation({ seed: 1, profile: 'fast' });
-    sim.addNodes(4);
-    sim.joinAll();
+    const sim = joined(4, { seed: 1, profile: 'fast' });
     await sim.cluster('n0').registry().register({ name: 'web', port: 1 });
     const late = sim.cluster('n1').registry();
     expect(await late.ready('web')).toMatchObject([{ port: 1 }]);
@@ -192,9 +190,7 @@ describe('a registry', () => {
   });
 
   it('a member that lists more services than it may have does not fill the registry', async () => {
-    const sim = new Simulation({ seed: 1, profile: 'fast' });
-    sim.addNodes(3);
-    sim.joinAll();
+    const sim = joined(3, { seed: 1, profile: 'fast' });
     const flood = sim.cluster('n0').map('hearsay.services', { limits: { ownRecords: 1_000_000 } });
     const heard = sim.cluster('n1').registry();
     for (let port = 1; port <= 6000; port++) flood.own.set(`web:${port}`, '{"b":1}');

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, vi } from 'vitest';
+import { beforeEach, vi } from 'vitest';
 
 /** Collects the warnings of each test as "CODE message". A simulated Cluster emits them on the process. */
 export function collectWarnings(): string[] {
@@ -9,6 +9,5 @@ export function collectWarnings(): string[] {
       warnings.push(`${(options as unknown as { code: string }).code} ${message}`);
     });
   });
-  afterEach(() => void vi.restoreAllMocks());
   return warnings;
 }

@@ -1,12 +1,13 @@
 // Programs that take a Cluster, on simulated nodes.
 import { once } from 'node:events';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import type { ClusterMap } from '../../src/cluster/features/map.ts';
 import type { Member } from '../../src/cluster/members/member.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { type NodeOptions, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
+import { joined } from '../helpers/simulations.ts';
 
 const backends = hasNativeClass('MemberTable') ? (['js', 'native'] as const) : (['js'] as const);
 
@@ -80,9 +81,7 @@ describe('the Cluster of a simulated node', () => {
   });
 
   it('a program that starts late hears of all members, and its iterators end when the node leaves', async () => {
-    const sim = new Simulation({ seed: 2 });
-    sim.addNodes(3);
-    sim.joinAll();
+    const sim = joined(3, { seed: 2 });
     const cluster = sim.cluster('n1');
     const story: string[] = [];
     const reading = (async () => {
@@ -266,8 +265,6 @@ describe('one seed', () => {
 });
 
 describe('timers of the program', () => {
-  afterEach(() => vi.useRealTimers());
-
   it('tickMs sets the step of the fake timers', async () => {
     const steps: number[] = [];
     await new Simulation({ tick: (ms) => steps.push(ms), tickMs: 250 }).runAsync(1100);

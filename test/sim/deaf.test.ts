@@ -1,9 +1,8 @@
 // A member whose socket is full hears nothing for a while, for example during a flood.
 import { expect, test } from 'vitest';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
 import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
-import { encodeDead } from '../../src/wire/messages.ts';
+import { deadBytes } from '../helpers/messages.ts';
 
 const DEAF_MS = 500;
 
@@ -18,14 +17,8 @@ test.each([
       const [deaf, victim, accuser] = sim.addNodes(4) as [SimNode, SimNode, SimNode];
       sim.joinAll();
       sim.run(20_000);
-      const message = new Uint8Array(64);
-      const names = { node: bytesOf(victim.name), from: bytesOf(accuser.name) };
-      const end = encodeDead(message, 0, {
-        incarnation: victim.engine.self.incarnation,
-        ...names,
-        evidence: EVIDENCE.confirmed,
-      });
-      sim.act(deaf.name, (engine, nowMs) => engine.handlePacket(nowMs, accuser.address, message.slice(0, end)));
+      const message = deadBytes(victim.name, victim.engine.self.incarnation, accuser.name, EVIDENCE.confirmed);
+      sim.act(deaf.name, (engine, nowMs) => engine.handlePacket(nowMs, accuser.address, message));
       expect(deaf.member(victim.name)?.status).toBe(STATUS.dead);
       const hear = sim.network.add(({ to, kind }) => (to === deaf.name && kind === 'packet' ? 'drop' : undefined));
       sim.run(DEAF_MS);

@@ -6,20 +6,9 @@ import { hasNativeClass } from '../../src/kernels/native.ts';
 import { IncarnationChecker, LATENCY, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { sum } from '../helpers/simulations.ts';
 
 const backends = hasNativeClass('Digest') ? (['js', 'native', 'mixed'] as const) : (['js'] as const);
-
-interface Outcome {
-  readonly lines: readonly string[];
-  readonly packets: number;
-  readonly bytes: number;
-  /** Delta exchanges by outcome, over all nodes. */
-  readonly started: number;
-  readonly equal: number;
-  readonly rows: number;
-  readonly failed: number;
-  readonly syncBytes: readonly number[];
-}
 
 const tables = (sim: Simulation): Set<string> =>
   new Set(
@@ -48,7 +37,7 @@ function agree(sim: Simulation, limitMs: number): void {
 /**
  * 30 nodes with packet loss, broken streams, a partition and changes of metadata, until all tables are equal.
  */
-function troubled(seed: number, backend: SimulationOptions['backend']): Outcome {
+function troubled(seed: number, backend: SimulationOptions['backend']) {
   const lines: string[] = [];
   const sim = new Simulation({
     seed,
@@ -78,16 +67,14 @@ function troubled(seed: number, backend: SimulationOptions['backend']): Outcome 
   }
   sim.network.options = { ...sim.network.options, loss: 0.02 };
   agree(sim, 300_000);
-  const total = (pick: (stats: (typeof nodes)[number]['engine']['stats']) => number): number =>
-    nodes.reduce((sum, { engine }) => sum + pick(engine.stats), 0);
   return {
     lines,
     packets: sim.packetsSent,
     bytes: sim.bytesSent,
-    started: total((stats) => stats.syncsStarted),
-    equal: total((stats) => stats.syncsEqual),
-    rows: total((stats) => stats.syncRowsReceived),
-    failed: total((stats) => stats.pushPullsFailed),
+    started: sum(sim, 'syncsStarted'),
+    equal: sum(sim, 'syncsEqual'),
+    rows: sum(sim, 'syncRowsReceived'),
+    failed: sum(sim, 'pushPullsFailed'),
     syncBytes: nodes.map(({ engine }) => engine.stats.syncBytesSent),
   };
 }

@@ -2,11 +2,11 @@
 // Tests that users read: the example for node:test, and those in docs/simulation.md. (The example for vitest
 // is among this suite's own files.)
 import { spawnSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { readText, repoPath } from '../helpers/files.ts';
 
-const folder = fileURLToPath(new URL('../../examples/simulated-service/', import.meta.url));
+const folder = repoPath('examples/simulated-service/');
 
 function passes(file: string): void {
   const { stdout, status } = spawnSync(process.execPath, ['--test', '--test-reporter', 'tap', file], {
@@ -20,7 +20,7 @@ function passes(file: string): void {
 
 it('the example for node:test passes', () => passes('node.test.mjs'));
 
-const document = readFileSync(new URL('../../docs/simulation.md', import.meta.url), 'utf8');
+const document = readText('docs/simulation.md');
 const blocks = [...document.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code as string);
 const tests = blocks.filter((code) => code.includes("from 'node:test'"));
 

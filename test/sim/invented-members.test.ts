@@ -3,10 +3,10 @@
 // as fast as before, and new members can still join.
 import { describe, expect, it, vi } from 'vitest';
 import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
-import type { SimNode } from '../../src/sim/index.ts';
-import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import type { SimNode, Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { madeUpMembers } from '../../src/sim/trial/lies.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { joined } from '../helpers/simulations.ts';
 
 const MEMBERS = 12;
 const MADE_UP = 6000;
@@ -16,10 +16,8 @@ const PER_DATAGRAM = 100;
  * A cluster in which all members know each other. Then it is told about MADE_UP members within ten seconds.
  */
 function flooded(options: SimulationOptions = {}): { sim: Simulation; nodes: SimNode[] } {
-  const sim = new Simulation({ seed: 3, profile: 'lan', ...options });
-  const nodes = sim.addNodes(MEMBERS);
-  sim.joinAll();
-  sim.run(60_000);
+  const sim = joined(MEMBERS, { seed: 3, profile: 'lan', ...options }, 60_000);
+  const nodes = sim.up;
   for (let i = 0; i < MADE_UP / PER_DATAGRAM; i++) {
     const bytes = madeUpMembers(i * PER_DATAGRAM, PER_DATAGRAM);
     const liar = nodes[(i + 1) % MEMBERS] as SimNode;
@@ -60,10 +58,8 @@ describe('thousands of invented members', () => {
   });
 
   it('a member that finds nobody real to probe looks at each invented one at most once in a period', () => {
-    const sim = new Simulation({ seed: 3 });
-    const nodes = sim.addNodes(MEMBERS);
-    sim.joinAll();
-    sim.run(30_000);
+    const sim = joined(MEMBERS, { seed: 3 }, 30_000);
+    const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, MADE_UP);
     sim.run(10_000);
     for (const { name } of nodes.slice(1)) sim.crash(name);
@@ -75,14 +71,11 @@ describe('thousands of invented members', () => {
     const looksPerPeriod = looks.mock.calls.length / (engine.stats.waryPeriods - periods);
     expect(looksPerPeriod).toBeGreaterThan(MADE_UP / 2);
     expect(looksPerPeriod).toBeLessThan(2 * MADE_UP);
-    looks.mockRestore();
   });
 
   it('invented members fill at most a quarter of the table once they are known not to answer', () => {
-    const sim = new Simulation({ seed: 3, tuning: { membersMax: 8192 } });
-    const nodes = sim.addNodes(MEMBERS);
-    sim.joinAll();
-    sim.run(30_000);
+    const sim = joined(MEMBERS, { seed: 3, tuning: { membersMax: 8192 } }, 30_000);
+    const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, 500);
     sim.run(10_000);
     tell(sim, nodes[1] as SimNode, 500, 9000);
@@ -92,10 +85,8 @@ describe('thousands of invented members', () => {
   });
 
   it('a node can join through a member whose table is full of invented members', () => {
-    const sim = new Simulation({ seed: 3, tuning: { membersMax: 2048 } });
-    const nodes = sim.addNodes(4);
-    sim.joinAll();
-    sim.run(5000);
+    const sim = joined(4, { seed: 3, tuning: { membersMax: 2048 } }, 5000);
+    const nodes = sim.up;
     tell(sim, nodes[1] as SimNode, 0, 20_000);
     sim.run(10_000);
     // What became free in the meantime is full again.
@@ -114,9 +105,7 @@ describe('thousands of invented members', () => {
 
 describe('a new cluster', () => {
   it('members of a new cluster trust each other, also when some of them fail', () => {
-    const sim = new Simulation({ seed: 5 });
-    sim.addNodes(100);
-    sim.joinAll();
+    const sim = joined(100, { seed: 5 });
     for (let i = 90; i < 100; i++) sim.crash(`n${i}`);
     sim.until(() => sim.isConverged(), 60_000);
     expect(Math.max(...sim.up.map(({ engine }) => engine.stats.waryPeriods))).toBe(0);

@@ -1,11 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { joined } from '../helpers/simulations.ts';
 
 async function together() {
-  const sim = new Simulation({ seed: 1, profile: 'fast' });
-  sim.addNodes(3);
-  sim.joinAll();
+  const sim = joined(3, { seed: 1, profile: 'fast' });
   const [leaver, other] = [sim.cluster('n0'), sim.cluster('n1')];
   await leaver.registry().register({ name: 'web', port: 80 });
   await other.registry().ready('web');

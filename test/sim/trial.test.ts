@@ -2,12 +2,12 @@
 // Trials: small clusters drawn from a seed. The swarm runs thousands of them. This test runs some, and checks
 // that trials do what they promise.
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { BUGS, firstSeed, withBug } from '../../scripts/plant-bugs.mjs';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { describeTrial, drawTrial, runTrial, type TrialReport } from '../../src/sim/index.ts';
 import { FAULT_KINDS } from '../../src/sim/trial/parameters.ts';
+import { readText } from '../helpers/files.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 const hasNative = hasNativeClass('MemberTable');
@@ -70,7 +70,7 @@ describe('a trial', () => {
 describe('planted bugs', () => {
   // The rarest kind needs about 50 seeds to appear.
   const SEEDS = 80;
-  const page = readFileSync(new URL('../../docs/internals/testing.md', import.meta.url), 'utf8');
+  const page = readText('docs/internals/testing.md');
   // The short form has one bug for a plain trial and one for a trial of cuts.
   const FEW = ['weak-refutation', 'believed-accusations'];
   const bugs = sweep(
@@ -88,7 +88,7 @@ describe('planted bugs', () => {
   it('every planted bug still fits its source file', () => {
     expect(BUGS.map(({ name }) => name)).toEqual(expect.arrayContaining(FEW));
     for (const bug of BUGS) {
-      const text = readFileSync(new URL(`../../${bug.file}`, import.meta.url), 'utf8');
+      const text = readText(bug.file);
       expect(withBug(text, bug), bug.name).not.toBe(text);
     }
   });

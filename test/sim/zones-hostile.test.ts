@@ -6,11 +6,10 @@ import {
   type ZoneLinkReport,
 } from '../../src/layers/zones/message.ts';
 import type { Simulation } from '../../src/sim/index.ts';
-import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { encodeAlive, encodeSuspect } from '../../src/wire/messages.ts';
 import { encodeTags } from '../../src/wire/tags.ts';
 import { zoneTags } from '../../src/wire/zone.ts';
+import { aliveBytes, suspectBytes } from '../helpers/messages.ts';
 import { zonedCluster } from '../helpers/zones.ts';
 
 /** Names of all members that somebody has declared dead. */
@@ -49,10 +48,8 @@ test('a member of a zone hears who suspects it, although nobody in its zone beli
   sim.run(5000);
   const { engine } = sim.node('rome-3');
   const before = engine.self.incarnation;
-  const message = new Uint8Array(256);
-  const names = { node: bytesOf('rome-3'), from: bytesOf('none-0') };
-  const end = encodeSuspect(message, 0, { incarnation: before, ...names });
-  const accuse = () => sim.act('rome-1', (it, nowMs) => it.handlePacket(nowMs, accuser.address, message.slice(0, end)));
+  const message = suspectBytes('rome-3', before, 'none-0');
+  const accuse = () => sim.act('rome-1', (it, nowMs) => it.handlePacket(nowMs, accuser.address, message));
   lines.cut.add('none');
   accuse();
   sim.run(4000);
@@ -71,10 +68,9 @@ test('an old accusation by somebody unknown, about a member of another zone, sen
   sim.act('rome-0', (engine, nowMs) => engine.setMeta(nowMs, encodeTags(zoneTags('rome', 1))));
   sim.run(2000);
   const { engine, address } = sim.node('paris-1');
-  const message = new Uint8Array(256);
-  const end = encodeSuspect(message, 0, { incarnation: 1, node: bytesOf('rome-0'), from: bytesOf('nobody') });
+  const message = suspectBytes('rome-0', 1, 'nobody');
   const before = engine.stats.packetsSent;
-  sim.act('paris-1', (it, nowMs) => it.handlePacket(nowMs, address, message.slice(0, end)));
+  sim.act('paris-1', (it, nowMs) => it.handlePacket(nowMs, address, message));
   expect(engine.member('rome-0')?.incarnation).toBeGreaterThan(1);
   expect(engine.stats.accusationsRefused).toBe(1);
   expect(engine.stats.packetsSent).toBe(before);
@@ -109,13 +105,11 @@ test('a flood of news in one zone crosses the line only in part', () => {
   const { engine, address } = sim.node('rome-0');
   const vsn = Uint8Array.from(engine.self.vsn);
   const meta = encodeTags(zoneTags('rome', 99));
-  const message = new Uint8Array(1024);
   const before = lines.bytes;
   for (let i = 0; i < 6000; i++) {
-    const node = bytesOf(`invented-${i}`);
     const addr = Uint8Array.of(172, 16, i >> 8, i & 255);
-    const end = encodeAlive(message, 0, { incarnation: 1, node, addr, port: 7946, meta, vsn, ext: 257, layers: 127 });
-    sim.act('rome-0', (it, nowMs) => it.handlePacket(nowMs, address, message.slice(0, end)));
+    const message = aliveBytes(`invented-${i}`, addr, { meta, vsn, ext: 257, layers: 127 });
+    sim.act('rome-0', (it, nowMs) => it.handlePacket(nowMs, address, message));
   }
   expect(engine.stats.zoneNewsHeld).toBeGreaterThan(3900);
   sim.run(900);

@@ -96,7 +96,7 @@ describe('the Socket.IO adapter', () => {
   });
 
   it('a server that has just started waits for the others, with the arguments as they were at the call', async () => {
-    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b']);
     // Discovery gives up after 2 s, which a busy machine can exceed.
     const ask = b.ask.bind(b) as (members: string[], data: string, options: object) => Promise<never>;
     const patient: typeof ask = (members, data, options) => ask(members, data, { ...options, timeoutMs: TIMEOUT_MS });
@@ -125,7 +125,7 @@ describe('the Socket.IO adapter', () => {
   });
 
   it('warns of an invalid batch, of missed batches, and of events that it cannot serialize or send', async () => {
-    const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+    const [a, b] = await startNodes(['a', 'b']);
     const { adapter, events, warnings } = serve(b);
     for (const batch of ['junk', 'junk', batchOf(1, emitOf('first')), batchOf(4, emitOf('fourth'))])
       await a.broadcast(batch, { topic: 'socket.io', order: 'sender' });

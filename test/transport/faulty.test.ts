@@ -1,68 +1,25 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { delay, FaultyNetwork, FaultyTransport, loss, partition } from '../../src/transport/faulty.ts';
-import type { StreamConnection, Transport, TransportHandlers } from '../../src/transport/transport.ts';
+import type { StreamConnection } from '../../src/transport/transport.ts';
 import type { Address } from '../../src/util/address.ts';
 import type { HearsayError } from '../../src/util/errors.ts';
+import { FakeTransport, IDLE_HANDLERS } from '../helpers/fake-transport.ts';
 
 const a: Address = { ip: new Uint8Array([127, 0, 0, 1]), port: 1 };
 const b: Address = { ip: new Uint8Array([127, 0, 0, 2]), port: 2 };
 const c: Address = { ip: new Uint8Array([127, 0, 0, 3]), port: 3 };
-const silent: TransportHandlers = {
-  packet: () => undefined,
-  turn: () => undefined,
-  stream: () => undefined,
-  error: () => undefined,
-};
-
-/** Records what it should send. */
-class Recorder implements Transport {
-  readonly sent: { to: Address; bytes: Uint8Array }[] = [];
-  readonly connected: Address[] = [];
-  flushes = 0;
-  stats = {
-    packetsSent: 0,
-    bytesSent: 0,
-    packetsReceived: 0,
-    bytesReceived: 0,
-    packetsDropped: 0,
-    streamsOpened: 0,
-    streamsAccepted: 0,
-    streamsRefused: 0,
-  };
-  readonly #self: Address;
-  constructor(self: Address) {
-    this.#self = self;
-  }
-  start(): Promise<Address> {
-    return Promise.resolve(this.#self);
-  }
-  send(to: Address, bytes: Uint8Array): void {
-    this.sent.push({ to, bytes });
-  }
-  flush(): void {
-    this.flushes++;
-  }
-  connect(to: Address): Promise<StreamConnection> {
-    this.connected.push(to);
-    return Promise.resolve({ remote: to } as StreamConnection);
-  }
-  close(): Promise<void> {
-    return Promise.resolve();
-  }
-}
 
 async function wrapped(self: Address, network: FaultyNetwork) {
-  const inner = new Recorder(self);
+  const inner = new FakeTransport();
+  inner.self = self;
+  inner.connectResult = async (remote) => ({ remote }) as StreamConnection;
   const transport = new FaultyTransport(inner, network);
-  await transport.start(silent);
+  await transport.start(IDLE_HANDLERS);
   return { inner, transport };
 }
 
 beforeEach(() => {
   vi.useFakeTimers();
-});
-afterEach(() => {
-  vi.useRealTimers();
 });
 
 describe('a faulty transport', () => {

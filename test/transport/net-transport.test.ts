@@ -1,21 +1,17 @@
 import { type BindOptions, Socket as PacketSocket } from 'node:dgram';
 import { connect as netConnect, type Socket } from 'node:net';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { NetTransport, type NetTransportOptions } from '../../src/transport/net-transport.ts';
 import { STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
 import type { StreamConnection, TransportHandlers } from '../../src/transport/transport.ts';
 import type { Address } from '../../src/util/address.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
+import { IDLE_HANDLERS } from '../helpers/fake-transport.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
 import { ip } from './packet-socket.contract.ts';
 
 const loopback: Address = { ip: ip('127.0.0.1'), port: 0 };
-const open: { close(): Promise<unknown> }[] = [];
-
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((each) => each.close()));
-});
 
 /** Returns the events of a transport, one per call. Waits if there is none yet. */
 class Inbox<T> {
@@ -47,7 +43,7 @@ async function start(options: Partial<NetTransportOptions> = {}, onStream?: (str
   };
   const transport = new NetTransport({ bind: loopback, ...options });
   const address = await transport.start(handlers);
-  open.push(transport);
+  onTestFinished(() => transport.close());
   return { transport, address, packets, streams, errors };
 }
 
@@ -65,13 +61,7 @@ const ended = (stream: StreamConnection): Promise<Error | undefined> => new Prom
 async function rawClient(to: Address, localAddress = '127.0.0.1'): Promise<Socket> {
   const socket = netConnect({ host: '127.0.0.1', port: to.port, allowHalfOpen: true, localAddress });
   socket.on('error', () => undefined);
-  open.push({
-    close: () =>
-      new Promise((resolve) => {
-        if (socket.closed) resolve(undefined);
-        else socket.once('close', resolve).destroy();
-      }),
-  });
+  onTestFinished(() => closed(socket.destroy()));
   // The connection may be refused before it is reported.
   await new Promise((resolve) => socket.once('connect', resolve).once('close', resolve));
   return socket;
@@ -113,13 +103,7 @@ for (const udp of nativeUdp() === undefined ? (['dgram'] as const) : (['dgram', 
     it('a port that is taken is refused, and nothing stays open', async () => {
       const a = await start({ udp });
       const second = new NetTransport({ bind: a.address, udp });
-      const silent: TransportHandlers = {
-        packet: () => undefined,
-        turn: () => undefined,
-        stream: () => undefined,
-        error: () => undefined,
-      };
-      await expect(second.start(silent)).rejects.toMatchObject({ code: 'ERR_BIND_FAILED' });
+      await expect(second.start(IDLE_HANDLERS)).rejects.toMatchObject({ code: 'ERR_BIND_FAILED' });
       await second.close();
     });
   });

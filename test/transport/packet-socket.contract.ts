@@ -1,6 +1,6 @@
 // What both UDP sockets promise. packet-sockets.test.ts runs this for each socket that this machine has.
 import { networkInterfaces } from 'node:os';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { PASS_MS, type PacketHandlers, type PacketSocket, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { type Address, formatAddress, parseIp } from '../../src/util/address.ts';
 import { HearsayError } from '../../src/util/errors.ts';
@@ -62,21 +62,20 @@ export class Ear implements PacketHandlers {
   }
 }
 
+/** Returns a function that opens a socket until the end of the test. */
+export function listenerOf(make: MakeSocket) {
+  return async (host = '127.0.0.1', port = 0): Promise<{ socket: PacketSocket; ear: Ear; address: Address }> => {
+    const ear = new Ear();
+    const socket = make({ ip: ip(host), port }, ear);
+    const address = await socket.open();
+    onTestFinished(() => socket.close());
+    return { socket, ear, address };
+  };
+}
+
 export function packetSocketContract(name: string, make: MakeSocket): void {
   describe(`a ${name} packet socket`, () => {
-    const open: PacketSocket[] = [];
-
-    async function listen(host = '127.0.0.1', port = 0): Promise<{ socket: PacketSocket; ear: Ear; address: Address }> {
-      const ear = new Ear();
-      const socket = make({ ip: ip(host), port }, ear);
-      const address = await socket.open();
-      open.push(socket);
-      return { socket, ear, address };
-    }
-
-    afterEach(async () => {
-      await Promise.all(open.splice(0).map((socket) => socket.close()));
-    });
+    const listen = listenerOf(make);
 
     it('a packet arrives with the address of its sender', async () => {
       const a = await listen();
@@ -151,7 +150,7 @@ export function packetSocketContract(name: string, make: MakeSocket): void {
         },
       );
       const address = await socket.open();
-      open.push(socket);
+      onTestFinished(() => socket.close());
       // More than one batch of the batched socket.
       const datagrams = 160;
       for (let i = 0; i < datagrams; i++) socket.send(address, new Uint8Array(TURN_BYTES / 4));

@@ -1,9 +1,9 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
-import { PASS_MS, type PacketSocket, TURN_BYTES } from '../../src/transport/packet-socket.ts';
+import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
 import { DgramSocket } from '../../src/transport/udp-dgram.ts';
-import { Ear, hasIpv6, ip, packetSocketContract } from './packet-socket.contract.ts';
+import { Ear, hasIpv6, ip, listenerOf, packetSocketContract } from './packet-socket.contract.ts';
 
 packetSocketContract('dgram', (bind, handlers) => new DgramSocket(bind, handlers));
 
@@ -14,17 +14,7 @@ describe.runIf(native !== undefined)('batched sockets', () => {
   packetSocketContract('batched', (bind, handlers) => new BatchedSocket(bind, handlers, native));
 
   describe('a batched packet socket', () => {
-    const open: PacketSocket[] = [];
-    async function listen(host: string, port = 0) {
-      const ear = new Ear();
-      const socket = new BatchedSocket({ ip: ip(host), port }, ear, native as NonNullable<typeof native>);
-      const address = await socket.open();
-      open.push(socket);
-      return { socket, ear, address };
-    }
-    afterEach(async () => {
-      await Promise.all(open.splice(0).map((socket) => socket.close()));
-    });
+    const listen = listenerOf((bind, handlers) => new BatchedSocket(bind, handlers, native));
 
     it('a socket bound to 0.0.0.0 sees the destination of a packet and answers from that address', async () => {
       const many = await listen('0.0.0.0');
@@ -56,7 +46,7 @@ describe.runIf(native !== undefined)('batched sockets', () => {
       const handlers = { packet, turn: () => ear.turn(), error: (error: Error) => ear.error(error) };
       const options = { passPackets: datagrams };
       const socket = new BatchedSocket({ ip: ip('127.0.0.1'), port: 0 }, handlers, native, options);
-      open.push(socket);
+      onTestFinished(() => socket.close());
       const address = await socket.open();
       for (let i = 0; i < datagrams; i++) socket.send(address, new Uint8Array(TURN_BYTES / 4));
       socket.flush();

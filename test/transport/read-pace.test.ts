@@ -1,15 +1,12 @@
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { READ_MS, ReadPace } from '../../src/transport/read-pace.ts';
 
 let nowMs = 0;
 
 beforeEach(() => {
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-});
-afterEach(() => {
-  vi.restoreAllMocks();
 });
 
 /** Streams whose chunks each take the time of a whole pass. The log has chunks, ends and passes. */

@@ -16,18 +16,24 @@ import {
   pingSource,
 } from '../../src/wire/messages.ts';
 import { encodeRumor } from '../../src/wire/rumor.ts';
-import type { HexValue } from './vectors.ts';
 
 /**
  * Fields as in the vector files: names as in Go, texts as strings (or hex if they are not UTF-8), bytes as
  * {hex} or null.
  */
+const scratch = new Uint8Array(70_000);
+
+/** Bytes in the vector files: {"hex": "..."}, or null for nil. */
+export interface HexValue {
+  readonly hex: string;
+}
+
 export type Fields = Readonly<Record<string, string | number | boolean | HexValue | null>>;
 
 /** Runs an encoder into a buffer that is large enough. */
-export function encoded(write: (out: Uint8Array, at: number) => number, room = 70000): Uint8Array {
-  const out = new Uint8Array(room);
-  return out.subarray(0, write(out, 0));
+export function encoded(write: (out: Uint8Array, at: number) => number, room?: number): Uint8Array {
+  const out = room === undefined ? scratch : new Uint8Array(room);
+  return out.slice(0, write(out, 0));
 }
 
 export function encodePing(out: Uint8Array, at: number, ping: Ping): number {

@@ -14,18 +14,12 @@ import {
 } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { checkLabel, labelBytes, labelHeader, labelHeaderBytes } from '../../src/wire/label.ts';
+import { vectors } from '../helpers/files.ts';
 import { decodeCompound } from './decode-compound.ts';
 import { encoded } from './encode.ts';
 import { fixedNonce } from './seal-options.ts';
-import { vectors } from './vectors.ts';
+import type { CompoundCase } from './vector-types.ts';
 
-interface CompoundCase {
-  readonly note: string;
-  readonly hex: string;
-  readonly parts: string[];
-  readonly truncated?: number;
-  readonly error?: string;
-}
 interface LabelCase {
   readonly note: string;
   readonly hex: string;

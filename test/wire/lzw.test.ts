@@ -5,21 +5,9 @@ import { REJECT } from '../../src/wire/constants.ts';
 import { crc32 } from '../../src/wire/crc.ts';
 import { lzwBound, lzwCompress, lzwDecompress } from '../../src/wire/lzw.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
-import { vectors } from './vectors.ts';
+import { vectors } from '../helpers/files.ts';
+import type { LzwCase, LzwDecodeCase } from './vector-types.ts';
 
-interface LzwCase {
-  readonly note: string;
-  readonly input?: string;
-  readonly input_base64?: string;
-  readonly input_repeat?: { byte: number; count: number };
-  readonly lzw?: string;
-  readonly lzw_base64?: string;
-}
-interface LzwDecodeCase {
-  readonly note: string;
-  readonly body: string;
-  readonly error: string;
-}
 const lzw = vectors<{ cases: LzwCase[]; decode: LzwDecodeCase[] }>('compress-lzw');
 const crc = vectors<{ cases: { crc: number; packet: string; payload: string }[] }>('crc');
 

@@ -19,27 +19,10 @@ import {
 } from '../../src/wire/messages.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { encodeRumor, parseRumor, rumorPrefixBytes } from '../../src/wire/rumor.ts';
+import { vectors } from '../helpers/files.ts';
 import { asFields, bytesField, encoded, encodeMessage, encodePing, type Fields } from './encode.ts';
-import { vectors } from './vectors.ts';
-
-interface MessageCase {
-  readonly message: string;
-  readonly type: number | null;
-  readonly note: string;
-  readonly fields: Fields;
-  readonly hex: string;
-  readonly legacy_hex?: string;
-}
-interface AcceptVerdict {
-  readonly ok: boolean;
-  readonly fields?: Fields;
-}
-interface AcceptCase {
-  readonly case: string;
-  readonly target: string;
-  readonly hex: string;
-  readonly current: AcceptVerdict;
-}
+import { mutatedFrom } from './mutated.ts';
+import type { AcceptCase, MessageCase } from './vector-types.ts';
 
 const messages = vectors<{ cases: MessageCase[] }>('memberlist-messages').cases;
 const accept = vectors<{ cases: AcceptCase[] }>('msgpack-accept').cases;
@@ -250,16 +233,7 @@ describe('messages', () => {
 
   it('random and changed bytes never throw, and results never lie outside the input', () => {
     const samples = messages.filter((row) => row.type !== null).map((row) => fromHex(row.hex));
-    const mutated = fc
-      .tuple(
-        fc.constantFrom(...samples),
-        fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 4 }),
-      )
-      .map(([sample, edits]) => {
-        const copy = sample.slice();
-        for (const [at, value] of edits) copy[at % copy.length] = value;
-        return copy;
-      });
+    const mutated = mutatedFrom(samples, 4);
     fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 200 })), (bytes) => {
         const result = decodeMessage(bytes);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { bytesOf, fromHex, toHex } from '../../src/util/bytes.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { MsgpackReader, MsgpackWriter } from '../../src/wire/msgpack.ts';
-import { vectors } from './vectors.ts';
+import { vectors } from '../helpers/files.ts';
 
 interface Primitive {
   readonly kind: string;

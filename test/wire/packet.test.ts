@@ -4,22 +4,12 @@ import { bytesEqual, fromHex, toHex } from '../../src/util/bytes.ts';
 import { REJECT } from '../../src/wire/constants.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
+import { vectors } from '../helpers/files.ts';
 import { encodeMessage } from './encode.ts';
 import { openPacket } from './open-packet.ts';
 import { fixedNonce, sealOptions } from './seal-options.ts';
-import { type HexValue, vectors } from './vectors.ts';
+import type { LayerCase } from './vector-types.ts';
 
-interface LayerCase {
-  readonly compression: boolean;
-  readonly crc: boolean;
-  readonly encryption_version: number | null;
-  readonly key: HexValue | null;
-  readonly nonce: string | null;
-  readonly label: string;
-  readonly packet: string;
-  readonly payload: string;
-  readonly payload_note: string;
-}
 const cases = vectors<{ cases: LayerCase[] }>('packet-layers').cases.map((row) => ({
   ...row,
   title: [

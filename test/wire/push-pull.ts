@@ -4,8 +4,7 @@ import { decodeMessage, readNodeState, readUserHeader } from '../../src/wire/dec
 import { encodeNodeState, encodePushPullHeader, encodeUserHeader, type NodeState } from '../../src/wire/messages.ts';
 import { MsgpackReader } from '../../src/wire/msgpack.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
-import { asFields, encoded, encodeMessage, type Fields } from './encode.ts';
-import type { HexValue } from './vectors.ts';
+import { asFields, encoded, encodeMessage, type Fields, type HexValue } from './encode.ts';
 
 /** The description of one direction of a stream in the vector files. */
 export interface StreamNote {
@@ -20,12 +19,15 @@ export interface StreamNote {
 }
 
 /** A push/pull message from its parts. */
-export function encodePushPull(join: boolean, nodes: readonly NodeState[], userState: Uint8Array): Uint8Array {
+export function encodePushPull(
+  join: boolean,
+  nodes: readonly NodeState[],
+  userState: Uint8Array = new Uint8Array(0),
+): Uint8Array {
   const header = encoded((out, at) =>
     encodePushPullHeader(out, at, { nodes: nodes.length, userStateLength: userState.length, join }),
   );
-  const scratch = new Uint8Array(70_000);
-  const states = nodes.map((node) => scratch.slice(0, encodeNodeState(scratch, 0, node)));
+  const states = nodes.map((node) => encoded((out, at) => encodeNodeState(out, at, node)));
   return concatBytes([header, ...states, userState]);
 }
 
@@ -82,7 +84,7 @@ function textOrHex(bytes: Uint8Array): string | HexValue {
 }
 
 /** A node state for tests. */
-export function nodeState(name: string, meta = 'meta'): NodeState {
+export function nodeState(name: string, meta = 'meta', fields: Partial<NodeState> = {}): NodeState {
   return {
     name: bytesOf(name),
     addr: fromHex('7f000001'),
@@ -91,5 +93,6 @@ export function nodeState(name: string, meta = 'meta'): NodeState {
     incarnation: 1,
     state: 0,
     vsn: fromHex('010502000000'),
+    ...fields,
   };
 }

@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeIntent, encodeSerfState, parseIntent, parseSerfState } from '../../src/wire/serf.ts';
+import { vectors } from '../helpers/files.ts';
 
-const { cases } = JSON.parse(readFileSync(new URL('../vectors/serf-intents.json', import.meta.url), 'utf8'));
+const { cases } = vectors('serf-intents');
 const intents = cases.filter(({ message }) => message !== 'pushPull');
 const states = cases.filter(({ message }) => message === 'pushPull');
 

@@ -8,24 +8,13 @@ import type { SealOptions } from '../../src/wire/packet.ts';
 import { type StreamResult, StreamSeal } from '../../src/wire/stream.ts';
 import { parsePushPull } from '../../src/wire/stream-body.ts';
 import { STREAM_LIMITS } from '../../src/wire/stream-limits.ts';
+import { vectors } from '../helpers/files.ts';
 import { encoded } from './encode.ts';
+import { mutatedFrom } from './mutated.ts';
 import { annotate, encodePushPull, messageNote, nodeState, type StreamNote } from './push-pull.ts';
 import { fixedNonce, sealOptions } from './seal-options.ts';
-import { type HexValue, vectors } from './vectors.ts';
+import type { Direction, Exchange } from './vector-types.ts';
 
-interface Direction {
-  readonly from: string;
-  readonly hex?: string;
-  readonly decoded?: StreamNote;
-}
-interface Exchange {
-  readonly variant: string;
-  readonly exchange: string;
-  readonly compression: boolean;
-  readonly key: HexValue | null;
-  readonly label: string;
-  readonly stream: Direction[];
-}
 const exchanges = vectors<{ exchanges: Exchange[] }>('streams').exchanges;
 const good = exchanges.filter(({ exchange }) => !exchange.startsWith('hand-made'));
 const bad = exchanges.filter(({ exchange }) => exchange.startsWith('hand-made'));
@@ -303,16 +292,7 @@ describe('stream reader', () => {
         seals.map((seal) => seal.wrap(m, true)),
       ),
     );
-    const mutated = fc
-      .tuple(
-        fc.constantFrom(...samples),
-        fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 3 }),
-      )
-      .map(([sample, edits]) => {
-        const copy = sample.slice();
-        for (const [at, value] of edits) copy[at % copy.length] = value;
-        return copy;
-      });
+    const mutated = mutatedFrom(samples, 3);
     fc.assert(
       fc.property(
         fc.oneof(mutated, fc.uint8Array({ maxLength: 80 })),

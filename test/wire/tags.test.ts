@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromHex, toHex } from '../../src/util/bytes.ts';
 import { decodeTags, encodeTags, type Tags } from '../../src/wire/tags.ts';
-import { vectors } from './vectors.ts';
+import { vectors } from '../helpers/files.ts';
 
 interface TagVectors {
   readonly encode: readonly { readonly tags: Tags; readonly hex: string }[];

@@ -4,20 +4,16 @@ import { encodeCompound } from '../../src/wire/compound.ts';
 import type { Message } from '../../src/wire/decode.ts';
 import { PacketSeal } from '../../src/wire/packet.ts';
 import { StreamSeal } from '../../src/wire/stream.ts';
+import { vectors } from '../helpers/files.ts';
 import { asFields, encoded, encodeMessage, type Fields } from './encode.ts';
 import { openPacket } from './open-packet.ts';
 import { annotate, messageNote, type StreamNote } from './push-pull.ts';
 import { sealOptions } from './seal-options.ts';
-import { vectors } from './vectors.ts';
+import type { TraceEntry } from './vector-types.ts';
 
-interface Entry {
-  readonly kind: string;
-  readonly hex?: string;
-  readonly t_ms: number;
-  readonly from?: string;
-  readonly decoded?: Readonly<Record<string, unknown>>;
-}
-const entries = vectors<{ trace: Entry[] }>('cluster-trace-plain').trace.filter((entry) => entry.hex !== undefined);
+const entries = vectors<{ trace: TraceEntry[] }>('cluster-trace-plain').trace.filter(
+  (entry) => entry.hex !== undefined,
+);
 const NAMES: Readonly<Record<string, string>> = { ack: 'ackResp', nack: 'nackResp' };
 
 /** The description of a message in the trace. */

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
-import type { Cluster } from '../../../src/index.ts';
 import { startNodes } from '../../helpers/clusters.ts';
 import { ask, RawClient, TestViewer } from '../http/client.ts';
 import { serve } from './serve.ts';
 
 test('failure detection does not feel what clients do to the HTTP server', async () => {
-  const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+  const [a, b] = await startNodes(['a', 'b']);
   const server = await serve(a);
   const doubts: string[] = [];
   for (const event of ['suspect', 'dead'] as const) {

@@ -1,12 +1,11 @@
 import { expect, test } from 'vitest';
 import type { MapSummary, Network, Spread, Suspicion } from '../../../src/agent/view/messages.ts';
-import type { Cluster } from '../../../src/index.ts';
 import { nextEvent, startNodes } from '../../helpers/clusters.ts';
 import { ask } from '../http/client.ts';
 import { serve } from './serve.ts';
 
 test('an operator learns over HTTP who answers, who agrees, how news spreads and why a member failed', async () => {
-  const [a, , c] = (await startNodes(['a', 'b', 'c'], { tags: { zone: 'north' } })) as [Cluster, Cluster, Cluster];
+  const [a, , c] = await startNodes(['a', 'b', 'c'], { tags: { zone: 'north' } });
   const server = await serve(a);
   const get = async <T>(path: string, method = 'GET'): Promise<T> =>
     JSON.parse((await ask(server, path, { method, isLocal: method !== 'GET' })).text) as T;
@@ -64,7 +63,7 @@ test('an operator learns over HTTP who answers, who agrees, how news spreads and
 });
 
 test('the maps of a member are listed with their entries, and compared with those of others', async () => {
-  const [a, b] = (await startNodes(['a', 'b'])) as [Cluster, Cluster];
+  const [a, b] = await startNodes(['a', 'b']);
   const server = await serve(a);
   const [settings, copy] = [a.map('settings'), b.map('settings')];
   for (let i = 0; i < 150; i++) settings.set(`limit-${String(i).padStart(3, '0')}`, `${i}`);
@@ -89,7 +88,7 @@ test('the maps of a member are listed with their entries, and compared with thos
 });
 
 test('the last change of a map is known when it was written before anybody looked', async () => {
-  const [a] = (await startNodes(['a'])) as [Cluster];
+  const [a] = await startNodes(['a']);
   const map = a.map('flags');
   map.set('beta', 'on');
   const maps = JSON.parse((await ask(await serve(a), '/v1/hearsay/maps')).text) as MapSummary[];

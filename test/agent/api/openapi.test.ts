@@ -1,12 +1,12 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { startNode } from '../../helpers/clusters.ts';
+import { readText } from '../../helpers/files.ts';
 import { ask } from '../http/client.ts';
 import { serve } from './serve.ts';
 
 test('docs/openapi.json is what the agent serves (node scripts/openapi.mjs writes it)', async () => {
   const server = await serve(await startNode('a'));
   const { text } = await ask(server, '/v1/openapi.json');
-  const written = readFileSync(new URL('../../../docs/openapi.json', import.meta.url), 'utf8');
+  const written = readText('docs/openapi.json');
   expect(JSON.parse(text)).toEqual(JSON.parse(written));
 });

@@ -5,7 +5,6 @@ import { serve } from './serve.ts';
 
 test('services of another member are listed in the shapes of Consul, and a change wakes who waits for it', async () => {
   const [first, second] = await startNodes(['a', 'b'], { zone: 'north' });
-  if (!first || !second) throw new Error('two nodes were expected');
   const registry = second.registry();
   const web = await registry.register({ name: 'web', port: 8080, tags: ['v2'], meta: { build: 7 } });
   const server = await serve(first);

@@ -1,9 +1,9 @@
 // A process that has run out of file descriptors says so.
 import { spawnSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { repoPath } from '../../helpers/files.ts';
 
-const PROGRAM = fileURLToPath(new URL('../../helpers/no-descriptors.mjs', import.meta.url));
+const PROGRAM = repoPath('test/helpers/no-descriptors.mjs');
 
 // Guarantee agent-7
 it.runIf(process.platform !== 'win32')(

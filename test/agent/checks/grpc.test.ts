@@ -1,37 +1,34 @@
-import { createServer, type Http2Server } from 'node:http2';
-import type { AddressInfo } from 'node:net';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createServer } from 'node:http2';
+import { afterAll, expect, test } from 'vitest';
 import { runCheck } from '../../../src/agent/checks/run.ts';
+import { listening } from '../../helpers/servers.ts';
 
-let server: Http2Server;
 /** What the server got as the message of a request. */
 let asked = '';
 
 // It speaks the health protocol of gRPC: 'web' serves, 'db' does not, and others are unknown.
-beforeAll(async () => {
-  server = createServer();
-  server.on('stream', (stream, headers) => {
-    let body = Buffer.alloc(0);
-    stream.on('data', (piece: Buffer) => {
-      body = Buffer.concat([body, piece]);
-    });
-    stream.on('end', () => {
-      asked = `${headers[':path']} ${body.toString('hex')}`;
-      const name = body.subarray(7).toString();
-      const status = { web: 1, db: 2 }[name];
-      const head = { ':status': 200, 'content-type': 'application/grpc' };
-      if (status === undefined) return void stream.respond({ ...head, 'grpc-status': '5' }, { endStream: true });
-      stream.respond(head, { waitForTrailers: true });
-      stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-      stream.end(Buffer.from([0, 0, 0, 0, 2, 8, status]));
-    });
+const server = createServer();
+server.on('stream', (stream, headers) => {
+  let body = Buffer.alloc(0);
+  stream.on('data', (piece: Buffer) => {
+    body = Buffer.concat([body, piece]);
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  stream.on('end', () => {
+    asked = `${headers[':path']} ${body.toString('hex')}`;
+    const name = body.subarray(7).toString();
+    const status = { web: 1, db: 2 }[name];
+    const head = { ':status': 200, 'content-type': 'application/grpc' };
+    if (status === undefined) return void stream.respond({ ...head, 'grpc-status': '5' }, { endStream: true });
+    stream.respond(head, { waitForTrailers: true });
+    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
+    stream.end(Buffer.from([0, 0, 0, 0, 2, 8, status]));
+  });
 });
+const serverPort = await listening(server);
 
 afterAll(() => void server.close());
 
-const check = (service: string, port = (server.address() as AddressInfo).port) =>
+const check = (service: string, port = serverPort) =>
   runCheck(
     { type: 'grpc', address: `127.0.0.1:${port}/${service}`, usesTls: false, verifiesTls: true },
     1000,

@@ -3,11 +3,11 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
 import { afterAll, expect, test } from 'vitest';
 import { type ActiveWay, runCheck } from '../../../src/agent/checks/run.ts';
 import { tlsOptions } from '../../../src/agent/checks/target.ts';
 import { readCheck } from '../../../src/agent/services/definition.ts';
+import { listening } from '../../helpers/servers.ts';
 
 const pem = readFileSync(new URL('../localhost.pem', import.meta.url));
 const slow = new AbortController();
@@ -26,12 +26,7 @@ const SNICallback = (name: string, done: (error: null) => void): void => {
 const secure = createSecureServer({ cert: pem, key: pem, allowHTTP1: true, SNICallback }, (_, response) =>
   response.end(),
 );
-const [port, tlsPort] = await Promise.all(
-  [plain, secure].map(
-    (server) =>
-      new Promise((done) => server.listen(0, '127.0.0.1', () => done((server.address() as AddressInfo).port))),
-  ),
-);
+const [port, tlsPort] = [await listening(plain), await listening(secure)];
 afterAll(() => [plain, secure].map((server) => server.close()));
 
 const run = (check: object, signal = new AbortController().signal) =>

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { CheckHost, RunningCheck } from '../../../src/agent/checks/running-check.ts';
 import { withOneTimer } from '../../../src/agent/one-timer.ts';
 import { type CheckDefinition, readCheck } from '../../../src/agent/services/definition.ts';
@@ -11,12 +11,11 @@ let host: CheckHost;
 /** Called for each result. */
 let wake: () => void;
 let givenUp: string[];
-const running: RunningCheck[] = [];
 
 function start(check: object): RunningCheck {
   const definition = readCheck({ Name: 'c', ...check }, { allowsScripts: true });
   const one = new RunningCheck(definition as CheckDefinition, host);
-  running.push(one);
+  onTestFinished(() => one.stop());
   one.start();
   return one;
 }
@@ -38,13 +37,10 @@ beforeEach(() => {
   });
 });
 
-afterEach(() => {
-  for (const check of running.splice(0)) check.stop();
-});
-
 describe('a check that asks over HTTP', () => {
   let server: Server;
   let answers: number[];
+  let running: RunningCheck;
 
   beforeEach(async () => {
     answers = [];
@@ -60,8 +56,8 @@ describe('a check that asks over HTTP', () => {
   async function statusesAfter(statuses: number[], check: object): Promise<string[]> {
     answers = [...statuses];
     const seen: string[] = [];
-    wake = () => seen.push(running[0]?.status ?? '');
-    start({ HTTP: url(), Interval: '1s', Timeout: '24h', ...check });
+    wake = () => seen.push(running.status);
+    running = start({ HTTP: url(), Interval: '1s', Timeout: '24h', ...check });
     while (seen.length < statuses.length) await clock.pass(100);
     return seen;
   }
@@ -69,7 +65,7 @@ describe('a check that asks over HTTP', () => {
   test('a check passes with 2xx, warns with 429 and fails with everything else, as in Consul', async () => {
     const seen = await statusesAfter([204, 429, 500, 302, 200], { DisableRedirects: true });
     expect(seen).toEqual(['passing', 'warning', 'critical', 'critical', 'passing']);
-    expect(running[0]?.output).toBe(`HTTP GET ${url()}: 200 OK Output: how it is`);
+    expect(running.output).toBe(`HTTP GET ${url()}: 200 OK Output: how it is`);
   });
 
   test('a check needs as many results in a row as its thresholds say', async () => {

@@ -122,7 +122,6 @@ test('a key has flags of 64 bits and a value of 64 KiB, and indexes follow Modif
 
 test('a write that arrives late, and a deletion that is no longer remembered, raise the index of a prefix', async () => {
   const [node] = await startNodes(['a']);
-  if (!node) throw new Error('a node was expected');
   const map = node.map('kv');
   const index = new KvIndex({ wallMs: () => 100 });
   const write = (key: string, at: number) => {

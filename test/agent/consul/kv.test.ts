@@ -5,7 +5,6 @@ import { ask } from '../http/client.ts';
 
 test('keys and values are written at one agent, read at another, and a watcher hears of its own key only', async () => {
   const [first, second] = await startNodes(['a', 'b']);
-  if (!first || !second) throw new Error('two nodes were expected');
   const [here, there] = [await serve(first), await serve(second)];
   const put = (path: string, body: string | Uint8Array) => ask(here, `/v1/kv/${path}`, { method: 'PUT', body });
   const missing = await ask(there, '/v1/kv/app/limit');

@@ -8,7 +8,6 @@ const put = (server: Awaited<ReturnType<typeof serve>>, path: string, body?: unk
 
 test('a service that is registered at one agent is found at another, as long as its checks pass', async () => {
   const [first, second] = await startNodes(['a', 'b']);
-  if (!first || !second) throw new Error('two nodes were expected');
   const [here, there] = [await serve(first), await serve(second)];
   const web = { id: 'web/1', name: 'My_Web', port: 80, address: '10.9.8.7', tags: ['v2'], meta: { build: 'a1' } };
   const registered = await put(here, '/v1/agent/service/register', { ...web, check: { ttl: '1h' } });
@@ -50,7 +49,6 @@ test('a service that is registered at one agent is found at another, as long as 
 
 test('a new service that two programs register at the same time is there once', async () => {
   const [node] = await startNodes(['a']);
-  if (!node) throw new Error('a node was expected');
   const server = await serve(node);
   const both = [80, 81].map((port) => put(server, '/v1/agent/service/register', { name: 'web', port }));
   expect((await Promise.all(both)).map(({ status }) => status)).toEqual([200, 200]);
@@ -59,7 +57,6 @@ test('a new service that two programs register at the same time is there once', 
 
 test('a wrong registration names every fault, and a script is never taken over HTTP', async () => {
   const [node] = await startNodes(['a']);
-  if (!node) throw new Error('a node was expected');
   const server = await serve(node);
   const refused = async (body: unknown): Promise<string> => {
     const { status, text } = await put(server, '/v1/agent/service/register', body);
@@ -83,7 +80,6 @@ test('a wrong registration names every fault, and a script is never taken over H
 
 test('what needs consensus is refused with a sentence, and nothing is written', async () => {
   const [node] = await startNodes(['a']);
-  if (!node) throw new Error('a node was expected');
   const server = await serve(node);
   for (const path of ['/v1/kv/a?cas=0', '/v1/kv/a?acquire=x', '/v1/session/create', '/v1/txn/', '/v1/event/fire/x']) {
     const { status, text } = await put(server, path, 'b');

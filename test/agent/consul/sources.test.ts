@@ -1,20 +1,16 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { readEntry, writeEntry } from '../../../src/agent/services/kv-store.ts';
 import { LocalServices } from '../../../src/agent/services/local-services.ts';
 import { ServiceSources } from '../../../src/agent/services/sources.ts';
 import { readSettings } from '../../../src/agent/settings/read.ts';
 import { Simulation } from '../../../src/sim/index.ts';
+import { suiteFolder } from '../../helpers/folders.ts';
 import { fakeContext } from '../fake-context.ts';
 import { TestClock } from '../view/stubs.ts';
 
-let folder: string;
-beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'hearsay-services-'));
-});
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
 /** An agent's services, as after a start with these settings. */
 async function start(settings: Parameters<ServiceSources['start']>[0]) {

@@ -7,21 +7,8 @@ import { question } from './ask.ts';
 /** A packet with this header, and then these bytes. */
 function packet(header: { flags?: number; questions?: number; others?: number }, ...bytes: number[]): Buffer {
   const { flags = 0, questions = 1, others = 0 } = header;
-  return Buffer.from([
-    0,
-    7,
-    flags >> 8,
-    flags & 255,
-    questions >> 8,
-    questions & 255,
-    0,
-    0,
-    0,
-    0,
-    others >> 8,
-    others & 255,
-    ...bytes,
-  ]);
+  const words = [7, flags, questions, 0, 0, others];
+  return Buffer.from([...words.flatMap((word) => [word >> 8, word & 255]), ...bytes]);
 }
 
 const A_IN = [0, 1, 0, 1] as const;

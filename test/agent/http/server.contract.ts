@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
-import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { HttpError, text } from '../../../src/agent/http/answers.ts';
 import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';
 import type { Channel, HttpRequest, HttpServer, Route, Viewer } from '../../../src/agent/http/port.ts';
+import { suiteFolder } from '../../helpers/folders.ts';
 import { ask, open, RawClient, Signal, TestViewer } from './client.ts';
 
 const LARGE = Buffer.alloc(3 << 20, 'abcdefgh');
@@ -16,7 +16,7 @@ const LARGE = Buffer.alloc(3 << 20, 'abcdefgh');
 /** What both servers promise to the agent and to its clients, with and without TLS. */
 export function httpServerContract(name: string, choice: Pick<ListenOptions, 'server' | 'uwsFrom'>): void {
   describe.each(['HTTP', 'HTTPS'])(`${name}, over %s`, (scheme) => {
-    const folder = mkdtempSync(join(tmpdir(), 'hearsay-http-'));
+    const folder = suiteFolder();
     /** Holds both parts. */
     const pem = join(folder, 'certificate.pem');
     const certificate = scheme === 'HTTPS' ? { certFile: pem, keyFile: pem } : undefined;
@@ -95,7 +95,6 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
       server = await start();
     });
     afterEach(() => server.close(0));
-    afterAll(() => rmSync(folder, { recursive: true }));
 
     test('a handler gets the parts of the path, the query and the body as its own copies', async () => {
       expect((await ask(server, '/echo/a%20b?q=1%2B1')).text).toBe('a b 1+1\n');

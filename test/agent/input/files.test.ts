@@ -1,21 +1,20 @@
 // Settings as people write them. `files/` holds the samples byte for byte.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { httpOptions, readTokens } from '../../../src/agent/settings/http-settings.ts';
 import { clusterOptions, readKeys } from '../../../src/agent/settings/options.ts';
 import { shownSettings } from '../../../src/agent/settings/show.ts';
 import { verifiedSettings } from '../../../src/agent/settings/verify.ts';
 import { silentLogger } from '../../../src/cluster/events/logger.ts';
 import { resolveOptions } from '../../../src/cluster/input/resolve-options.ts';
+import { repoPath } from '../../helpers/files.ts';
+import { suiteFolder } from '../../helpers/folders.ts';
 
 const KEY = 'AQEBAQEBAQEBAQEBAQEBAQ==';
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-input-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 
-const sample = (name: string): string => fileURLToPath(new URL(`files/${name}`, import.meta.url));
+const sample = (name: string): string => repoPath(`test/agent/input/files/${name}`);
 const read = ({ flags = {}, env = {}, files = [] as string[] }) => verifiedSettings({ flags, env, files });
 const readSample = (name: string) => read({ files: [sample(name)] });
 

@@ -1,21 +1,19 @@
 // Snapshots that are older than a deletion whose tombstone is gone.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { ClusterMap } from '../../../src/cluster/features/map.ts';
 import { Simulation } from '../../../src/sim/index.ts';
+import { suiteFolder } from '../../helpers/folders.ts';
+import { joined } from '../../helpers/simulations.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'hearsay-old-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = suiteFolder();
 const OPTIONS = { certificateIntervalMs: 500, retentionSites: 0 };
 const STAYERS = ['n0', 'n1', 'n2'];
 
 /** n3 takes a snapshot with 21 keys and crashes. The others delete 20, and collect the tombstones. */
 async function afterDeletion() {
-  const sim = new Simulation({ seed: 4 });
-  sim.addNodes(4);
-  sim.joinAll();
+  const sim = joined(4, { seed: 4 });
   const maps = new Map<string, ClusterMap>(sim.up.map(({ name }) => [name, sim.cluster(name).map('m', OPTIONS)]));
   const map = (name: string) => maps.get(name) as ClusterMap;
   await sim.runAsync(1000);
@@ -119,9 +117,7 @@ describe('a snapshot', () => {
 
 describe('the tombstones of deletions that a failed member has missed', () => {
   async function afterMissedDeletion(limits = {}) {
-    const sim = new Simulation({ seed: 4 });
-    sim.addNodes(4);
-    sim.joinAll();
+    const sim = joined(4, { seed: 4 });
     const [map] = sim.up.map(({ name }) => sim.cluster(name).map('m', { ...OPTIONS, limits }));
     await sim.runAsync(1000);
     const deleteSome = async () => {

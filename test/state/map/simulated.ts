@@ -1,7 +1,8 @@
 // Maps on a small simulated cluster.
-import { Simulation, type SimulationOptions } from '../../../src/sim/index.ts';
+import type { Simulation, SimulationOptions } from '../../../src/sim/index.ts';
 import type { MapOptions } from '../../../src/state/map-options.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
+import { joined } from '../../helpers/simulations.ts';
 
 export interface MapCluster {
   readonly simulation: Simulation;
@@ -9,9 +10,7 @@ export interface MapCluster {
 }
 
 export function mapCluster(nodes: number, options: MapOptions = {}, simulation: SimulationOptions = {}): MapCluster {
-  const sim = new Simulation({ seed: nodes, backend: 'js', ...simulation });
-  sim.addNodes(nodes);
-  sim.joinAll();
+  const sim = joined(nodes, { seed: nodes, backend: 'js', ...simulation });
   const maps = Array.from({ length: nodes }, (_, i) => sim.map(`n${i}`, 'm', options));
   sim.run(2000);
   return { simulation: sim, maps };
