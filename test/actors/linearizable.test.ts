@@ -77,7 +77,7 @@ async function trial(seed, wrap = (store) => store) {
 
 // Guarantee actor-1
 test("each key's history is linearizable", SWEEP, async () => {
-  const seeds = seedsTo(Number(process.env['SEEDS'] ?? sweep(8, 200)));
+  const seeds = seedsTo(Number(process.env['SEEDS'] ?? sweep(3, 200)));
   let acknowledged = 0;
   for (const seed of seeds) {
     const result = await trial(seed);
@@ -89,6 +89,7 @@ test("each key's history is linearizable", SWEEP, async () => {
 
 test('without the check of the fencing token it is not', async () => {
   let problems = [];
-  for (let seed = 1; seed <= 50 && problems.length === 0; seed++) ({ problems } = await trial(seed, withoutFencing));
+  // Seed 10 is the first that shows it. A change of the simulation may need later ones.
+  for (let seed = 10; seed < 60 && problems.length === 0; seed++) ({ problems } = await trial(seed, withoutFencing));
   expect(problems.join()).toMatch(/lost|stale|never committed/);
 });

@@ -6,6 +6,8 @@ import { type LayerModule, loadLayers } from '../../src/cluster/input/layer-modu
 import { Cluster, type LayerKind } from '../../src/index.ts';
 import { Simulation } from '../../src/sim/index.ts';
 import { TIMEOUT_MS } from '../helpers/clusters.ts';
+import { readText } from '../helpers/files.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const EXAMPLE = new URL('../../examples/layer/least-busy.js', import.meta.url);
 const inline = (code: string): LayerModule => ({
@@ -17,28 +19,29 @@ describe('the example of docs/layers.md', () => {
   const text = readFileSync(EXAMPLE, 'utf8');
 
   it('the example layer in docs/layers.md is the tested file, and has fewer than 60 lines', () => {
-    const page = readFileSync(new URL('../../docs/layers.md', import.meta.url), 'utf8');
+    const page = readText('docs/layers.md');
     expect(page).toContain(`\`\`\`js\n${text.trimEnd()}\n\`\`\``);
     expect(text.split('\n').length).toBeLessThan(60);
   });
 
-  it('the example layer tells a hundred simulated members who is least busy, also after a crash', async () => {
+  it('the example layer tells all simulated members who is least busy, also after a crash', SWEEP, async () => {
     const { default: kind } = (await import(EXAMPLE.href)) as { readonly default: LayerKind<never> };
     const sim = new Simulation({ seed: 1, layers: [{ kind }] });
-    const clusters = sim.addNodes(100).map(({ name }) => sim.cluster(name));
+    const clusters = sim.addNodes(sweep(25, 100)).map(({ name }) => sim.cluster(name));
     sim.joinAll();
     await Promise.all(clusters.map((cluster, i) => cluster.callLayer('least-busy', 'load', 100 - i)));
+    const [least, next] = clusters.map(({ name }) => name).reverse();
     const told = async (): Promise<Set<string>> => {
       const answers = await Promise.all(
-        clusters.slice(0, 99).map((cluster) => cluster.callLayer('least-busy', 'least')),
+        clusters.slice(0, -1).map((cluster) => cluster.callLayer('least-busy', 'least')),
       );
       return new Set(answers.map((answer) => (answer as { readonly name: string }).name));
     };
     await sim.runAsync(30_000);
-    expect(await told()).toEqual(new Set(['n99']));
-    sim.crash('n99');
+    expect(await told()).toEqual(new Set([least]));
+    sim.crash(least);
     await sim.runAsync(40_000);
-    expect(await told()).toEqual(new Set(['n98']));
+    expect(await told()).toEqual(new Set([next]));
   });
 
   it('the example layer runs on sockets, in the threads of three nodes', async () => {

@@ -62,16 +62,24 @@ const FEW_CALLS = 5000;
 /** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and MAIL_IDS_MAX. */
 const MANY_CALLS = 70_000;
 
-/** `count` is for the full form. The costlier routes get fewer calls. */
+/** For a route whose table of open requests another route fills in the short form. */
+const SAMPLE_CALLS = 500;
+
+/** The costlier routes get fewer calls. */
 const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
-  ['ask() to one member', ['n1'], ask, 100_000],
-  ['ask() to several members', ['n1', 'n2'], ask, 100_000],
-  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, MANY_CALLS],
-  ['send() to a member', ['n1'], send, 100_000],
-  ['send() to a leaf', ['phone'], send, MANY_CALLS],
-  ['ask() from a leaf', ['n1', 'n2'], ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text), FEW_CALLS],
+  ['ask() to one member', ['n1'], ask, sweep(FEW_CALLS, 100_000)],
+  ['ask() to several members', ['n1', 'n2'], ask, sweep(SAMPLE_CALLS, 100_000)],
+  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, sweep(FEW_CALLS, MANY_CALLS)],
+  ['send() to a member', ['n1'], send, sweep(FEW_CALLS, 100_000)],
+  ['send() to a leaf', ['phone'], send, sweep(FEW_CALLS, MANY_CALLS)],
+  [
+    'ask() from a leaf',
+    ['n1', 'n2'],
+    ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text),
+    sweep(SAMPLE_CALLS, FEW_CALLS),
+  ],
   ['send() from a leaf to a member', ['n1'], sendFromLeaf, FEW_CALLS],
-  ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, FEW_CALLS],
+  ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, sweep(SAMPLE_CALLS, FEW_CALLS)],
 ];
 
 /** Each lasts until the returned function is called. */
@@ -84,9 +92,7 @@ const FAULTS: Record<string, (sim: Simulation, name: string) => () => void> = {
 /** Errors that leave open whether a message has arrived. */
 const UNKNOWN_OUTCOMES = ['ERR_TIMEOUT', 'ERR_STREAM_FAILED'];
 
-describe.each(ROUTES)('%s', (_, to, call, fullCount) => {
-  const count = sweep(FEW_CALLS, fullCount);
-
+describe.each(ROUTES)('%s', (_, to, call, count) => {
   async function expectEachOnce(rounds: number, concurrent: number): Promise<void> {
     const it = await world();
     let [sent, confirmed] = [0, 0];

@@ -1,33 +1,27 @@
 // @module-tag slow
 // Runs fuzz targets of the kernels for a second, after the inputs that once found a bug
 // (native/test/regressions). The long run is `make fuzz-native`.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { runNode } from '../../scripts/run.mjs';
 import { KERNEL_ID } from '../../src/kernels/layout.ts';
+import { ROOT } from '../helpers/files.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
-const sources = `${root}native/test`;
+const sources = `${ROOT}native/test`;
 const targets = readdirSync(sources).flatMap((file) => /^fuzz_(.*)\.cpp$/.exec(file)?.[1] ?? []);
 const hasCompiler = ['clang++', process.env['CXX'] ?? 'g++'].some(
   (name) => spawnSync(name, ['--version']).status === 0,
 );
 
-function fuzz(names: readonly string[]): Promise<string> {
-  return new Promise((resolve) => {
-    const args = ['--engine', 'quick', '--seconds', '1', '--only', names.join(',')];
-    const child = spawn(process.execPath, [`${root}scripts/fuzz-native.mjs`, ...args]);
-    let output = '';
-    child.stdout.on('data', (chunk) => (output += chunk));
-    child.stderr.on('data', (chunk) => (output += chunk));
-    child.on('close', () => resolve(output));
-  });
+async function fuzz(names: readonly string[]): Promise<string> {
+  const args = ['--engine', 'quick', '--seconds', '1', '--only', names.join(',')];
+  return (await runNode(['scripts/fuzz-native.mjs', ...args])).output;
 }
 
 /** Each target takes seconds to compile with sanitizers. */
-const fuzzed = sweep(['lzw', 'packet_codec'], targets);
+const fuzzed = sweep(['packet_codec'], targets);
 
 describe.runIf(hasCompiler)('fuzz targets of the kernels', () => {
   let outputs: readonly string[] = [];
@@ -36,7 +30,9 @@ describe.runIf(hasCompiler)('fuzz targets of the kernels', () => {
   // would only wait for each other.
   beforeAll(async () => {
     const half = Math.ceil(fuzzed.length / 2);
-    outputs = await Promise.all([fuzz(fuzzed.slice(0, half)), fuzz(fuzzed.slice(half))]);
+    outputs = await Promise.all(
+      [fuzzed.slice(0, half), fuzzed.slice(half)].filter(({ length }) => length > 0).map(fuzz),
+    );
   }, 3_600_000);
 
   test.each(fuzzed)('fuzz target %s finds neither an old fault nor a new one', SWEEP, (name) => {

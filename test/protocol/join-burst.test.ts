@@ -1,9 +1,9 @@
 // @module-tag slow
 // Many members that join through one (protocol §24.5), in simulated clusters.
 import { describe, expect, it } from 'vitest';
-import type { EngineStats } from '../../src/protocol/base/stats.ts';
 import { EXPECTED_MS } from '../../src/protocol/table/join-burst.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
+import { sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const JOINING = 300;
@@ -28,9 +28,6 @@ function joinAll(sim: Simulation, newcomers: readonly SimNode[], everyMs: number
   }
 }
 
-const sum = (sim: Simulation, field: keyof EngineStats): number =>
-  sim.up.reduce((total, { engine }) => total + (engine.stats[field] as number), 0);
-
 describe('many members that join through one', () => {
   it('everybody hears of all of them, other profiles too, with few messages', () => {
     // No regular exchanges within the test.
@@ -48,7 +45,7 @@ describe('many members that join through one', () => {
     'when their seed dies before it has told anybody, they find each other (%i)',
     SWEEP,
     (seed) => {
-      const { sim, newcomers } = cluster(60_000, seed, sweep(150, JOINING));
+      const { sim, newcomers } = cluster(60_000, seed, sweep(100, JOINING));
       joinAll(sim, newcomers, 2);
       sim.run(30);
       sim.crash('n0');
@@ -91,15 +88,15 @@ describe('many members that join through one', () => {
     for (const name of ['late0', 'n5']) expect(sim.node(name).engine.memberCount).toBeGreaterThanOrEqual(22 + JOINING);
   });
 
-  it('a newcomer whose list is lost asks others later', () => {
-    const { sim, newcomers } = cluster(600_000);
+  it('a newcomer whose list is lost asks others later', SWEEP, () => {
+    const { sim, newcomers } = cluster(600_000, 5, sweep(120, JOINING));
     joinAll(sim, newcomers, 2);
     sim.run(100);
     const last = newcomers.at(-1) as SimNode;
     const end = sim.rule(({ kind, to }) => (kind === 'stream' && to === last.name ? 'drop' : undefined));
     sim.run(15_000);
     end();
-    expect(last.engine.memberCount).toBeLessThan(JOINING);
+    expect(last.engine.memberCount).toBeLessThan(newcomers.length);
     expect(sim.until(() => sim.isConverged(), 50_000)).toBeLessThan(50_000);
   });
 

@@ -2,7 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { worstDetectionPeriods } from '../../src/protocol/base/math.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { Group, type TestNode } from '../helpers/pair.ts';
+import { formed, Group, type TestNode } from '../helpers/pair.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const PERIOD_MS = 1000;
 
@@ -21,16 +22,16 @@ function firstDetection(size: number, seed: number): number {
 }
 
 describe('SWIM', () => {
-  it('SWIM §2.2: the first detection takes about e/(e-1) periods plus one probe, at every cluster size', () => {
+  it('SWIM §2.2: the first detection takes about e/(e-1) periods plus one probe, at every cluster size', SWEEP, () => {
     const mean = (size: number): number => {
       const samples = Array.from({ length: 12 }, (_, i) => firstDetection(size, i + 1));
       return samples.reduce((sum, sample) => sum + sample, 0) / samples.length;
     };
     // On average 1 / (1 - 1/e) periods pass until the first probe starts, and it fails one period later.
     const expected = Math.E / (Math.E - 1) + 1;
-    for (const size of [8, 24]) {
-      expect(mean(size)).toBeGreaterThan(1);
-      expect(mean(size)).toBeLessThan(expected * 1.3);
+    for (const periods of sweep([8, 12], [8, 24]).map(mean)) {
+      expect(periods).toBeGreaterThan(1);
+      expect(periods).toBeLessThan(expected * 1.3);
     }
   });
 
@@ -52,9 +53,7 @@ describe('SWIM', () => {
   });
 
   it('SWIM §2.1: a member that joins in the middle of a round is probed too', () => {
-    const group = new Group();
-    const nodes = group.addMany(6);
-    group.joinAll();
+    const { group, nodes } = formed(6);
     const late = group.add('late');
     group.act(late, (engine, now) => engine.join(now, [(nodes[0] as TestNode).address]));
     group.run(20_000);
@@ -64,9 +63,7 @@ describe('SWIM', () => {
   });
 
   it('SWIM §2.2: with three indirect probes, 5 % packet loss causes no false deaths', () => {
-    const group = new Group({ loss: 0.05 });
-    const nodes = group.addMany(20, { disableTcpPings: true });
-    group.joinAll();
+    const { group, nodes } = formed(20, { disableTcpPings: true }, { loss: 0.05 });
     group.run(600_000);
     expect(nodes.flatMap((node) => node.story()).filter((line) => line.startsWith('dead'))).toEqual([]);
     expect(group.isConverged()).toBe(true);
@@ -75,9 +72,7 @@ describe('SWIM', () => {
 
 describe('Lifeguard', () => {
   it('Lifeguard §3.1: a member with slow packets probes less often instead of accusing others', () => {
-    const group = new Group();
-    const nodes = group.addMany(8, { disableTcpPings: true });
-    group.joinAll();
+    const { group, nodes } = formed(8, { disableTcpPings: true });
     group.run(5000);
     group.rule(({ from, to, via }) => (via === 'packet' && (from === 'n0' || to === 'n0') ? 600 : undefined));
     group.run(30_000);
@@ -89,9 +84,7 @@ describe('Lifeguard', () => {
   });
 
   it('Lifeguard §3.1: each answered probe lowers the health score by one', () => {
-    const group = new Group();
-    const nodes = group.addMany(6);
-    group.joinAll();
+    const { group, nodes } = formed(6);
     group.run(2000);
     const sick = nodes[0] as TestNode;
     const heal = group.rule(({ from, to }) => (from === 'n0' || to === 'n0' ? 'drop' : undefined));
@@ -102,9 +95,7 @@ describe('Lifeguard', () => {
   });
 
   it('Lifeguard §3.2: members that block for seconds do not cause false deaths of healthy ones', () => {
-    const group = new Group();
-    const nodes = group.addMany(24);
-    group.joinAll();
+    const { group, nodes } = formed(24);
     group.run(10_000);
     for (let round = 0; round < 5; round++) {
       for (const name of ['n1', 'n2', 'n3']) group.pause(name, 4000);

@@ -7,9 +7,9 @@ const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasService
 
 // Guarantee member-7
 it.each([
-  { members: sweep(100, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
-  { members: sweep(100, 300), share: 1 / 3, cutMs: 1000, times: 2 },
-  { members: 60, share: 1 / 3, cutMs: 15_000, profile: 'lan' },
+  { members: sweep(60, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
+  { members: sweep(60, 300), share: 1 / 3, cutMs: 1000, times: 2 },
+  { members: sweep(30, 60), share: 1 / 3, cutMs: 15_000, profile: 'lan' },
   { members: 30, share: 1 / 3, cutMs: 3000, zones: 3, hasSeeds: true },
   { members: 3, share: 0, cutMs: 4000, times: 5, hasServices: true },
   { members: 9, share: 1 / 3, cutMs: 600_000, hasServices: true },

@@ -11,11 +11,11 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
  * Seeds that found a bug during development: an expired value that let an older one through, a tombstone that
  * only some nodes kept, two writes at the same moment.
  */
-const SEEDS = [20, 23, 268, 415, 493];
+const SEEDS = [23, 268, 20, 415, 493];
 
 describe('a replicated map', () => {
   // Guarantee map-10
-  it.each(sweep(SEEDS.slice(1, 3), SEEDS))(
+  it.each(sweep(SEEDS.slice(0, 2), SEEDS))(
     'a replicated map keeps its promises under random faults (seed %i)',
     SWEEP,
     (seed) => {
@@ -31,8 +31,10 @@ describe('a replicated map', () => {
 
   it.skipIf(!hasNativeClass('MemberTable'))(
     'a replicated map does the same on native kernels, TypeScript kernels and a mix',
+    SWEEP,
     () => {
-      const reports = (['native', 'js', 'mixed'] as const).map((backend) => runMapTrial(3, { backend }));
+      const backends = sweep<('native' | 'js' | 'mixed')[]>(['native', 'mixed'], ['native', 'js', 'mixed']);
+      const reports = backends.map((backend) => runMapTrial(3, { backend }));
       expect(new Set(reports.map(({ digest }) => digest)).size).toBe(1);
       expect(reports[0]?.problem).toBeUndefined();
     },

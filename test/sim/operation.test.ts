@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { Simulation } from '../../src/sim/index.ts';
 import { textOf } from '../../src/util/bytes.ts';
+import { joined } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const REJOIN_MS = 30_000;
 
@@ -69,8 +71,8 @@ describe('a member is a name and one life of its process', () => {
     expect(stories.flat()).toEqual([]);
   });
 
-  it.each(['fast', 'lan'])('two members that move at the same moment find each other at once: %s', (profile) => {
-    for (let seed = 1; seed <= 8; seed++) {
+  it.each(['fast', 'lan'])('two members that move at the same moment find each other at once: %s', SWEEP, (profile) => {
+    for (let seed = 1; seed <= sweep(4, 8); seed++) {
       const sim = new Simulation({ seed, profile, history: 0 });
       sim.addNodes(19, 'n', { seeds: ['n0'] });
       sim.run(10_000);
@@ -186,10 +188,7 @@ describe('a member that only TCP reaches', () => {
   });
 
   it.each([1, 2, 3, 4, 5])('knows it within 20 s, and no other member blames its own UDP (seed %i)', (seed) => {
-    const sim = new Simulation({ seed, profile: 'fast' });
-    sim.addNodes(4);
-    sim.joinAll();
-    sim.run(1000);
+    const sim = joined(4, { seed, profile: 'fast' }, 1000);
     sim.rule(({ from, to, kind }) => (kind === 'packet' && (from === 'n3' || to === 'n3') ? 'drop' : undefined));
     sim.run(20_000);
     expect(['n0', 'n1', 'n2', 'n3'].map((name) => stateOf(sim, name))).toEqual([

@@ -17,6 +17,8 @@ import {
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { HASH_START, hash32 } from '../../src/util/hash.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
+import { acquainted, joined } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const backends = hasNativeClass('MemberTable') ? (['js', 'native', 'mixed'] as const) : (['js'] as const);
 
@@ -58,12 +60,16 @@ function eventful(backend: (typeof backends)[number], seed: number): string[] {
 }
 
 describe('the simulator', () => {
-  it.each(backends)('on %s one seed gives the same run twice, and another seed gives another run', (backend) => {
-    const first = eventful(backend, 11);
-    expect(first.length).toBeGreaterThan(200);
-    expect(eventful(backend, 11)).toEqual(first);
-    expect(eventful(backend, 12)).not.toEqual(first);
-  });
+  it.each(sweep(backends.slice(-1), backends))(
+    'on %s one seed gives the same run twice, and another seed gives another run',
+    SWEEP,
+    (backend) => {
+      const first = eventful(backend, 11);
+      expect(first.length).toBeGreaterThan(200);
+      expect(eventful(backend, 11)).toEqual(first);
+      expect(eventful(backend, 12)).not.toEqual(first);
+    },
+  );
 
   it.runIf(backends.length > 1)(
     'the packets are the same on native kernels, TypeScript kernels and a mix of both',
@@ -74,9 +80,7 @@ describe('the simulator', () => {
   );
 
   it('a simulated cluster detects a crash within the time of the suspicion formula', () => {
-    const sim = new Simulation({ seed: 3, profile: 'lan' });
-    sim.addNodes(30);
-    sim.joinAll();
+    const sim = joined(30, { seed: 3, profile: 'lan' });
     sim.crash('n7');
     const took = sim.until(() => sim.up.every((node) => node.member('n7')?.status === 2), 30_000);
     // The shortest suspicion is 4 x log10(30) x 1 s = 5.9 s, the longest 35.4 s if nobody confirms it.
@@ -184,9 +188,7 @@ describe('the simulator', () => {
   it('packets wait on a slow link, and are lost when too many wait', () => {
     const arrivals = (bandwidth: number, queueBytes: number): number => {
       const network = { latency: { kind: 'fixed', ms: 1 }, bandwidth, queueBytes } as const;
-      const sim = new Simulation({ seed: 4, tuning: { compression: false }, network });
-      sim.addNodes(2);
-      sim.joinAll();
+      const sim = joined(2, { seed: 4, tuning: { compression: false }, network });
       const { address } = sim.node('n1');
       for (let i = 0; i < 20; i++)
         sim.act('n0', (engine, now) => engine.send(now, address, new Uint8Array(1000), false));
@@ -220,9 +222,7 @@ describe('the simulator', () => {
   });
 
   it('acquaint() gives the same state as joining, and the cluster behaves the same afterwards', () => {
-    const sim = new Simulation({ seed: 13 });
-    sim.addNodes(30);
-    sim.acquaint();
+    const sim = acquainted(30, { seed: 13 });
     expect(sim.isConverged()).toBe(true);
     expect(
       new Set(
@@ -244,10 +244,4 @@ describe('the simulator', () => {
 });
 
 /** Four nodes that know each other. */
-function together(seed: number): Simulation {
-  const sim = new Simulation({ seed, profile: 'lan' });
-  sim.addNodes(4);
-  sim.joinAll();
-  sim.run(10_000);
-  return sim;
-}
+const together = (seed: number): Simulation => joined(4, { seed, profile: 'lan' }, 10_000);

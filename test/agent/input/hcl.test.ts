@@ -1,13 +1,14 @@
-import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { readDocument } from '../../../src/agent/input/document.ts';
 import { InputError } from '../../../src/agent/input/text.ts';
+import { readText } from '../../helpers/files.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
 
 const read = (text: string): unknown => readDocument({ name: 'a.hcl', text, isDamaged: false }, () => undefined);
-const SAMPLE = readFileSync(new URL('files/web.hcl', import.meta.url), 'utf8');
+const SAMPLE = readText('test/agent/input/files/web.hcl');
 /** `RUNS=1000000` fuzzes for longer, with another seed each time. */
-const RUNS = process.env['RUNS'] ? { numRuns: Number(process.env['RUNS']) } : { numRuns: 3000, seed: 1 };
+const RUNS = process.env['RUNS'] ? { numRuns: Number(process.env['RUNS']) } : { numRuns: sweep(500, 3000), seed: 1 };
 
 test('blocks of one name form a list, and labels are nested blocks', () => {
   expect(read('a { b { n = 1 } b { n = 2 } c "x" y { on = true } }')).toEqual({
@@ -45,7 +46,7 @@ test.each([
   expect(() => read(text)).toThrow(`a.hcl:${message}`);
 });
 
-test('whatever is printed as HCL is read back', () => {
+test('whatever is printed as HCL is read back', SWEEP, () => {
   const { object } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },
@@ -81,7 +82,7 @@ test('whatever is printed as HCL is read back', () => {
   );
 });
 
-test('a damaged file is read, or refused with a line that it has', () => {
+test('a damaged file is read, or refused with a line that it has', SWEEP, () => {
   const piece = fc.oneof(
     fc.constantFrom(...'{ } [ ] = , " \\ \n # // /* */ << <<- EOT $\u007b \\u \\x \\U 0x 1e - . true'.split(' ')),
     fc.string({ unit: 'binary', maxLength: 3 }),

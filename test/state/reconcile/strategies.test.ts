@@ -48,7 +48,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
     expect(largest).toBeLessThan(5000 + 1200 + (strategy === MERKLE ? 8500 : 0));
   });
 
-  it('the stores become equal although both are written during the conversation', () => {
+  it('the stores become equal although both are written during the conversation', SWEEP, () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 300 }), (seed, steps) => {
         const { a, b, prng } = randomPair(seed, steps);
@@ -60,11 +60,11 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         converse(strategy, b, a, { salt: 3 });
         expect(a.dump()).toEqual(b.dump());
       }),
-      { numRuns: 40 },
+      { numRuns: sweep(15, 40) },
     );
   });
 
-  it('records of a broken conversation are kept, and the next conversation finishes the work', () => {
+  it('records of a broken conversation are kept, and the next conversation finishes the work', SWEEP, () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 300 }), (seed, steps) => {
         const { a, b, prng } = randomPair(seed, steps);
@@ -87,11 +87,11 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         converse(strategy, a, b, { salt: 99 });
         expect(a.dump()).toEqual(b.dump());
       }),
-      { numRuns: 25, examples: [[833441956, 4]] },
+      { numRuns: sweep(10, 25), examples: [[833441956, 4]] },
     );
   });
 
-  it('a message that was cut short is refused whole', () => {
+  it('a message that was cut short is refused whole', SWEEP, () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 2, max: 200 }), (seed, steps) => {
         const { a, b, prng } = randomPair(seed, steps);
@@ -102,7 +102,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
           expect(store.dump()).toEqual(before);
         });
       }),
-      { numRuns: 40 },
+      { numRuns: sweep(15, 40) },
     );
   });
 
@@ -306,16 +306,17 @@ describe('several stores', () => {
   });
 });
 
-test('ten differences among 100,000 records take at most 8 KiB and 4 round trips', () => {
+const RECORDS = sweep(20_000, 100_000);
+test(`ten differences among ${RECORDS} records take at most 8 KiB and 4 round trips`, SWEEP, () => {
   const a = new RegisterStore('a');
   const b = new RegisterStore('b');
   const source = new RegisterStore('source');
-  for (let i = 0; i < 100_000; i++) {
+  for (let i = 0; i < RECORDS; i++) {
     const entry = source.write(bytes(`key-${i}`), bytes(`value of ${i}`), i);
     for (const store of [a, b]) store.apply(i, [entry], []);
   }
   for (let i = 0; i < 10; i++)
-    (i % 2 === 0 ? a : b).write(bytes(`key-${i * 9973}`), bytes(`new value of ${i}`), 200_000 + i);
+    (i % 2 === 0 ? a : b).write(bytes(`key-${(i * 9973) % RECORDS}`), bytes(`new value of ${i}`), 200_000 + i);
   const { turns, bytes: total } = converse(RANGE, a, b, { salt: 1 });
   expect(a.dump()).toEqual(b.dump());
   expect(total).toBeLessThanOrEqual(8192);
