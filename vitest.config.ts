@@ -6,7 +6,7 @@ import { PURE_FOLDERS } from './scripts/test-folders.ts';
 const PURE = `test/{${PURE_FOLDERS.join(',')}}/**/*.test.ts`;
 /** Real peers: `make interop`. */
 const INTEROP = 'test/interop/**';
-/** Tests in other folders that use no sockets, processes or global state, and so need no process of their own. */
+/** Tests in other folders that use no sockets, processes or global state, and so can run beside the simulations. */
 const UNITS = [
   'test/agent/api/{blocking,json-list}.test.ts',
   'test/agent/dns/{budget,query,responder}.test.ts',
@@ -17,6 +17,16 @@ const UNITS = [
   'test/papers/*.test.ts',
   'test/registry/{directory,upstream}.test.ts',
   'test/transport/stream-slots.test.ts',
+];
+
+/** Tests that measure their process, or that depend on what it has done before. */
+const SEPARATE = [
+  'test/agent/http/node-server.test.ts',
+  'test/cluster/{launch,option-forms,thread-time}.test.ts',
+  'test/house/recipes.test.ts',
+  'test/native/memory.test.ts',
+  'test/registry/fetch.test.ts',
+  'test/transport/proc-drops.test.ts',
 ];
 
 /** `make sweeps`: see test/helpers/sweep.ts. */
@@ -35,8 +45,10 @@ export default defineConfig({
     // Many tests wait for sockets and processes, so there are more workers than processors. Sweeps only compute.
     maxWorkers: availableParallelism() + (isSweeping ? 0 : 2),
     exclude: [...configDefaults.exclude, INTEROP, ...(isSweeping ? ['examples/**', ...filesWithoutSweeps()] : [])],
-    // Processes: the addon, worker threads and sockets of one file cannot reach another file.
+    sequence: { groupOrder: 1 },
+    // Each worker is a process that runs one file after the other. Loading the engine takes seconds of CPU time.
     pool: 'forks',
+    isolate: false,
     execArgv: [
       '--expose-gc',
       // Tests cause these warnings on purpose. Listeners still get them.
@@ -63,15 +75,23 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        // How long these really take says only how busy the machine is.
-        test: { name: 'pure', include: [PURE, ...UNITS], isolate: false, testTimeout: 3_600_000 },
+        test: {
+          name: 'pure',
+          include: [PURE, ...UNITS],
+          // These only compute, and each further worker would have to load and optimize the engine again.
+          maxWorkers: availableParallelism(),
+          sequence: { groupOrder: isSweeping ? 1 : 0 },
+          // How long they really take says only how busy the machine is.
+          testTimeout: 3_600_000,
+        },
       },
+      { extends: true, test: { name: 'separate', include: SEPARATE, isolate: true } },
       {
         extends: true,
         test: {
           name: 'system',
           include: ['test/**/*.test.ts', 'examples/**/vitest.test.mjs'],
-          exclude: [PURE, ...UNITS],
+          exclude: [PURE, ...UNITS, ...SEPARATE],
         },
       },
     ],
