@@ -64,7 +64,19 @@ function wrapped(text, letters) {
   return lines;
 }
 
-const scale = (names) => ({ domain: names, range: Object.values(COLORS).slice(0, names.length) });
+function colorBy(field, names) {
+  const range = Object.values(COLORS).slice(0, names.length);
+  return { field, type: 'nominal', title: null, scale: { domain: names, range } };
+}
+
+/** A quantity on a logarithmic axis with ticks at `values`. */
+function logAxis(field, title, values, scale = {}) {
+  return { field, type: 'quantitative', scale: { type: 'log', ...scale }, title, axis: { values, format: ',' } };
+}
+
+const MEMBERS_AXIS = logAxis('n', 'members', [10, 100, 1000, 10_000]);
+const SOLID = [1, 0];
+const DASHED = [6, 4];
 
 export const plots = {
   infection: (read) => {
@@ -86,19 +98,8 @@ export const plots = {
         encoding: {
           x: { field: 's', type: 'quantitative', title: 'time since it was sent (s)' },
           y: { field: 'percent', type: 'quantitative', title: 'members that know it (%)' },
-          color: { field: 'who', type: 'nominal', title: null, scale: scale(names) },
-          strokeDash: {
-            field: 'who',
-            type: 'nominal',
-            title: null,
-            scale: {
-              domain: names,
-              range: [
-                [1, 0],
-                [6, 4],
-              ],
-            },
-          },
+          color: colorBy('who', names),
+          strokeDash: { ...colorBy('who', names), scale: { domain: names, range: [SOLID, DASHED] } },
         },
       },
     );
@@ -118,15 +119,9 @@ export const plots = {
         data: { values },
         mark: { type: 'line', point: true, strokeWidth: 2.5 },
         encoding: {
-          x: {
-            field: 'n',
-            type: 'quantitative',
-            scale: { type: 'log' },
-            title: 'members',
-            axis: { values: [10, 100, 1000, 10_000], format: ',' },
-          },
+          x: MEMBERS_AXIS,
           y: { field: 's', type: 'quantitative', title: 'time (s)', scale: { zero: true } },
-          color: { field: 'who', type: 'nominal', title: null, scale: scale(names) },
+          color: colorBy('who', names),
         },
       },
     );
@@ -181,14 +176,8 @@ export const plots = {
         encoding: {
           x: { field: 'name', type: 'nominal', sort: order, title: null, axis: { labelAngle: 0 } },
           xOffset: { field: 'kind', sort: kinds },
-          y: {
-            field: 'drawn',
-            type: 'quantitative',
-            scale: { type: 'log', domainMin: 0.5 },
-            title: 'false positives',
-            axis: { values: [1, 10, 100, 1000, 10_000, 100_000, 1_000_000], format: ',' },
-          },
-          color: { field: 'kind', type: 'nominal', title: null, scale: scale(kinds) },
+          y: logAxis('drawn', 'false positives', [1, 10, 100, 1000, 10_000, 100_000, 1_000_000], { domainMin: 0.5 }),
+          color: colorBy('kind', kinds),
         },
       },
     );
@@ -206,13 +195,7 @@ export const plots = {
         data: { values: data.sizes.map(({ n, bytesPerSecond }) => ({ n, bytesPerSecond })) },
         mark: { type: 'line', point: true, strokeWidth: 2.5, color: COLORS.ours },
         encoding: {
-          x: {
-            field: 'n',
-            type: 'quantitative',
-            scale: { type: 'log' },
-            title: 'members',
-            axis: { values: [10, 100, 1000, 10_000], format: ',' },
-          },
+          x: MEMBERS_AXIS,
           y: { field: 'bytesPerSecond', type: 'quantitative', title: 'bytes per second', scale: { zero: true } },
         },
       },
@@ -239,7 +222,7 @@ export const plots = {
         encoding: {
           x: { field: 'percent', type: 'quantitative', title: 'killed (%)' },
           y: { field: 'share', type: 'quantitative', title: 'survivors reached (%)', scale: { domain: [0, 100] } },
-          color: { field: 'who', type: 'nominal', title: null, scale: scale(names) },
+          color: colorBy('who', names),
         },
       },
     );
@@ -276,14 +259,8 @@ export const plots = {
               labelExpr: "datum.value < 1 ? '0' : format(datum.value, ',')",
             },
           },
-          y: {
-            field: 'bytes',
-            type: 'quantitative',
-            scale: { type: 'log' },
-            title: 'bytes',
-            axis: { values: [1000, 10_000, 100_000, 1_000_000], format: ',' },
-          },
-          color: { field: 'who', type: 'nominal', title: null, scale: scale(names) },
+          y: logAxis('bytes', 'bytes', [1000, 10_000, 100_000, 1_000_000]),
+          color: colorBy('who', names),
         },
       },
     );
@@ -328,7 +305,7 @@ export const plots = {
                   x: place('x'),
                   y: place('y'),
                   order: { field: 'at' },
-                  color: { field: 'kind', type: 'nominal', title: null, scale: scale(kinds), legend: { columns: 1 } },
+                  color: { ...colorBy('kind', kinds), legend: { columns: 1 } },
                 },
               })),
               {
