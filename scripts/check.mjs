@@ -5,11 +5,11 @@
 //
 // There is no separate lint for C++: the addon is built with -Wall -Wextra -Werror
 // (scripts/build-native.mjs).
-import { spawn } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runNode } from './run.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const require = createRequire(import.meta.url);
@@ -24,15 +24,9 @@ function nativeSources(dir = 'native') {
 }
 
 /** Runs one tool. Resolves with its output and whether it succeeded. */
-function run(title, command, args) {
-  return new Promise((resolve) => {
-    const child = spawn(command, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'] });
-    let output = '';
-    child.stdout.on('data', (chunk) => (output += chunk));
-    child.stderr.on('data', (chunk) => (output += chunk));
-    child.on('error', (error) => resolve({ title, ok: false, output: String(error) }));
-    child.on('close', (code) => resolve({ title, ok: code === 0, output }));
-  });
+async function run(title, args) {
+  const { code, output } = await runNode(args);
+  return { title, ok: code === 0, output };
 }
 
 /**
@@ -41,27 +35,27 @@ function run(title, command, args) {
  */
 async function clangFormat() {
   const command = bin('clang-format', 'index.js');
-  const works = await run('', process.execPath, [command, '--version']);
+  const works = await run('', [command, '--version']);
   if (!works.ok) return { title: 'clang-format', ok: true, output: 'skipped: no binary for this platform\n' };
   const mode = fix ? ['-i'] : ['--dry-run', '-Werror'];
-  return run('clang-format', process.execPath, [command, ...mode, ...nativeSources()]);
+  return run('clang-format', [command, ...mode, ...nativeSources()]);
 }
 
 /** Checks the types of a project. What did not change since the last time is not checked again. */
 function types(title, project) {
   const known = join(root, 'out/types', `${title.replace(/\W+/g, '-')}.tsbuildinfo`);
   const args = [bin('typescript', 'bin/tsc'), '--noEmit', '-p', project, '--incremental', '--tsBuildInfoFile', known];
-  return () => run(title, process.execPath, args);
+  return () => run(title, args);
 }
 
 const biome = bin('@biomejs/biome', 'bin/biome');
 const jobs = fix
-  ? [() => run('biome', process.execPath, [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
+  ? [() => run('biome', [biome, 'check', '--write', '--colors=off', '.']), clangFormat]
   : [
       types('types of src', '.'),
       types('types of bench, examples and scripts', 'tsconfig.tools.json'),
       types('types of the dashboard', 'src/dashboard'),
-      () => run('biome', process.execPath, [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
+      () => run('biome', [biome, 'ci', '--colors=off', '--error-on-warnings', '.']),
       clangFormat,
     ];
 

@@ -1,10 +1,11 @@
 // `make quick`: what a change most likely breaks, in half a minute. Types, lint and format; beside them the
 // tests in virtual time, and those of the folders that you changed. A test file with `@module-tag slow` in
 // its head runs only when it was changed, or the source file or folder that it is named after.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runNode } from './run.mjs';
 import { PURE_FOLDERS } from './test-folders.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -31,27 +32,13 @@ function subject(file) {
   return basename(file).replace(/\..*/, '');
 }
 
-/** Runs a script of Node; resolves with its exit code and all that it printed. */
-function run(...args) {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'] });
-    let output = '';
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text) => {
-        output += text;
-      });
-    }
-    child.on('close', (code) => resolve({ code, output }));
-  });
-}
-
 async function test() {
   const changed = changedFiles();
   const folders = new Set(changed.flatMap((file) => /^(?:src|test)\/([^/]+)\//.exec(file)?.[1] ?? []));
   const present = readdirSync(`${root}test`, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   const others = present.map(({ name }) => name).filter((name) => folders.has(name) && !PURE_FOLDERS.includes(name));
   // The others use hearsay as programs do: from dist/.
-  const built = others.length > 0 ? await run('scripts/build.mjs') : { code: 0 };
+  const built = others.length > 0 ? await runNode(['scripts/build.mjs']) : { code: 0 };
   if (built.code !== 0) return built;
 
   const names = new Set(changed.flatMap((file) => [subject(file), basename(dirname(file))]));
@@ -59,11 +46,11 @@ async function test() {
     const isSlow = /^\/\/ @module-tag slow$/m.test(readFileSync(`${root}${file}`, 'utf8'));
     return !isSlow || names.has(subject(file)) || names.has(subject(file).split('-')[0]);
   });
-  return run('node_modules/vitest/vitest.mjs', 'run', ...wanted);
+  return runNode(['node_modules/vitest/vitest.mjs', 'run', ...wanted]);
 }
 
 const began = Date.now();
-const jobs = await Promise.all([run('scripts/check.mjs'), test()]);
+const jobs = await Promise.all([runNode(['scripts/check.mjs']), test()]);
 for (const { output } of jobs) process.stdout.write(output);
 console.log(`quick: ${((Date.now() - began) / 1000).toFixed(1)} s`);
 process.exitCode = jobs.some(({ code }) => code !== 0) ? 1 : 0;
