@@ -138,9 +138,10 @@ describe('finding the way back', () => {
     expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
   });
 
-  it('a partition that outlasts the memory of failed members heals through the seed', async () => {
-    const sim = await formed(['seed', 'a', 'b', 'c'], { profile: 'wan' });
-    const heal = sim.partition(['b', 'c']);
+  it('a partition that outlasts the memory of failed members heals through the seed', SWEEP, async () => {
+    const cutOff = sweep(['b'], ['b', 'c']);
+    const sim = await formed(['seed', 'a', ...cutOff], { profile: 'wan' });
+    const heal = sim.partition(cutOff);
     sim.run(25 * 3_600_000);
     heal();
     expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
