@@ -7,6 +7,7 @@ import { versusReport } from '../../bench/versus/report.ts';
 import { insertBetweenMarkers } from '../../scripts/markers.mjs';
 import { benchBackends, type CaseResult, measure, SMOKE } from '../../src/bench/harness.ts';
 import { SUITES } from '../../src/bench/suites.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const cases = SUITES.flatMap((suite) => suite.cases.map((each) => ({ id: `${suite.name}/${each.name}`, suite, each })));
 
@@ -72,7 +73,10 @@ describe('benchmarks', () => {
 describe('comparisons', () => {
   const programs = { memberlist: '', peers: '', inputs: '' };
 
-  test.each(VERSUS)('comparison $id: our kernels and plain JavaScript give the same result', async (each) => {
+  // The short form compares maps with one number of differences.
+  const versus = VERSUS.filter(({ id }) => sweep(!/^maps-\d{4,}$/.test(id), true));
+
+  test.each(versus)('comparison $id: our kernels and plain JavaScript give the same result', SWEEP, async (each) => {
     const measured = await measureVersus(each, programs, SMOKE);
     const names = [
       ...benchBackends().map((backend) => backend.name),
