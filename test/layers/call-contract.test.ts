@@ -60,17 +60,17 @@ const sendFromLeaf: Call = ({ sim, tablet }, [to], text) =>
 /** More calls than any table of open requests holds. */
 const FEW_CALLS = 5000;
 /** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and MAIL_IDS_MAX. */
-const MANY_CALLS = 70_000;
+const MANY_CALLS = 100_000;
 
 /** For a route whose table of open requests another route fills in the short form. */
 const SAMPLE_CALLS = 500;
 
 /** The costlier routes get fewer calls. */
 const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
-  ['ask() to one member', ['n1'], ask, sweep(FEW_CALLS, 100_000)],
-  ['ask() to several members', ['n1', 'n2'], ask, sweep(SAMPLE_CALLS, 100_000)],
+  ['ask() to one member', ['n1'], ask, sweep(FEW_CALLS, MANY_CALLS)],
+  ['ask() to several members', ['n1', 'n2'], ask, sweep(SAMPLE_CALLS, MANY_CALLS)],
   ['ask() to all members', ['n0', 'n1', 'n2'], askAll, sweep(FEW_CALLS, MANY_CALLS)],
-  ['send() to a member', ['n1'], send, sweep(FEW_CALLS, 100_000)],
+  ['send() to a member', ['n1'], send, sweep(FEW_CALLS, MANY_CALLS)],
   ['send() to a leaf', ['phone'], send, sweep(FEW_CALLS, MANY_CALLS)],
   [
     'ask() from a leaf',
