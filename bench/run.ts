@@ -1,15 +1,15 @@
 /**
  * `make bench`: runs every case in its own process, so that compiled code and garbage of one case do not
- * influence the next. First comes what a user's program gets ("program", "growth", "idle"), then the comparisons of
+ * influence the next. First comes what a user's program gets (PROGRAMS), then the comparisons of
  * the engine with alternatives ("versus/..."), then the kernels one by one ("kernels/..."), with
  * the cases of `hearsay bench`.
  *
  *   node bench/main.mjs [--json FILE] [--write] [--filter TEXT]
  *
  * --json FILE    the results with the environment
- * --write        put the tables of "program", "growth", "idle", "versus/maps" and "kernels" into docs/performance.md
+ * --write        put the tables of PROGRAMS, "versus/maps" and "kernels" into docs/performance.md
  * --filter TEXT  only cases whose "suite/name" contains TEXT (or the environment variable BENCH)
- * --rounds N     rounds of "program" and "growth" (default 5)
+ * --rounds N     rounds of PROGRAMS (default 5)
  * BENCH_SMOKE=1  the small cases only, once: shows that they run and agree; no numbers
  */
 
@@ -20,6 +20,7 @@ import { type CaseResult, MEASURE, measure, SMOKE } from '../src/bench/harness.t
 import { casesWith } from '../src/bench/suites.ts';
 import { buildMemberlist } from './drivers/memberlist.ts';
 import { buildPeers } from './drivers/peers.ts';
+import { measureFailures } from './program/failures.ts';
 import { writeFigures } from './program/figures.ts';
 import { measureGrowth } from './program/growth.ts';
 import { measureIdle } from './program/idle.ts';
@@ -45,6 +46,8 @@ const cases = casesWith('').map((each) => ({ ...each, id: `kernels/${each.id}` }
 
 const INPUTS = 'out/bench/inputs';
 const VERSUS_PREFIX = 'versus/';
+/** By the name that selects them, which is also that of their table. */
+const PROGRAMS = { program: measurePrograms, growth: measureGrowth, idle: measureIdle, failures: measureFailures };
 
 if (values.case === undefined) await runAll();
 else await runOne(values.case);
@@ -63,15 +66,14 @@ async function runOne(id: string): Promise<void> {
 async function runAll(): Promise<void> {
   const versus = VERSUS.map(({ id }) => VERSUS_PREFIX + id).filter((id) => id.includes(values.filter) && !smoke);
   const chosen = cases.filter(({ id, test }) => id.includes(values.filter) && (!smoke || test.smoke === true));
-  const [hasProgram, hasGrowth, hasIdle] = ['program', 'growth', 'idle'].map(
-    (name) => name.includes(values.filter) && !smoke && process.platform === 'linux',
+  const programs = Object.entries(PROGRAMS).filter(
+    ([name]) => name.includes(values.filter) && !smoke && process.platform === 'linux',
   );
-  if (chosen.length + versus.length === 0 && !hasProgram && !hasGrowth && !hasIdle)
+  if (chosen.length + versus.length + programs.length === 0)
     throw new Error(`no case contains ${JSON.stringify(values.filter)}`);
   const where = environment(`make bench${values.filter === '' ? '' : ` BENCH=${values.filter}`}`);
-  const program = hasProgram ? await measurePrograms(Number(values.rounds)) : '';
-  const growth = hasGrowth ? await measureGrowth(Number(values.rounds)) : '';
-  const idle = hasIdle ? await measureIdle() : '';
+  const figures: Record<string, string> = {};
+  for (const [name, measure] of programs) figures[name] = await measure(Number(values.rounds));
   const compared = versus.length === 0 ? undefined : compare(versus);
   const results = chosen.map(({ id }) => {
     const result = inChild(id) as CaseResult;
@@ -82,7 +84,9 @@ async function runAll(): Promise<void> {
   const head = setting(where, compared?.peers ?? []).join('\n');
   const comparison = versusReport(compared?.results ?? []);
   const tables = report(results);
-  process.stdout.write(`\n${[head, program, growth, idle, ...(compared ? [comparison] : []), tables].join('\n\n')}`);
+  process.stdout.write(
+    `\n${[head, ...Object.values(figures), ...(compared ? [comparison] : []), tables].join('\n\n')}`,
+  );
   if (values.json !== undefined) {
     const content = { environment: where, peers: compared?.peers, versus: compared?.results, results };
     writeFileSync(values.json, `${JSON.stringify(content, null, 2)}\n`);
@@ -90,7 +94,7 @@ async function runAll(): Promise<void> {
   if (!values.write) return;
   // A part of the cases, or a run without the addon, must not replace the whole comparison.
   const kernels = results.filter(({ ratio }) => ratio).length === cases.length ? tables.trimEnd() : '';
-  writeFigures({ bench: program, growth, idle, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
+  writeFigures({ ...figures, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
 }
 
 /** Runs all comparisons. Reports programs that are not available and skips them. */

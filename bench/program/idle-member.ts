@@ -1,5 +1,5 @@
 // A user's program that only is a member, with a key, on the packaged build. It prints its port, joins the seed
-// on its standard input, and prints how many members it sees at each further line.
+// on its standard input, and prints how many members it sees at each further line, for "dead" after that event.
 import { Cluster } from 'hearsay';
 
 const [name = '', features = ''] = process.argv.slice(2);
@@ -13,7 +13,7 @@ for await (const line of process.stdin) {
     if (features !== '') await cluster.registry().register({ name: 'web', port: 80 });
     if (features === 'shards')
       cluster.shards('keys', { quorum: Math.floor(Number(count) / 2) + 1, gain: () => ({}), answer: () => '' });
-  }
+  } else if (command === 'dead') await new Promise((resolve) => cluster.once('dead', resolve));
   console.log(cluster.members().length);
 }
 await cluster.stop();

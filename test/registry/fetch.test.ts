@@ -72,6 +72,20 @@ describe('registry.fetch', () => {
     await expect(fetch('http://none.service.hearsay/')).rejects.toMatchObject({ code: 'ERR_SERVICE_UNAVAILABLE' });
   });
 
+  it('counts the latency of each call under its host name', async () => {
+    const { fetch, registry } = await service(answers);
+    await times(3, () => fetch(WEB));
+    await fetch('http://t0.web.service.hearsay/');
+    const counts = Object.entries(registry.fetchLatency).map(([host, { counts }]) => [
+      host,
+      counts.reduce((a, b) => a + b),
+    ]);
+    expect(counts).toEqual([
+      ['web.service.hearsay', 3],
+      ['t0.web.service.hearsay', 1],
+    ]);
+  });
+
   it('sends each of 100 concurrent POSTs once, although two of three instances refuse connections', async () => {
     const { fetch, seen } = await service('refuses', 'refuses', answers);
     const post = (i: number) =>

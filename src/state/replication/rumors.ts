@@ -64,7 +64,13 @@ export class Rumors {
       this.dropped++;
       return false;
     }
-    this.#hot.set(slot, { slot, sequence: this.#store.table.sequence(slot), left: times + spare, spare, isSent: false });
+    this.#hot.set(slot, {
+      slot,
+      sequence: this.#store.table.sequence(slot),
+      left: times + spare,
+      spare,
+      isSent: false,
+    });
     return true;
   }
 
