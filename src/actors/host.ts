@@ -1,7 +1,7 @@
 // Actors as the callbacks of shards.
 
 import type { Cluster, ShardGain, ShardLoss, Shards } from '../index.ts';
-import { AS_TEXT } from '../shards/as-text.ts';
+import { AS_TEXT } from '../util/as-text.ts';
 import { type ActorHost, ActorShard } from './actor-shard.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';

@@ -1,7 +1,7 @@
 /** hearsay/actors: an object for each key, with typed methods and state that can survive a crash. */
 
 import type { ShardCallOptions, Shards } from '../index.ts';
-import { AS_TEXT } from '../shards/as-text.ts';
+import { AS_TEXT } from '../util/as-text.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import { invalidArgument } from '../util/error-helpers.ts';
 import { errorMessage } from '../util/error-message.ts';

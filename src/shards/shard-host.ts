@@ -1,4 +1,4 @@
-import { AS_TEXT } from './as-text.ts';
+import { AS_TEXT } from '../util/as-text.ts';
 import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';

@@ -50,8 +50,17 @@ describe('a calm cluster', () => {
     }
   });
 
+  it('members on one LAN have no distances to learn, and rest after one walk', () => {
+    const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
+    sim.addNodes(5, 'n');
+    sim.joinAll();
+    sim.run(25_000);
+    expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
+  });
+
   it('members rest when their coordinates have settled, and still measure the way to a newcomer', async () => {
     const sim = new Simulation({ seed: 1, profile: 'fast', history: 0, layers: [{ kind: coordinates }] });
+    sim.rule(() => ({ delayMs: 5 }));
     sim.addNodes(20, 'n');
     sim.joinAll();
     expect(rate(sim, 'probesSent', 200_000)).toBeGreaterThan(0.9);

@@ -1,4 +1,3 @@
-import { AS_TEXT } from '../../shards/as-text.ts';
 import type { CallSettings } from '../../shards/caller.ts';
 import type { Group } from '../../shards/group.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
@@ -11,6 +10,7 @@ import {
 } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
+import { AS_TEXT } from '../../util/as-text.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { invalidArgument } from '../../util/error-helpers.ts';

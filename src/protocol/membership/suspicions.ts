@@ -150,7 +150,7 @@ export class Suspicions {
     const isOverloaded = isLate || suspicion.isPostponed || poll?.hasAnswers === false;
     const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
     if (readsFirst || awaitsPoll) {
-      suspicion.postpone(nowMs + (awaitsPoll && lateMs <= graceMs ? config.ringTimeoutMs >> 1 : graceMs));
+      suspicion.postpone(nowMs + (readsFirst ? graceMs : config.ringTimeoutMs >> 1));
       this.#schedule(slot, suspicion);
       stats.verdictsDeferred++;
       return false;
