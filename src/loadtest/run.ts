@@ -250,6 +250,7 @@ class LoadFleet implements Stage {
     }
     this.#phase = 'settling';
     await this.wait(settleMs);
+    await this.#untilOnTime();
     if (this.#options.rehearse) await this.#rehearse();
   }
 
@@ -279,7 +280,7 @@ class LoadFleet implements Stage {
     await this.untilViews(REHEARSAL_MS_MAX);
   }
 
-  /** On a slow machine the backlog of the rehearsal would otherwise be measured with the scenario. */
+  /** On a slow machine the backlog of one phase would otherwise be added to the next. */
   async #untilOnTime(): Promise<void> {
     await this.#until(BACKLOG_MS_MAX, (samples) => {
       this.#sendAll({ kind: 'reset' });

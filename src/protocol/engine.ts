@@ -92,6 +92,8 @@ export class GossipEngine {
     this.#parts.ring.wake(nowMs);
     this.#parts.ticks.wake();
     this.#parts.ring.findNeighbours();
+    // Otherwise the first heartbeats of thousands of engines would each wait for a pass over the table.
+    this.#parts.context.digest.recalculate();
     this.#parts.fast?.leaders.forget();
     this.#parts.fast?.leaders.update();
     this.#parts.pushPull.scheduleRegularly(nowMs);

@@ -36,12 +36,14 @@ export class RunningDigest {
   }
 
   get value(): number {
-    if (this.#count !== this.#members.livingCount) {
-      const { count, sums } = digestOf(this.#members);
-      this.#count = count;
-      this.#sum = sums[0];
-    }
+    if (this.#count !== this.#members.livingCount) this.recalculate();
     return this.#sum;
+  }
+
+  recalculate(): void {
+    const { count, sums } = digestOf(this.#members);
+    this.#count = count;
+    this.#sum = sums[0];
   }
 
   /** `more` is 1 for a member that has joined, and -1 for one that is gone. */
