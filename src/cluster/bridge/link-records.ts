@@ -14,7 +14,9 @@ export function packRecord(turn: readonly (LinkCommand | LinkEvent)[]): Uint8Arr
   const isPlain = only?.kind === 'data' || (only?.kind === 'write' && !only.wantsReceipt);
   if (!isPlain || only.data.length > DATA_BYTES_MAX) return undefined;
   const bytes = new Uint8Array(HEAD_BYTES + only.data.length);
-  new Int32Array(bytes.buffer, 0, 2).set([only.id, only.credit]);
+  const head = new DataView(bytes.buffer);
+  head.setInt32(0, only.id);
+  head.setUint32(4, only.credit);
   bytes.set(only.data, HEAD_BYTES);
   return bytes;
 }
@@ -23,6 +25,12 @@ export function unpackRecord<Kind extends 'write' | 'data'>(
   kind: Kind,
   bytes: Uint8Array,
 ): { kind: Kind; id: number; data: Uint8Array; credit: number; wantsReceipt: false } {
-  const [id = 0, credit = 0] = new Int32Array(bytes.buffer, 0, 2);
-  return { kind, id, data: bytes.subarray(HEAD_BYTES), credit, wantsReceipt: false };
+  const head = new DataView(bytes.buffer);
+  return {
+    kind,
+    id: head.getInt32(0),
+    data: bytes.subarray(HEAD_BYTES),
+    credit: head.getUint32(4),
+    wantsReceipt: false,
+  };
 }
