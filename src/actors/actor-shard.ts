@@ -37,7 +37,7 @@ export class ActorShard<S extends States = States> {
     this.states = statesOf((key) => this.#mailboxes.has(key));
   }
 
-  /** Resolves with the encoded result or refusal, and rejects with an exception of the program. */
+  /** The encoded result or refusal, or a promise of it. An exception of the program is a rejection. */
   answer(key: string, request: Request): string | Promise<string> {
     const known = this.#mailboxes.size > 0 ? this.#mailboxes.get(key) : undefined;
     const mailbox = known ?? { size: 0, run: undefined, waiting: [], answer: undefined };
@@ -55,7 +55,7 @@ export class ActorShard<S extends States = States> {
     if (!methods.has(method))
       return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
     if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
-    const start = size === 0 ? -1 : chain.findIndex((frame) => frame[2] === run);
+    const start = chain.findIndex((frame) => frame[2] === run);
     if (start < 0) return undefined;
     const cycle = [...chain.slice(start), [name, key]].map(([set, one]) => `${set}(${JSON.stringify(one)})`);
     return new Refusal(

@@ -1,3 +1,4 @@
+// The data of an actor's call and of its answer, both JSON (docs/internals/wire.md, "Actors").
 import { ERROR_CODES, type ErrorCode } from '../util/errors.ts';
 import { toJson } from './json.ts';
 

@@ -37,7 +37,7 @@ const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /**
  * After this many ticks in a row with rumors, new records keep coming. Further copies then travel with the next
- * new record, and only every REPEAT_TICKS without one. That halves the packets while a cluster grows.
+ * new record, and only every REPEAT_TICKS without one. That nearly halves the packets while a cluster grows.
  */
 const STEADY_TICKS = 10;
 const REPEAT_TICKS = 4;
