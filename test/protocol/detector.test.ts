@@ -86,11 +86,11 @@ describe('repair', () => {
     expect(sum(sim, (stats) => stats.repairs)).toBeGreaterThan(10);
   });
 
-  it('half of the members are known to be dead within 3 s, also where TCP is blocked', () => {
-    const sim = cluster(100);
+  it.each([100, 200])('half of %i members are known to be dead within 1.6 s, also where TCP is blocked', (count) => {
+    const sim = cluster(count);
     sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
-    for (let i = 0; i < 50; i++) sim.crash(`n${i}`);
-    expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(3000);
+    for (let i = 0; i < count / 2; i++) sim.crash(`n${i}`);
+    expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(1600);
   });
 });
 

@@ -17,6 +17,8 @@ import { TwoHop } from './two-hop.ts';
 const REPAIR_TRANSMITS = 10;
 /** It is not gossiped while this many updates are queued, so that a storm of updates does not feed itself. */
 const REPAIR_QUEUE_MAX = 120;
+/** Fewer deaths are no mass failure, however small the cluster is. */
+const MASS_DEATHS_MIN = 3;
 const NO_BYTES = new Uint8Array(0);
 
 /** What the fast profile needs of SWIM. */
@@ -37,6 +39,7 @@ export class FastPath implements UrgentPath {
   readonly #twoHop: TwoHop;
   readonly #deaths: Deaths;
   readonly #joins = new RecentCount();
+  readonly #gone = new RecentCount();
   /** Until this time the state exchanges for the present join burst are already planned. */
   #plannedUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -91,7 +94,8 @@ export class FastPath implements UrgentPath {
     this.leaders.update();
     const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(codec, first, end);
     if (next === first) return first;
-    const transmits = this.#transmitsSaved(URGENCY.gonePassedOn);
+    this.#gone.note(nowMs, next - first);
+    const transmits = this.#transmitsSaved(nowMs, URGENCY.gonePassedOn);
     this.#repairJoins(nowMs);
     if (transmits !== NO_GOSSIP) this.#deaths.gossip(first, next, transmits);
     this.#deaths.apply(nowMs, codec, first, next, report);
@@ -128,14 +132,17 @@ export class FastPath implements UrgentPath {
       this.#twoHop.flush(nowMs);
     }
     if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.#countJoins(nowMs, 1);
-    return isSent ? this.#transmitsSaved(urgency) : 0;
+    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, 1);
+    return isSent ? this.#transmitsSaved(nowMs, urgency) : 0;
   }
 
-  #transmitsSaved(urgency: number): number {
+  #transmitsSaved(nowMs: number, urgency: number): number {
     const { config, scope } = this.#context;
     if (this.leaders.isMixed) return 0;
-    // Neighbours on the ring find a missed death by their digests (ListRepair).
-    if (urgency === URGENCY.gonePassedOn && this.leaders.doAllCompare) return NO_GOSSIP;
+    // Neighbours on the ring find a missed death by their digests (ListRepair). That is too slow in a mass
+    // failure, where whole slices have lost their leaders.
+    const isMassFailure = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN);
+    if (urgency === URGENCY.gonePassedOn && this.leaders.doAllCompare && !isMassFailure) return NO_GOSSIP;
     if (!isOwn(urgency) && this.#parts.queue.size >= REPAIR_QUEUE_MAX) return NO_GOSSIP;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
   }

@@ -1,3 +1,4 @@
+import { UpdateBatch } from '../packets/update-batch.ts';
 import { PICK } from '../../kernels/contract.ts';
 import type { Sequences } from '../base/sequences.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
@@ -26,6 +27,8 @@ export interface MajorityPoll {
   /** True while a sample of a large cluster may still be won. */
   readonly isUndecided: boolean;
   readonly hasAnswers: boolean;
+  /** Sends the status of the accused to those who have answered. */
+  announce(): void;
   close(): void;
 }
 
@@ -108,6 +111,13 @@ export class MajorityPolls {
       },
       get hasAnswers() {
         return silent.size < asked;
+      },
+      announce: () => {
+        const unanswered = new Set(silent.values());
+        const witnesses = [...sample.subarray(0, asked)].filter((slot) => !unanswered.has(slot));
+        const batch = new UpdateBatch();
+        batch.addMember(members, accused);
+        batch.send(this.#outbox, witnesses);
       },
       close: () => {
         for (const seqNo of seqNos) this.#sequences.release(seqNo);

@@ -312,8 +312,11 @@ export class Membership {
   /** The timer of a suspicion fired (protocol §9.6). */
   onSuspicionTimeout(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): void {
     if (!this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs)) return;
-    const evidence = this.#suspicions.isConfirmed(slot) ? EVIDENCE.confirmed : 0;
+    const poll = this.#suspicions.poll(slot);
+    const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
     this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), { ...OWN, evidence });
+    // A lost poll suggests that many leaders have failed too. The witnesses are known to be alive.
+    if (evidence === 0) poll?.announce();
   }
 
   /**

@@ -91,9 +91,9 @@ export class Suspicions {
       this.#checkIn(nowMs, isOwn ? suspicion.minMs : CHECK_SHARE * suspicion.minMs, slot, suspicion);
   }
 
-  /** True when we have reached a majority during the suspicion of this member. */
-  isConfirmed(slot: number): boolean {
-    return this.#polls.get(slot)?.isWon === true;
+  /** The poll that runs during our suspicion of this member. */
+  poll(slot: number): MajorityPoll | undefined {
+    return this.#polls.get(slot);
   }
 
   /**
