@@ -1,3 +1,4 @@
+import { type Address } from '../util/address.ts';
 import type { GossipEvent, MemberInfo } from '../protocol/base/types.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import type { Prng } from '../util/prng.ts';
@@ -12,10 +13,11 @@ export const REMEMBER_COUNT_MAX = 1024;
 const SEEKERS = 3;
 /** About this many members take part in a quick round. */
 const QUICK_SEEKERS = 4;
-/** Values of an event: the member, and when it failed. NEVER: it is back or has left. */
+/** Values of an event in each of the two arrays. */
 const STRIDE = 2;
+/** In place of the time of a failure: the member is back or has left. */
 const NEVER = -1;
-const INITIAL_ENTRIES = Array.from({ length: (STRIDE * REMEMBER_COUNT_MAX) / 8 }, () => NEVER);
+const INITIAL_LENGTH = (STRIDE * REMEMBER_COUNT_MAX) / 8;
 
 export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
 type Known = Map<string, FailedMember & { readonly atMs: number }>;
@@ -30,10 +32,11 @@ export class FailedMembers {
   /** By name, oldest first. */
   readonly #known: Known = new BoundedMap(REMEMBER_COUNT_MAX);
   /**
-   * What has happened since somebody last asked: STRIDE values for each event. Many members may fail at once,
-   * and few members look for them.
+   * The events since somebody last asked: name and address, and the times of start and failure. Many members may
+   * fail at once, and few members look for them. Keeping the events themselves would burden the garbage collector.
    */
-  #heard: (FailedMember | number)[] = [];
+  #heard: (string | Address)[] = [];
+  #heardMs: number[] = [];
   #heardEnd = 0;
 
   get size(): number {
@@ -51,14 +54,21 @@ export class FailedMembers {
     const hasFailed = event.type === 'dead' && event.member.status === STATUS.dead;
     if (!hasFailed && !this.mayHaveSome) return;
     if (this.#heardEnd === this.#heard.length) this.#ensureCapacity();
-    this.#heard[this.#heardEnd++] = event.member;
-    this.#heard[this.#heardEnd++] = hasFailed ? nowMs : NEVER;
+    const at = this.#heardEnd;
+    this.#heard[at] = event.member.name;
+    this.#heard[at + 1] = event.member.address;
+    this.#heardMs[at] = event.member.startedMs;
+    this.#heardMs[at + 1] = hasFailed ? nowMs : NEVER;
+    this.#heardEnd += STRIDE;
   }
 
   #ensureCapacity(): void {
-    const heard = this.#heard;
-    if (heard.length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
-    else this.#heard = heard.concat(heard.length === 0 ? INITIAL_ENTRIES : heard);
+    const { length } = this.#heard;
+    if (length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
+    else {
+      this.#heard = this.#heard.concat(new Array(length || INITIAL_LENGTH).fill(''));
+      this.#heardMs = this.#heardMs.concat(new Array(length || INITIAL_LENGTH).fill(Number.NaN));
+    }
   }
 
   get #failed(): Known {
@@ -69,7 +79,8 @@ export class FailedMembers {
   #takeHeard(): void {
     const known = this.#known;
     for (let i = 0; i < this.#heardEnd; i += STRIDE) {
-      const [{ name, address, startedMs }, atMs] = this.#heard.slice(i, i + STRIDE) as [FailedMember, number];
+      const [name, address] = this.#heard.slice(i, i + STRIDE) as [string, Address];
+      const [startedMs, atMs] = this.#heardMs.slice(i, i + STRIDE) as [number, number];
       if (atMs === NEVER) known.delete(name);
       else known.set(name, { name, address, startedMs, atMs });
     }

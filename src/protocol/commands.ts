@@ -4,7 +4,7 @@ import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
 import type { Dissemination } from './gossip/dissemination.ts';
 import type { Layers } from './layer-runner/layers.ts';
-import { type Cause, OWN } from './membership/cause.ts';
+import { type Cause, causeOf } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Mail } from './packets/mail.ts';
@@ -226,7 +226,7 @@ export class Commands {
    */
   #announced(request: number, step: (cause: Cause) => void): void {
     const token = this.tokenFor(() => this.#done(request, true, 'told'));
-    step({ ...OWN, token });
+    step(causeOf({ token }));
     if (this.#context.members.hasTargets) return;
     this.#awaited.delete(token);
     this.#done(request, true, 'nobody else is there');

@@ -188,7 +188,8 @@ export function indexShift(buckets: number): number {
 }
 
 function indexBucketsFor(capacity: number): number {
-  return 2 ** (32 - Math.clz32(2 * capacity - 1));
+  // `**` would give a double, and V8 would box every offset that is calculated from it.
+  return (1 << (32 - Math.clz32(2 * capacity - 1))) >>> 0;
 }
 
 function sectionsFor(sizes: Sizes, indexBuckets: number): BroadcastQueueSections {

@@ -1,7 +1,7 @@
 import { PICK } from '../../kernels/contract.ts';
 import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
-import { OWN, WITNESSED } from '../membership/cause.ts';
+import { causeOf } from '../membership/cause.ts';
 import type { MajorityPoll } from '../membership/majority-poll.ts';
 import { askToPing } from '../packets/indirect-ping.ts';
 import type { ProbeParts } from '../probe/probe-parts.ts';
@@ -80,8 +80,8 @@ export class CrashProbe {
     else if (hasCrashed && (isOver || poll?.isWon !== false)) {
       this.#end();
       const evidence = EVIDENCE.crashed | (poll?.isWon ? EVIDENCE.confirmed : 0);
-      membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, WITNESSED);
-      membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, { ...OWN, evidence });
+      membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed: true }));
+      membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
     } else {
       if (probe.steps++ < PINGS) {
         direct.sendPing(slot, probe.seqNo);

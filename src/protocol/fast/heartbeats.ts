@@ -186,8 +186,9 @@ export class Heartbeats {
     if (this.#keeper === undefined) return;
     const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.#keeper;
-    const newSent = sent - this.#sent;
-    const newTaken = taken - this.#taken;
+    // As int32: after one double, V8 would box these counters in the statistics of every engine.
+    const newSent = (sent - this.#sent) | 0;
+    const newTaken = (taken - this.#taken) | 0;
     this.#sent = sent;
     this.#taken = taken;
     stats.ringBeatsSent += newSent;

@@ -5,7 +5,7 @@ import { scaledProbeIntervalMs } from '../base/math.ts';
 import { ringDistance, ringPosition } from '../base/ring.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
-import { OWN, WITNESSED } from '../membership/cause.ts';
+import { causeOf } from '../membership/cause.ts';
 import type { MajorityPolls } from '../membership/majority-poll.ts';
 import type { Membership } from '../membership/membership.ts';
 import { doubtMs } from '../membership/suspicions.ts';
@@ -480,12 +480,9 @@ export class RingProber {
 
   #accuse(nowMs: number, probe: RingProbe, poll = probe.poll): void {
     this.#context.stats.ringProbesFailed++;
-    const isWitnessed = probe.nacks >= WITNESSES || poll?.isWon || (probe.isDoubted && this.#isOnlyPeer());
+    const isWitnessed = probe.nacks >= WITNESSES || poll?.isWon === true || (probe.isDoubted && this.#isOnlyPeer());
     if (!isWitnessed) this.#direct.sendSuspect(probe.slot, probe.incarnation, this.#context.self.name);
-    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, {
-      ...(isWitnessed ? WITNESSED : OWN),
-      poll,
-    });
+    this.#membership.accuse(nowMs, probe.slot, MESSAGE.suspect, probe.incarnation, causeOf({ isWitnessed, poll }));
   }
 
   #probeSuccessor(nowMs: number): void {

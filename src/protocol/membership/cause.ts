@@ -34,17 +34,18 @@ export interface Cause {
    */
   readonly isWitnessed: boolean;
   /** Of a suspicion on the ring, which closes it. */
-  readonly poll?: MajorityPoll | undefined;
+  readonly poll: MajorityPoll | undefined;
   /** EVIDENCE bits of a dead declaration. */
-  readonly evidence?: number;
+  readonly evidence: number;
+}
+
+/** All causes have one hidden class, so that a rare one does not deoptimize the code that applies changes. */
+export function causeOf(some: Partial<Cause>): Cause {
+  const { source = SOURCE.packets, token = 0, isWitnessed = false, poll, evidence = 0 } = some;
+  return { source, token, isWitnessed, poll, evidence };
 }
 
 /** The causes of records from others, by SOURCE. */
-export const RECEIVED: readonly Cause[] = Object.values(SOURCE).map((source) => ({
-  source,
-  token: 0,
-  isWitnessed: false,
-}));
+export const RECEIVED: readonly Cause[] = Object.values(SOURCE).map((source) => causeOf({ source }));
 /** Our own decision. */
-export const OWN: Cause = { source: SOURCE.packets, token: 0, isWitnessed: false };
-export const WITNESSED: Cause = { ...OWN, isWitnessed: true };
+export const OWN = causeOf({});

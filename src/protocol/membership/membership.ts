@@ -20,7 +20,7 @@ import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
 import type { AccusationChecks } from './accusation-checks.ts';
 import { Accusations } from './accusations.ts';
-import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE, causeOf } from './cause.ts';
 import { isGone, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
@@ -314,7 +314,7 @@ export class Membership {
     if (!this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs)) return;
     const poll = this.#suspicions.poll(slot);
     const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
-    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), { ...OWN, evidence });
+    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), causeOf({ evidence }));
     // A lost poll suggests that many leaders have failed too. The witnesses are known to be alive.
     if (evidence === 0) poll?.announce();
   }

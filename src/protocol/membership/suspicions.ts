@@ -125,6 +125,7 @@ export class Suspicions {
   remind(nowMs: number, timer: Timer): void {
     const suspicion = this.#running[timer.subject];
     if (suspicion?.remindToken !== timer.token) return;
+    suspicion.wasLate ||= this.#isLate(nowMs - timer.dueMs);
     if (suspicion.isOwn && suspicion.wanted === 0) this.#remind(nowMs, timer.subject, suspicion);
     else {
       this.#check(nowMs, timer.subject, suspicion);
@@ -145,9 +146,9 @@ export class Suspicions {
     // After a pause of this process, timers are due while refutations and the acks of the poll are still unread.
     // So wait a little and read first (protocol §12.3).
     const poll = this.#polls.get(slot);
-    const isLate = lateMs > config.ringTimeoutMs >> 2;
+    const isLate = this.#isLate(lateMs);
     const readsFirst = !suspicion.isPostponed && (lateMs > graceMs || (isLate && poll?.isWon === false));
-    const isOverloaded = isLate || suspicion.isPostponed || poll?.hasAnswers === false;
+    const isOverloaded = isLate || suspicion.wasLate || suspicion.isPostponed || poll?.hasAnswers === false;
     const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
     if (readsFirst || awaitsPoll) {
       suspicion.postpone(nowMs + (readsFirst ? graceMs : config.ringTimeoutMs >> 1));
@@ -164,6 +165,10 @@ export class Suspicions {
     }
     stats.suspicionsExpired++;
     return true;
+  }
+
+  #isLate(lateMs: number): boolean {
+    return lateMs > this.#context.config.ringTimeoutMs >> 2;
   }
 
   #check(nowMs: number, slot: number, suspicion: Suspicion): void {

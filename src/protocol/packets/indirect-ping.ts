@@ -13,8 +13,9 @@ export function askToPing(
   evidence = 0,
 ): void {
   const { ip: target, port } = members.address(probe.slot);
-  const source = { sourceAddr: self.address.ip, sourcePort: self.address.port, sourceNode: self.name };
-  const ping = { seqNo: probe.seqNo, target, port, node: members.nameBytes(probe.slot), nack, evidence, ...source };
+  const { ip: sourceAddr, port: sourcePort } = self.address;
+  const node = members.nameBytes(probe.slot);
+  const ping = { seqNo: probe.seqNo, target, port, node, nack, evidence, sourceAddr, sourcePort, sourceNode: self.name };
   outbox.reserve(UPDATE_BYTES_MAX);
   const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
   outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));

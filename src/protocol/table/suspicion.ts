@@ -44,6 +44,8 @@ export class Suspicion {
   endedBy: string | undefined;
   /** The deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
+  /** The timer of a reminder has fired late. */
+  wasLate = false;
   /** True when a probe of ours has failed. Otherwise we have only heard of the suspicion. */
   isOwn = false;
   /** True once the suspect has failed to answer us, in a probe or in the check of an accusation. */
