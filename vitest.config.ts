@@ -19,7 +19,7 @@ const UNITS = [
   'test/transport/stream-slots.test.ts',
 ];
 
-/** Tests that measure their process, or that depend on what it has done before. */
+/** Tests that measure their process, call `gc()`, or depend on what it has done before. */
 const SEPARATE = [
   'test/agent/http/node-server.test.ts',
   'test/cluster/{launch,option-forms,thread-time}.test.ts',
@@ -50,7 +50,6 @@ export default defineConfig({
     pool: 'forks',
     isolate: false,
     execArgv: [
-      '--expose-gc',
       // Tests cause these warnings on purpose. Listeners still get them.
       '--disable-warning=HearsayWarning',
       // Node loads the sources itself. Vitest's loader makes the engine slower by half.
@@ -85,7 +84,16 @@ export default defineConfig({
           testTimeout: 3_600_000,
         },
       },
-      { extends: true, test: { name: 'separate', include: SEPARATE, isolate: true } },
+      {
+        extends: true,
+        test: {
+          name: 'separate',
+          include: SEPARATE,
+          isolate: true,
+          // With any flag of V8, a member cannot use its code cache and takes half as long again to start.
+          execArgv: ['--expose-gc'],
+        },
+      },
       {
         extends: true,
         test: {

@@ -8,7 +8,7 @@ import { loadNative } from '../../src/kernels/native.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { alive, writeRecords } from '../kernels/member-table.fixtures.ts';
 
-// vitest.config.ts starts workers with --expose-gc.
+// vitest.config.ts starts the worker of this file with --expose-gc.
 const gc = (): void => (globalThis as unknown as { gc(): void }).gc();
 
 /** Collects garbage until `done`. Finalizers of Node-API run one turn after the collection. */
