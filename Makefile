@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -33,8 +33,22 @@ sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its fau
 quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of what you changed (half a minute)
 	@$(NODE_TS) scripts/quick.mjs
 
-test: build check ## Build, check, and run all tests but interop and heavy fuzzing; sweeps in their short form
+test: build ## Build, check, and run all tests but interop and heavy fuzzing; sweeps in their short form
+ifdef ARGS
+	@node scripts/check.mjs
 	@$(VITEST) $(ARGS)
+else
+	@$(MAKE) --no-print-directory -j2 test-pure test-system
+endif
+
+# The tests in virtual time take the processors while the others wait for sockets and processes.
+# Both runs would write one cache of durations, and the others need it more, to start their longest files first.
+test-pure:
+	@$(VITEST) --project=pure --no-cache
+
+# A test packs the package and rewrites package.json for that, so the check comes first.
+test-system: check
+	@$(VITEST) --project='!pure'
 
 check: $(INSTALLED) ## Types, lint and format, TypeScript and C++
 	@node scripts/check.mjs
