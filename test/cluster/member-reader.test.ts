@@ -5,11 +5,18 @@ import { type Cluster, type MemberHandle, MemberReader } from 'hearsay';
 import { expect, it } from 'vitest';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
 
+/** Only the watched member has to know the others, so they do not talk among themselves. */
+const QUIET = {
+  thread: 'inline',
+  rejoinIntervalMs: 0,
+  tuning: { gossipIntervalMs: 0, probeIntervalMs: 0, pushPullIntervalMs: 0 },
+} as const;
+
 /** Starts inline nodes that join `seed`. The metadata of each contains its name. */
 async function crowd(seed: Cluster, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     const name = `n${i}`;
-    await startNode(name, { thread: 'inline', meta: name, seeds: [seed.self.address] });
+    await startNode(name, { ...QUIET, meta: name, seeds: [seed.self.address] });
   }
 }
 
@@ -43,7 +50,7 @@ it('a reader of outgrown memory keeps its last answer, says so, and goes on with
   cluster.on('handle', (handle) => handles.push(handle));
   const seeds = [cluster.self.address];
   for (let i = 0; handles.length === 0 && i < 400; i++) {
-    await startNode(`n${i}`, { thread: 'inline', meta: `${i} `.padEnd(512, 'y'), seeds, rejoinIntervalMs: 0 });
+    await startNode(`n${i}`, { ...QUIET, meta: `${i} `.padEnd(512, 'y'), seeds });
   }
   const handle = handles.at(-1);
   expect(handle).toBeDefined();
