@@ -57,7 +57,7 @@ const EPIDEMICS: readonly Epidemic[] = [
 ];
 
 /** s = exp(-(k+1)(1-s)), by iteration from below. */
-export function coinResidue(k: number): number {
+function coinResidue(k: number): number {
   let s = 0;
   for (let i = 0; i < 200; i++) s = Math.exp(-(k + 1) * (1 - s));
   return s;

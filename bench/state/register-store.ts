@@ -6,7 +6,8 @@ import { supersedes } from '../../src/state/store/precedence.ts';
 import { KIND, RecordTable } from '../../src/state/store/record-table.ts';
 
 export { KIND };
-export const TEST_KEY = Uint32Array.of(0x01234567, 0x89abcdef, 0xfedcba98, 0x76543210);
+
+const TEST_KEY = Uint32Array.of(0x01234567, 0x89abcdef, 0xfedcba98, 0x76543210);
 
 export class RegisterStore extends RecordTable implements ReconcileStore {
   readonly #name: string;

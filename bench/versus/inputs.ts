@@ -18,7 +18,7 @@ import {
 export const MEMBERS = 10_000;
 export const RECORDS_PER_PACKET = 10;
 export const PACKETS = 100;
-export const QUEUED = 1000;
+const QUEUED = 1000;
 export const PACKET_BYTES = 1400;
 /** Members in the list for other programs. */
 const LISTED = 1000;

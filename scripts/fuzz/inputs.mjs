@@ -152,6 +152,6 @@ export function encryptedPacket(inner, key, version, label, nonces) {
   return out;
 }
 
-export function labelHeaderOf(label) {
+function labelHeaderOf(label) {
   return label.length === 0 ? label : concatBytes([Uint8Array.of(MESSAGE.label, label.length), label]);
 }

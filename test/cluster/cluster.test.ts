@@ -3,21 +3,20 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { inspect } from 'node:util';
 import { Cluster, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
+import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
-
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 describe.each(['worker', 'inline'] as const)('a cluster with its engine on thread %s', (thread) => {
   it('a node joins through a seed, and both sides see each other with metadata', async () => {
     const a = await startNode('a', { thread, meta: 'role=a' });
     const joined = nextEvent(a, 'join', (member) => member.name === 'b');
     const b = await startNode('b', { thread, meta: 'role=b', seeds: [a.self.address] });
-    expect(text((await joined).meta)).toBe('role=b');
+    expect(textOf((await joined).meta)).toBe('role=b');
     await untilMembers(b, (members) => members.length === 2);
     expect(
       b
         .members()
-        .map((member) => [member.name, text(member.meta), member.status, member.isSelf])
+        .map((member) => [member.name, textOf(member.meta), member.status, member.isSelf])
         .sort(),
     ).toEqual([
       ['a', 'role=a', 'alive', false],
@@ -37,8 +36,8 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     const updated = nextEvent(a, 'update');
     expect(await b.setMeta('v2')).toBe(true);
     expect(await updated).toMatchObject({ name: 'b' });
-    expect(text(a.member('b')?.meta ?? new Uint8Array(0))).toBe('v2');
-    expect(text(b.self.meta)).toBe('v2');
+    expect(textOf(a.member('b')?.meta ?? new Uint8Array(0))).toBe('v2');
+    expect(textOf(b.self.meta)).toBe('v2');
   });
 
   it('the tags of each member are shown, and new ones after setTags()', async () => {
@@ -79,12 +78,15 @@ describe.each(['worker', 'inline'] as const)('a cluster with its engine on threa
     const counts = new Map<string, number>();
     for (const node of nodes) {
       node.on('message', (message) =>
-        counts.set(`${node.name} ${text(message.data)}`, (counts.get(`${node.name} ${text(message.data)}`) ?? 0) + 1),
+        counts.set(
+          `${node.name} ${textOf(message.data)}`,
+          (counts.get(`${node.name} ${textOf(message.data)}`) ?? 0) + 1,
+        ),
       );
     }
     const others = nodes
       .slice(1)
-      .map((node) => nextEvent(node, 'message', (message) => text(message.data) === 'second'));
+      .map((node) => nextEvent(node, 'message', (message) => textOf(message.data) === 'second'));
     await nodes[0]?.broadcast('first');
     await nodes[0]?.broadcast('second');
     const messages = await Promise.all(others);

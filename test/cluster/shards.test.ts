@@ -3,10 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
 import { expect, onTestFinished, test } from 'vitest';
 import { Folder } from '../../scripts/programs.mjs';
+import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, startNodes, TIMEOUT_MS, untilMembers } from '../helpers/clusters.ts';
 import { readText } from '../helpers/files.ts';
-
-const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 test('leave() hands an encrypted state of 16 MiB to the next host', async () => {
   const [a, b] = await startNodes(['a', 'b'], { profile: 'lan', keys: [randomBytes(32)] });

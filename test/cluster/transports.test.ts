@@ -2,9 +2,9 @@ import { networkInterfaces } from 'node:os';
 import { type Cluster, FaultyNetwork, FaultyTransport, NetTransport, parseAddress, partition } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { nativeUdp } from '../../src/transport/native.ts';
+import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, untilMembers } from '../helpers/clusters.ts';
 
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const hasIpv6 = Object.values(networkInterfaces()).some((entries) => entries?.some((entry) => entry.address === '::1'));
 
 // Batched UDP is part of the addon. It exists only on Linux, and HEARSAY_BACKEND=js turns it off.
@@ -17,7 +17,7 @@ describe.each(kinds)('packets by %s', (transport) => {
     const b = await startNode('b', { ...options, seeds: [a.self.address], requireJoin: true });
     const message = nextEvent(b, 'message');
     await a.send('b', 'hello');
-    expect(text((await message).data)).toBe('hello');
+    expect(textOf((await message).data)).toBe('hello');
     expect((await a.stats()).packets).toBe(transport);
   });
 });
@@ -29,7 +29,7 @@ it.runIf(hasIpv6)('a cluster works over IPv6', async () => {
   await untilMembers(a, (members) => members.length === 2);
   const message = nextEvent(a, 'message');
   await b.send('a', 'six', { reliable: true });
-  expect(text((await message).data)).toBe('six');
+  expect(textOf((await message).data)).toBe('six');
 });
 
 it('a transport written by the user carries a cluster, and heals a partition that it made', async () => {

@@ -2,7 +2,7 @@ import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import type { Rule } from '../../src/sim/network/network.ts';
 import { textOf } from '../../src/util/bytes.ts';
 
-export const ZONE_NAMES = ['paris', 'rome', 'oslo', 'bern', 'wien'];
+const ZONE_NAMES = ['paris', 'rome', 'oslo', 'bern', 'wien'];
 
 /** The zone of a simulated node: the first part of its name. */
 export function zoneOfName(name: string): string {

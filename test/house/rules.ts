@@ -39,7 +39,7 @@ const ALL_KERNELS = [
 ];
 
 /** Which rooms each room may import. No two rooms import each other. */
-export const ROOMS: Readonly<Record<string, Allowed>> = {
+const ROOMS: Readonly<Record<string, Allowed>> = {
   util: { rooms: [], modules: [] },
   // Numbers that the protocol fixes. The kernels need them too.
   'wire/constants': { rooms: [], modules: [] },
@@ -152,7 +152,7 @@ export const ROOMS: Readonly<Record<string, Allowed>> = {
 };
 
 /** Files that may import something which the rest of their room may not. */
-export const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
+const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'src/wire/crypto.ts': ['node:crypto'],
   'src/transport/proc-drops.ts': ['node:fs'],
   // It hashes single keys. A call into C++ pays only for many at once.
@@ -218,7 +218,7 @@ const PURE =
   /^src\/(util|protocol|layers|leaf|state|calls|shards|driver|sim|wire|kernels\/js|kernels\/arenas)\/|^src\/kernels\/(contract|layout)\.ts/;
 const KERNELS = /^native\/kernels\//;
 
-export const BANNED: readonly BannedWord[] = [
+const BANNED: readonly BannedWord[] = [
   { where: PURE, word: /\bDate\b/, why: 'time is an argument' },
   { where: PURE, word: /\bperformance\./, why: 'time is an argument' },
   { where: PURE, word: /\bMath\.random\b/, why: 'randomness is seeded' },
@@ -288,7 +288,7 @@ export function wordComplaints(path: string, text: string): string[] {
 
 export const LINES_MAX = 600;
 /** Tests are lists of cases, so they may be longer. */
-export const TEST_LINES_MAX = 800;
+const TEST_LINES_MAX = 800;
 
 /** A file that is too long should be split. */
 export function lengthComplaints(path: string, text: string): string[] {

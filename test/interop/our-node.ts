@@ -74,7 +74,7 @@ export class OurNode implements Peer {
 }
 
 /** The options that a user of hearsay would write for these settings. */
-export function toOptions(settings: PeerSettings): ClusterOptions {
+function toOptions(settings: PeerSettings): ClusterOptions {
   const { name, seeds = [], profile = 'local', host = '127.0.0.1', port = 0, advertisePort } = settings;
   const { probeIntervalMs, probeTimeoutMs, gossipIntervalMs, pushPullIntervalMs, suspicionMult, compression } =
     settings;

@@ -37,10 +37,6 @@ export function leaveIntent(node: string, ltime: number | bigint): Uint8Array {
   return serfMessage(SERF_TYPE.leave, { LTime: ltime, Node: node, Prune: false });
 }
 
-export function joinIntent(node: string, ltime: number | bigint): Uint8Array {
-  return serfMessage(SERF_TYPE.join, { LTime: ltime, Node: node });
-}
-
 export function userEvent(name: string, payload: string, ltime: number | bigint): Uint8Array {
   return serfMessage(SERF_TYPE.userEvent, { LTime: ltime, Name: name, Payload: Buffer.from(payload), CC: false });
 }

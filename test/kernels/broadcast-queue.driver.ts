@@ -81,7 +81,7 @@ export function fill(queue: BroadcastQueue, requests: readonly Request[], limit:
   return requests.map((_, i) => readPacket(queue, i));
 }
 
-export function readPacket(queue: BroadcastQueue, index: number): Packet {
+function readPacket(queue: BroadcastQueue, index: number): Packet {
   const at = (queue.packetsOffset + index * QUEUE_PACKET.stride) / 4;
   const offset = queue.u32[at + QUEUE_PACKET.offset / 4] as number;
   const length = queue.u32[at + QUEUE_PACKET.length / 4] as number;

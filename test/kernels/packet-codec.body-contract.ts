@@ -2,13 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { createPacketCodecArena, grownPacketCodecArena } from '../../src/kernels/arenas/packet-codec.ts';
 import { STATUS_UNKNOWN } from '../../src/kernels/contract.ts';
 import { CODEC, HEADER, KERNEL_ID, RECORD, RECORD_FLAG } from '../../src/kernels/layout.ts';
-import { bytesOf, concatBytes, fromHex, toHex } from '../../src/util/bytes.ts';
+import { bytesOf, concatBytes, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE, REJECT, STATUS } from '../../src/wire/constants.ts';
 import {
   compound,
   compressed,
   createCodec,
   deliverState,
+  hexOf,
+  IP,
   indexed,
   lzw,
   type MakeCodec,
@@ -18,11 +20,8 @@ import {
   SIZES,
   unusedIsZero,
   type Value,
+  VSN,
 } from './packet-codec.fixtures.ts';
-
-const hexOf = (text: string) => toHex(bytesOf(text));
-const IP = fromHex('0a000001');
-const VSN = fromHex('010502000000');
 
 const ping = () => message(MESSAGE.ping, { Node: 'b', SeqNo: 7 });
 const suspect = () => message(MESSAGE.suspect, { From: 'alpha', Incarnation: 3, Node: 'charlie' });

@@ -15,6 +15,8 @@ import {
   compressed,
   createCodec,
   deliver,
+  hexOf,
+  IP,
   indexed,
   lzw,
   type MakeCodec,
@@ -26,11 +28,8 @@ import {
   SIZES,
   unusedIsZero,
   type Value,
+  VSN,
 } from './packet-codec.fixtures.ts';
-
-const hexOf = (text: string) => toHex(bytesOf(text));
-const IP = fromHex('0a000001');
-const VSN = fromHex('010502000000');
 
 const ping = (fields: Record<string, Value> = {}) => message(MESSAGE.ping, { Node: 'b', SeqNo: 7, ...fields });
 const alive = (fields: Record<string, Value> = {}) =>

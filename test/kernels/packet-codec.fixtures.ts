@@ -4,7 +4,7 @@ import { JsPacketCodec } from '../../src/kernels/js/packet-codec.ts';
 import { CODEC, PACKET, RECORD } from '../../src/kernels/layout.ts';
 import { NativePacketCodec } from '../../src/kernels/native/packet-codec.ts';
 import { hasNativeClass } from '../../src/kernels/native.ts';
-import { bytesOf, concatBytes, toHex } from '../../src/util/bytes.ts';
+import { bytesOf, concatBytes, fromHex, toHex } from '../../src/util/bytes.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { lzwBound, lzwCompress } from '../../src/wire/lzw.ts';
 import { MsgpackWriter } from '../../src/wire/msgpack.ts';
@@ -15,6 +15,10 @@ export const SIZES: PacketCodecOptions = {
   inboxBytes: 1 << 17,
   scratchBytes: 1 << 16,
 };
+
+export const hexOf = (text: string) => toHex(bytesOf(text));
+export const IP = fromHex('0a000001');
+export const VSN = fromHex('010502000000');
 
 export type MakeCodec = (arena: Arena) => PacketCodec;
 

@@ -4,6 +4,7 @@ import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeDead, encodeSuspect } from '../../src/wire/messages.ts';
+import { encoded } from '../wire/encode.ts';
 import { fill, makeQueue, word } from './broadcast-queue.driver.ts';
 import {
   alive,
@@ -21,11 +22,6 @@ import {
 function mark({ table }: Rig, transmits = (_: number) => 0): void {
   for (let i = 0; i < (table.u32[TABLE.outCount >>> 2] as number); i++)
     table.u32[(table.outOffset + i * CHANGE.stride + CHANGE.update) >>> 2] = 1 + transmits(i);
-}
-
-function encoded(encode: (out: Uint8Array) => number): Uint8Array {
-  const out = new Uint8Array(1024);
-  return out.slice(0, encode(out));
 }
 
 describe.each(ENGINES)('news of changes on $name', (engine) => {

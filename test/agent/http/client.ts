@@ -22,7 +22,7 @@ export interface Question {
 /** The servers of the tests have certificates that nobody trusts. */
 const TLS = { rejectUnauthorized: false };
 
-export function tcpAddress({ addresses }: HttpServer): URL {
+function tcpAddress({ addresses }: HttpServer): URL {
   return new URL(addresses.find((address) => address.startsWith('http')) as string);
 }
 

@@ -2,11 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
 import { concatBytes, textOf } from '../../../src/util/bytes.ts';
-import { type MapCluster, mapCluster, untilSame } from './simulated.ts';
+import { type MapCluster, mapCluster, text, untilSame } from './simulated.ts';
 
 const MINUTE_MS = 60_000;
-
-const text = (value: Uint8Array | undefined): string | undefined => value && textOf(value);
 
 /** Two nodes with the right time. A third one starts with a wrong clock and joins them. */
 function withWrongClock(errorMs: number): MapCluster & { readonly late: ReplicatedMap; readonly setRight: () => void } {

@@ -9,10 +9,9 @@ import type { MapStore } from '../../../src/state/store/map-store.ts';
 import { encodeValue, recordKey, SPACE, type Space, tagOf, writerOf } from '../../../src/state/store/record.ts';
 import { KIND } from '../../../src/state/store/record-table.ts';
 import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
-import { type MapCluster, mapCluster, untilSame } from './simulated.ts';
+import { type MapCluster, mapCluster, text, untilSame } from './simulated.ts';
 
 const NO_GROUP = new Uint8Array(0);
-const text = (value: Uint8Array | undefined): string | undefined => value && textOf(value);
 
 /** n0 lies about what n2 wrote. */
 function withLiar(): MapCluster & { readonly liar: MapStore; readonly victim: ReplicatedMap } {

@@ -3,11 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { StateEntry } from '../../../src/state/reconcile/port.ts';
 import type { MapChange, MapConflict } from '../../../src/state/replicated-map.ts';
 import { copyEntry, recordKey, SPACE } from '../../../src/state/store/record.ts';
-import { bytesOf, concatBytes, textOf } from '../../../src/util/bytes.ts';
+import { bytesOf, concatBytes } from '../../../src/util/bytes.ts';
 import type { HearsayError } from '../../../src/util/errors.ts';
-import { mapCluster, untilSame } from './simulated.ts';
-
-const text = (value: Uint8Array | undefined): string | undefined => value && textOf(value);
+import { mapCluster, text, untilSame } from './simulated.ts';
 
 describe('registers', () => {
   it('a write can be read at once on its node, and within a second on all others', () => {

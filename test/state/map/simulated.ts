@@ -2,6 +2,7 @@
 import type { Simulation, SimulationOptions } from '../../../src/sim/index.ts';
 import type { MapOptions } from '../../../src/state/map-options.ts';
 import type { ReplicatedMap } from '../../../src/state/replicated-map.ts';
+import { textOf } from '../../../src/util/bytes.ts';
 import { joined } from '../../helpers/simulations.ts';
 
 export interface MapCluster {
@@ -20,3 +21,5 @@ export function mapCluster(nodes: number, options: MapOptions = {}, simulation: 
 export function untilSame(simulation: Simulation, maps: readonly ReplicatedMap[], limitMs = 60_000): number {
   return simulation.until(() => maps.every(({ digest }) => digest === maps[0]?.digest), limitMs);
 }
+
+export const text = (value: Uint8Array | undefined): string | undefined => value && textOf(value);

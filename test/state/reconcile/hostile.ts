@@ -13,7 +13,7 @@ const STORES_LAST = 64;
 const RECORDS = 80;
 
 /** Something happened that must never happen. */
-export class Broken extends Error {
+class Broken extends Error {
   readonly input: Uint8Array;
 
   constructor(what: string, input: Uint8Array) {
