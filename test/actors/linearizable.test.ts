@@ -77,7 +77,7 @@ async function trial(seed, wrap = (store) => store) {
 
 // Guarantee actor-1
 test("each key's history is linearizable", SWEEP, async () => {
-  const seeds = seedsTo(Number(process.env['SEEDS'] ?? sweep(3, 200)));
+  const seeds = seedsTo(Number(process.env['SEEDS'] ?? sweep(2, 200)));
   let acknowledged = 0;
   for (const seed of seeds) {
     const result = await trial(seed);

@@ -73,8 +73,8 @@ describe('benchmarks', () => {
 describe('comparisons', () => {
   const programs = { memberlist: '', peers: '', inputs: '' };
 
-  // The short form compares maps with one number of differences.
-  const versus = VERSUS.filter(({ id }) => sweep(!/^maps-\d{4,}$/.test(id), true));
+  // The short form has one comparison of maps and one of whole nodes, and leaves out the simulated cluster.
+  const versus = VERSUS.filter(({ id }) => sweep(!/^(maps-\d{4,}|node-enters|node-joins|sim-periods)$/.test(id), true));
 
   test.each(versus)('comparison $id: our kernels and plain JavaScript give the same result', SWEEP, async (each) => {
     const measured = await measureVersus(each, programs, SMOKE);

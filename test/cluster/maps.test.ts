@@ -12,7 +12,7 @@ import { repoPath } from '../helpers/files.ts';
 import { suiteFolder } from '../helpers/folders.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-const KILLS = sweep(5, 25);
+const KILLS = sweep(2, 25);
 const directory = suiteFolder();
 
 const text = (value: Uint8Array | undefined): string | undefined => value && Buffer.from(value).toString();

@@ -10,7 +10,7 @@ import { ModelQueue } from './broadcast-queue.model.ts';
 import { apply, OpGenerator, randomSizes } from './broadcast-queue.ops.ts';
 
 /** Steps of the differential test. */
-const OPS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(15_000, 100_000));
+const OPS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(6000, 100_000));
 const OPS_PER_LOG = 400;
 
 function sameBytes(a: BroadcastQueue, b: BroadcastQueue): boolean {

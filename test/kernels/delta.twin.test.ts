@@ -4,14 +4,15 @@ import { describe, expect, it } from 'vitest';
 import { grownPacketCodecArena } from '../../src/kernels/arenas/packet-codec.ts';
 import { Hash64 } from '../../src/kernels/js/hash64.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES } from './member-table.fixtures.ts';
 import { SyncRig, sizesFor, someMember, stir } from './sync.fixtures.ts';
 
-const EPISODES = Number(process.env['HEARSAY_TWIN_EPISODES'] ?? 40);
+const EPISODES = Number(process.env['HEARSAY_TWIN_EPISODES'] ?? sweep(12, 40));
 const DAMAGES = 60;
 
 describe.skipIf(ENGINES.length < 2)('delta kernels in TypeScript and C++', () => {
-  it(`both delta kernels leave the same bytes after each step of ${EPISODES} random tables`, () => {
+  it(`both delta kernels leave the same bytes after each step of ${EPISODES} random tables`, SWEEP, () => {
     const hash = new Hash64();
     for (let seed = 1; seed <= EPISODES; seed++) {
       const prng = new Prng(seed);

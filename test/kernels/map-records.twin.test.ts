@@ -6,6 +6,7 @@ import { EntryReader, EntryWriter, MessageReader, MessageWriter } from '../../sr
 import { StateHash } from '../../src/state/reconcile/hashes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { REJECT } from '../../src/wire/constants.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const KEY = Uint32Array.of(1, 0xfffffff0, 3, 0x80000000);
 const WRITERS = ['a#1', 'node-17#lq3x!', 'größe#2', 'w'.repeat(200)];
@@ -62,10 +63,10 @@ describe.each([JS_MAP_RECORDS, backend.mapRecords])('the records of a map, kerne
   });
 });
 
-it.runIf(backend.name === 'native')('twin and C++ leave the same fields, and refuse the same damage', () => {
+it.runIf(backend.name === 'native')('twin and C++ leave the same fields, and refuse the same damage', SWEEP, () => {
   const prng = new Prng(3);
   const outcomes = new Set();
-  for (let i = 0; i < 5000; i++) {
+  for (let i = 0; i < sweep(1000, 5000); i++) {
     const whole = messageOf(randomEntries(prng));
     for (let left = prng.below(3); left > 0; left--)
       whole[1 + prng.below(Math.min(40, whole.length - 1))] = prng.below(256);

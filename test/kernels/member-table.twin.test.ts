@@ -11,7 +11,7 @@ import { MESSAGE } from '../../src/wire/constants.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
-const OPERATIONS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(20_000, 100_000));
+const OPERATIONS = Number(process.env['HEARSAY_TWIN_OPS'] ?? sweep(10_000, 100_000));
 const SEED = Number(process.env['HEARSAY_TWIN_SEED'] ?? 1);
 /** After this many operations a new pair of tables with other sizes is used. */
 const EPISODE = 2500;

@@ -16,7 +16,7 @@ import { deliver, deliverState, packetsRead, resultOf, unusedIsZero } from './pa
 import { DatagramGenerator } from './packet-codec.generator.ts';
 
 /** HEARSAY_TWIN_DATAGRAMS and HEARSAY_TWIN_SEED make longer or other runs. */
-const DATAGRAMS = Number(process.env['HEARSAY_TWIN_DATAGRAMS'] ?? sweep(6000, 24_000));
+const DATAGRAMS = Number(process.env['HEARSAY_TWIN_DATAGRAMS'] ?? sweep(3000, 24_000));
 const SEED = Number(process.env['HEARSAY_TWIN_SEED'] ?? 20_260_728);
 
 /** From large to so small that records, scratch or both often run out. */

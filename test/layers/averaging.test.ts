@@ -43,7 +43,7 @@ describe('averaging', () => {
     expect(estimate(cluster(n), 'n0')).toBeCloseTo(n, 1);
   });
 
-  const members = sweep(100, 300);
+  const members = sweep(50, 300);
   it(`averaging counts ${members} members to a thousandth, and follows crashes and joins`, SWEEP, () => {
     const sim = cluster(members, { history: 100 });
     expect(Math.abs(estimate(sim, 'n7') / members - 1)).toBeLessThan(0.001);
@@ -63,9 +63,10 @@ describe('averaging', () => {
   });
 
   it('averaging is wrong by only a few per cent when packets are lost', SWEEP, () => {
+    const count = sweep(50, 100);
     const errors = seedsTo(sweep(3, 5)).map((seed) => {
-      const sim = cluster(100, { seed, network: { loss: 0.01 } });
-      return Math.abs(estimate(sim, 'n0') / 100 - 1);
+      const sim = cluster(count, { seed, network: { loss: 0.01 } });
+      return Math.abs(estimate(sim, 'n0') / count - 1);
     });
     expect(Math.max(...errors)).toBeLessThan(0.5);
     expect(errors.toSorted((a, b) => a - b)[errors.length >> 1]).toBeLessThan(0.15);

@@ -6,17 +6,13 @@ import { BACKLOG_MAX, Backlog } from '../../src/layers/broadcast/backlog.ts';
 import { KIND, type TreeMessage } from '../../src/layers/broadcast/message.ts';
 import { layersOf } from '../../src/layers/index.ts';
 import type { MemberRef } from '../../src/protocol/layer.ts';
-import { oneWay, type Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import { oneWay, type Simulation } from '../../src/sim/index.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
-import { acquainted } from '../helpers/simulations.ts';
-
-const together = (count: number, options: SimulationOptions = {}): Simulation =>
-  acquainted(count, { seed: 3, profile: 'lan', ...options }, 5000);
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { noise, together } from './broadcasts.ts';
 
 const isCopy = (bytes: Uint8Array): boolean =>
   bytes[0] === MESSAGE.layer && bytes[1] === 5 && bytes[2] === KIND.message;
-const noise = (length: number): Uint8Array =>
-  Uint8Array.from({ length }, (_, i) => (Math.imul(i, 2654435761) >>> 13) & 255);
 const lengthsAt = (sim: Simulation, name: string): number[] =>
   sim.node(name).events.flatMap((event) => (event.type === 'message' ? [event.payload.length] : []));
 
@@ -78,10 +74,10 @@ describe('every call of broadcast() settles', () => {
   });
 
   // Guarantee broadcast-4
-  it('under 30 % loss, with broken streams', async () => {
+  it('under 30 % loss, with broken streams', SWEEP, async () => {
     const sim = together(5);
     sim.network.options = { ...sim.network.options, loss: 0.3, brokenStreams: 0.3 };
-    const data = noise(200_000);
+    const data = noise(sweep(70_000, 200_000));
     const calls = Array.from({ length: 40 }, (_, i) => sim.cluster(`n${i % 5}`).broadcast(data));
     const reported = (await sim.untilAsync(Promise.all(calls), 120_000)).reduce((sum, one) => sum + one.delivered, 0);
     expect(reported).toBeGreaterThan(100);

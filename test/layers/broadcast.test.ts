@@ -2,13 +2,11 @@
 // Broadcasts over computed trees, in virtual time.
 import { describe, expect, it } from 'vitest';
 import { HEADER, ROW } from '../../src/kernels/layout.ts';
-import { LATENCY, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
+import { LATENCY, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
-import { acquainted } from '../helpers/simulations.ts';
-
-const together = (count: number, options: SimulationOptions = {}): Simulation =>
-  acquainted(count, { seed: 3, profile: 'lan', ...options }, 5000);
+import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { noise, together } from './broadcasts.ts';
 
 /** How often each node has got each message. */
 const received = (sim: Simulation): Map<string, readonly string[]> =>
@@ -26,16 +24,17 @@ describe('broadcast()', () => {
     for (const [name, messages] of received(sim)) expect(messages, name).toHaveLength(name === 'n7' ? 0 : 1);
   });
 
-  it.each([0.01, 0.2])('reaches all members once with %d loss, and knows it', async (loss) => {
-    const sim = together(100, {
+  it.each([0.01, 0.2])('reaches all members once with %d loss, and knows it', SWEEP, async (loss) => {
+    const count = sweep(40, 100);
+    const sim = together(count, {
       profile: 'lan',
       network: { loss, duplication: 0.1, reordering: 0.1, latency: LATENCY.wan },
     });
     for (let i = 0; i < 5; i++) {
       const { delivered, silent } = await sim.cluster(`n${i}`).broadcast(`message ${i}`);
       // An ack may be lost three times.
-      expect(delivered + silent).toBe(99);
-      if (loss < 0.1) expect(delivered).toBe(99);
+      expect(delivered + silent).toBe(count - 1);
+      if (loss < 0.1) expect(delivered).toBe(count - 1);
     }
     await sim.runAsync(5000);
     const all = [0, 1, 2, 3, 4].map((i) => `message ${i}`);
@@ -73,11 +72,12 @@ describe('broadcast()', () => {
     for (const [name, messages] of received(sim)) expect(messages, name).toHaveLength(name === 'n0' ? 0 : 1);
   });
 
-  it('reaches all others, and counts them, when half of the members have died a moment ago', async () => {
-    const sim = together(200, { network: { latency: LATENCY.wan } });
-    for (let i = 100; i < 200; i++) sim.crash(`n${i}`);
+  it('reaches all others, and counts them, when half of the members have died a moment ago', SWEEP, async () => {
+    const half = sweep(40, 100);
+    const sim = together(2 * half, { network: { latency: LATENCY.wan } });
+    for (let i = half; i < 2 * half; i++) sim.crash(`n${i}`);
     const { delivered, silent } = await sim.cluster('n0').broadcast('news');
-    expect([delivered, silent]).toEqual([99, 100]);
+    expect([delivered, silent]).toEqual([half - 1, half]);
     for (const [name, messages] of received(sim)) expect(messages, name).toHaveLength(name === 'n0' ? 0 : 1);
   });
 
@@ -165,7 +165,7 @@ describe('broadcast()', () => {
 describe('the order of broadcasts', () => {
   /** Some messages of one member, sent without waiting, as each other member has got them. */
   async function heardInTurn(order: 'none' | 'sender'): Promise<readonly (readonly string[])[]> {
-    const sim = together(60, { network: { loss: 0.05, reordering: 0.2, latency: LATENCY.wan } });
+    const sim = together(sweep(20, 60), { network: { loss: 0.05, reordering: 0.2, latency: LATENCY.wan } });
     for (let i = 0; i < 40; i++) {
       void sim.cluster('n0').broadcast(`${i}`, { ack: false, order });
       if (i % 5 === 0) void sim.cluster('n0').broadcast('another', { ack: false });
@@ -179,11 +179,15 @@ describe('the order of broadcasts', () => {
   const sent = Array.from({ length: 40 }, (_, i) => `${i}`);
 
   // Guarantee broadcast-6
-  it('is that of the sender at each member when it is asked for, also when packets are lost and overtake others', async () => {
-    for (const texts of await heardInTurn('sender')) expect(texts).toEqual(sent);
-  });
+  it(
+    'is that of the sender at each member when it is asked for, also when packets are lost and overtake others',
+    SWEEP,
+    async () => {
+      for (const texts of await heardInTurn('sender')) expect(texts).toEqual(sent);
+    },
+  );
 
-  it('is not kept by default, so no message waits for another one', async () => {
+  it('is not kept by default, so no message waits for another one', SWEEP, async () => {
     const all = await heardInTurn('none');
     expect(all.some((texts) => texts.join() !== sent.join())).toBe(true);
     for (const texts of all) expect([...texts].sort()).toEqual([...sent].sort());
@@ -222,9 +226,6 @@ describe('the order of broadcasts', () => {
 });
 
 describe('a long broadcast', () => {
-  const noise = (length: number): Uint8Array =>
-    Uint8Array.from({ length }, (_, i) => (Math.imul(i, 2654435761) >>> 13) & 255);
-
   it.each([2000, 65_536, 65_537, 1_000_000])('of %d bytes reaches all members whole', async (length) => {
     const sim = together(30);
     const data = noise(length);
@@ -257,9 +258,9 @@ describe('a long broadcast', () => {
     }
   });
 
-  it('survives lost packets, broken streams and members that die meanwhile', async () => {
+  it('survives lost packets, broken streams and members that die meanwhile', SWEEP, async () => {
     const sim = together(40, { network: { loss: 0.02, brokenStreams: 0.05, bandwidth: 10_000 } });
-    const sent = sim.cluster('n0').broadcast(noise(2_000_000));
+    const sent = sim.cluster('n0').broadcast(noise(sweep(500_000, 2_000_000)));
     sim.run(50);
     for (const name of ['n5', 'n6', 'n7']) sim.crash(name);
     expect((await sent).delivered).toBe(36);

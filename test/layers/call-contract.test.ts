@@ -112,24 +112,28 @@ describe.each(ROUTES)('%s', (_, to, call, count) => {
   it('confirms 100 concurrent calls, and each arrives once', () => expectEachOnce(3, 100));
 
   // Guarantee call-3
-  it.each(Object.keys(FAULTS))('delivers nothing twice and reports no wrong outcome when a node %s', async (fault) => {
-    for (const name of ['n0', 'n1', 'n2', 'phone']) {
-      for (const ms of [4500, 12_000]) {
-        const it = await world();
-        await it.sim.untilAsync(call(it, to, 'before'), 1000);
-        const heal = FAULTS[fault](it.sim, name);
-        const result = call(it, to, 'x').catch(({ code }) => code);
-        await it.sim.runAsync(ms);
-        heal();
-        await it.sim.runAsync(30_000);
-        const [outcome, times] = [await result, to.flatMap((one) => it.arrivals.get(`${one} x`) ?? [])];
-        const context = `${name} for ${ms} ms: ${outcome}`;
-        expect(Math.max(0, ...times), context).toBeLessThanOrEqual(1);
-        if (typeof outcome === 'number') expect(times.length, context).toBeGreaterThanOrEqual(outcome);
-        else if (times.length > 0) expect(UNKNOWN_OUTCOMES, context).toContain(outcome);
+  it.each(Object.keys(FAULTS))(
+    'delivers nothing twice and reports no wrong outcome when a node %s',
+    SWEEP,
+    async (fault) => {
+      for (const name of sweep([...new Set(['n0', ...to])], ['n0', 'n1', 'n2', 'phone'])) {
+        for (const ms of [4500, 12_000]) {
+          const it = await world();
+          await it.sim.untilAsync(call(it, to, 'before'), 1000);
+          const heal = FAULTS[fault](it.sim, name);
+          const result = call(it, to, 'x').catch(({ code }) => code);
+          await it.sim.runAsync(ms);
+          heal();
+          await it.sim.runAsync(30_000);
+          const [outcome, times] = [await result, to.flatMap((one) => it.arrivals.get(`${one} x`) ?? [])];
+          const context = `${name} for ${ms} ms: ${outcome}`;
+          expect(Math.max(0, ...times), context).toBeLessThanOrEqual(1);
+          if (typeof outcome === 'number') expect(times.length, context).toBeGreaterThanOrEqual(outcome);
+          else if (times.length > 0) expect(UNKNOWN_OUTCOMES, context).toContain(outcome);
+        }
       }
-    }
-  });
+    },
+  );
 });
 
 describe('calls of a leaf', () => {

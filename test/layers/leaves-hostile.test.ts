@@ -17,6 +17,7 @@ import type { Address } from '../../src/util/address.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const LAYER = 7;
 
@@ -68,9 +69,10 @@ function address(index: number): Address {
 }
 
 describe('a core member', () => {
-  it('keeps one leaf for one address, though it attaches ten thousand times', () => {
+  it('keeps one leaf for one address, though it attaches again and again', SWEEP, () => {
     const target = new Target();
-    for (let i = 0; i < 10_000; i++) expect(target.attach(address(1), `leaf${i}`, i, i)).toBe(LEAF_MESSAGE.welcome);
+    for (let i = 0; i < sweep(1000, 10_000); i++)
+      expect(target.attach(address(1), `leaf${i}`, i, i)).toBe(LEAF_MESSAGE.welcome);
     expect(target.leaves).toBe(1);
   });
 

@@ -5,6 +5,7 @@ import type { GossipEvent } from '../../src/protocol/base/types.ts';
 import { type SimLeaf, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { acquainted, broadcast } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const core = (count: number, options: SimulationOptions = {}): Simulation =>
   acquainted(count, { seed: 26, profile: 'lan', ...options });
@@ -82,9 +83,9 @@ describe('leaves of a cluster', () => {
     expect(sim.node('n7').messages()).toEqual(['to a member']);
   });
 
-  it('attach again within 10 s when half of the core dies at once, and miss no broadcast', () => {
+  it('attach again within 10 s when half of the core dies at once, and miss no broadcast', SWEEP, () => {
     const sim = core(20);
-    const leaves = attached(sim, 200);
+    const leaves = attached(sim, sweep(50, 200));
     sim.run(5000);
     for (let i = 0; i < 10; i++) sim.crash(`n${2 * i}`);
     for (let i = 0; i < 10; i++) {

@@ -9,6 +9,7 @@ import { checkMemory, type LoadTestOptions, runLoadTest, scenarioOf } from '../.
 import { SCENARIOS, type Scenario } from '../../src/loadtest/scenarios.ts';
 import { simulateLoadTest } from '../../src/loadtest/simulated.ts';
 import { nativeUdp } from '../../src/transport/native.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /** A thread that a busy machine leaves waiting must not be declared dead. */
 const PATIENT = { fastSuspicionMs: 30_000 };
@@ -162,13 +163,18 @@ describe('a simulated load test', () => {
     expect(html).toContain('<td>36; 40</td>');
   });
 
-  it.each(SCENARIOS.map(({ name }) => name))('the simulated load test plays scenario %s to its end', async (name) => {
-    const report = await simulate({ scenario: scenarioOf(name), durationMs: 3000, rejoinIntervalMs: 1000 });
-    const live = 40 - (/^kill|flip|some$/.test(name) ? report.killed : 0);
-    expect(report).toMatchObject({ live, areAllAgreed: true });
-    // A member that comes back after half a second may be declared dead for the life that has ended.
-    if (name !== 'partition' && name !== 'rolling-restart') expect(report.accused).toBe(0);
-    expect(report.verdicts).toBeGreaterThanOrEqual(report.verdictsExpected);
-    expect(report.perNode.packets.mean).toBeGreaterThan(1);
-  });
+  it.each(SCENARIOS.map(({ name }) => name))(
+    'the simulated load test plays scenario %s to its end',
+    SWEEP,
+    async (name) => {
+      const nodes = sweep(20, 40);
+      const report = await simulate({ nodes, scenario: scenarioOf(name), durationMs: 3000, rejoinIntervalMs: 1000 });
+      const live = nodes - (/^kill|flip|some$/.test(name) ? report.killed : 0);
+      expect(report).toMatchObject({ live, areAllAgreed: true });
+      // A member that comes back after half a second may be declared dead for the life that has ended.
+      if (name !== 'partition' && name !== 'rolling-restart') expect(report.accused).toBe(0);
+      expect(report.verdicts).toBeGreaterThanOrEqual(report.verdictsExpected);
+      expect(report.perNode.packets.mean).toBeGreaterThan(1);
+    },
+  );
 });

@@ -11,10 +11,14 @@ import { swim } from '../../bench/papers/swim.ts';
 import { quantile } from '../../bench/statistics.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
+/** These take seconds. test/protocol and test/layers test the same protocols. */
+const LONG = ['swim', 'phi', 'hyparview', 'plumtree'];
+
 describe('papers', () => {
   // Lifeguard's shares need the full size. It has its own test below.
-  it.each(EXPERIMENTS.filter(({ name }) => name !== 'lifeguard'))(
+  it.each(EXPERIMENTS.filter(({ name }) => name !== 'lifeguard' && sweep(!LONG.includes(name), true)))(
     'the experiment gives the expected figures: $title',
+    SWEEP,
     (experiment) => {
       const { rows } = runHere(experiment, 'small');
       expect(rows.filter(({ isPass }) => !isPass)).toEqual([]);
@@ -38,7 +42,10 @@ describe('papers', () => {
   });
 
   it('an experiment gives the same figures twice', SWEEP, () => {
-    for (const experiment of [demers, swim, lifeguard] as unknown as Experiment<unknown, unknown>[]) {
+    for (const experiment of sweep([demers, swim], [demers, swim, lifeguard]) as unknown as Experiment<
+      unknown,
+      unknown
+    >[]) {
       // The last job is the cheapest.
       const job = experiment.jobs('small').at(sweep(-1, 0));
       expect(experiment.work(job)).toEqual(experiment.work(job));

@@ -20,6 +20,7 @@ import {
   type SyncMessage,
 } from '../../src/wire/sync-message.ts';
 import { Group, single, type TestNode } from '../helpers/pair.ts';
+import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const BACKENDS: readonly BackendName[] = hasNativeClass('Digest') ? ['js', 'native'] : ['js'];
@@ -103,7 +104,8 @@ const view = (node: TestNode): string[] =>
 
 const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
 
-describe.each(BACKENDS)('delta push-pull, %s', (backend) => {
+// The short form has one backend. A test below compares the two.
+describe.each(sweep(BACKENDS.slice(-1), BACKENDS))('delta push-pull, %s', SWEEP, (backend) => {
   test('tables of 10,000 members that differ in ten cost at most 4 KiB and 3 messages to align', () => {
     const all = ghosts(10_000);
     const { group, a, b } = two(
@@ -201,9 +203,9 @@ describe.each(BACKENDS)('delta push-pull, %s', (backend) => {
     expect(new Set(keys).size).toBe(1);
   });
 
-  test('a change during an exchange is neither lost nor undone', () => {
+  test('a change during an exchange is neither lost nor undone', SWEEP, () => {
     const prng = new Prng(4);
-    for (let round = 0; round < 30; round++) {
+    for (let round = 0; round < sweep(10, 30); round++) {
       const all = ghosts(200);
       const { group, a, b } = two(
         backend,
@@ -382,31 +384,36 @@ describe.each(BACKENDS)('limits of sync messages, %s', (backend) => {
 });
 
 describe('delta push-pull in a cluster', () => {
-  test.each([1, 2, 3])('all tables agree after loss, reordering and a partition (seed %d)', (seed) => {
-    const group = new Group({ backend: BACKENDS[seed % BACKENDS.length] as BackendName, seed, loss: 0.2 });
-    const nodes = group.addMany(24, { deltaSync: true, pushPullIntervalMs: 3000 });
-    group.joinAll(120_000);
-    // Packets overtake each other. One stream message in ten is lost together with its connection.
-    const prng = new Prng(seed);
-    group.rule(({ via }) => (via === 'packet' ? prng.below(40) : prng.below(10) === 0 ? 'drop' : prng.below(30)));
-    const names = nodes.map(({ name }) => name);
-    const heal = group.partition(names.slice(0, 10), names.slice(10));
-    // This is so short that neither side forgets the other. Otherwise no side would have anybody to ask
-    // (protocol §14.3).
-    for (let i = 0; i < 20; i++) {
-      group.run(250);
-      const node = nodes[prng.below(nodes.length)] as TestNode;
-      group.act(node, (engine, now) => engine.setMeta(now, bytesOf(`meta ${i}`)));
-    }
-    heal();
-    group.run(2000);
-    group.loss = 0;
-    group.rules.length = 0;
-    const agree = (): boolean => group.isConverged() && new Set(nodes.map((node) => view(node).join('\n'))).size === 1;
-    group.until(agree, 300_000);
-    const total = nodes.reduce((all, { engine }) => all + engine.stats.syncsStarted, 0);
-    expect(total).toBeGreaterThan(20);
-  });
+  test.each(seedsTo(sweep(1, 3)))(
+    'all tables agree after loss, reordering and a partition (seed %d)',
+    SWEEP,
+    (seed) => {
+      const group = new Group({ backend: BACKENDS[seed % BACKENDS.length] as BackendName, seed, loss: 0.2 });
+      const nodes = group.addMany(24, { deltaSync: true, pushPullIntervalMs: 3000 });
+      group.joinAll(120_000);
+      // Packets overtake each other. One stream message in ten is lost together with its connection.
+      const prng = new Prng(seed);
+      group.rule(({ via }) => (via === 'packet' ? prng.below(40) : prng.below(10) === 0 ? 'drop' : prng.below(30)));
+      const names = nodes.map(({ name }) => name);
+      const heal = group.partition(names.slice(0, 10), names.slice(10));
+      // This is so short that neither side forgets the other. Otherwise no side would have anybody to ask
+      // (protocol §14.3).
+      for (let i = 0; i < 20; i++) {
+        group.run(250);
+        const node = nodes[prng.below(nodes.length)] as TestNode;
+        group.act(node, (engine, now) => engine.setMeta(now, bytesOf(`meta ${i}`)));
+      }
+      heal();
+      group.run(2000);
+      group.loss = 0;
+      group.rules.length = 0;
+      const agree = (): boolean =>
+        group.isConverged() && new Set(nodes.map((node) => view(node).join('\n'))).size === 1;
+      group.until(agree, 300_000);
+      const total = nodes.reduce((all, { engine }) => all + engine.stats.syncsStarted, 0);
+      expect(total).toBeGreaterThan(20);
+    },
+  );
 
   test('members with delta sync, without it, and plain memberlist members agree', () => {
     const group = new Group({ seed: 5 });

@@ -6,7 +6,7 @@ import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-const JOINING = 300;
+const JOINING = sweep(200, 300);
 
 /** A cluster of 20, and others that are about to join. */
 function cluster(pushPullIntervalMs: number, seed = 5, joining = JOINING): { sim: Simulation; newcomers: SimNode[] } {
@@ -29,7 +29,7 @@ function joinAll(sim: Simulation, newcomers: readonly SimNode[], everyMs: number
 }
 
 describe('many members that join through one', () => {
-  it('everybody hears of all of them, other profiles too, with few messages', () => {
+  it('everybody hears of all of them, other profiles too, with few messages', SWEEP, () => {
     // No regular exchanges within the test.
     const { sim, newcomers } = cluster(3_600_000);
     joinAll(sim, newcomers, 4);
@@ -57,7 +57,7 @@ describe('many members that join through one', () => {
     },
   );
 
-  it('a crowd that takes seconds is told once, and afterwards the ring watches the last of it', () => {
+  it('a crowd that takes seconds is told once, and afterwards the ring watches the last of it', SWEEP, () => {
     const { sim, newcomers } = cluster(3_600_000);
     joinAll(sim, newcomers, 15);
     sim.until(() => sim.isConverged(), 3000);
@@ -67,18 +67,22 @@ describe('many members that join through one', () => {
     expect(sim.until(() => sim.node('n0').engine.aliveCount === sim.up.length, 5000)).toBeLessThan(1000);
   });
 
-  it('the answer to a join leaves the crowd out, and the newcomer sends nearly nothing until its list comes', () => {
-    const { sim, newcomers } = cluster(3_600_000);
-    joinAll(sim, newcomers, 15);
-    const { engine } = newcomers[100] as SimNode;
-    // About 50 newcomers were told of one by one, before they were a crowd.
-    expect(engine.memberCount).toBeLessThan(22 + 60);
-    expect(engine.stats.packetsSent).toBeLessThan(8);
-    sim.until(() => sim.isConverged(), 3000);
-    expect(engine.memberCount).toBe(22 + JOINING);
-  });
+  it(
+    'the answer to a join leaves the crowd out, and the newcomer sends nearly nothing until its list comes',
+    SWEEP,
+    () => {
+      const { sim, newcomers } = cluster(3_600_000);
+      joinAll(sim, newcomers, 15);
+      const { engine } = newcomers[100] as SimNode;
+      // About 50 newcomers were told of one by one, before they were a crowd.
+      expect(engine.memberCount).toBeLessThan(22 + 60);
+      expect(engine.stats.packetsSent).toBeLessThan(8);
+      sim.until(() => sim.isConverged(), 3000);
+      expect(engine.memberCount).toBe(22 + JOINING);
+    },
+  );
 
-  it('a member without the fast profile, and one whose name is known, get the crowd with their answer', () => {
+  it('a member without the fast profile, and one whose name is known, get the crowd with their answer', SWEEP, () => {
     const { sim, newcomers } = cluster(3_600_000);
     joinAll(sim, newcomers, 2);
     const [plain] = sim.addNodes(1, 'late', { tuning: { extensions: false } });

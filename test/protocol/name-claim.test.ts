@@ -5,6 +5,7 @@ import { type Address, formatAddress } from '../../src/util/address.ts';
 import { EXT, STATUS } from '../../src/wire/constants.ts';
 import { aliveBytes } from '../helpers/messages.ts';
 import { formed, type Group, type GroupOptions, type TestNode } from '../helpers/pair.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { encodePushPull, nodeState } from '../wire/push-pull.ts';
 
 const ELSEWHERE: Address = { ip: Uint8Array.of(10, 9, 9, 9), port: 7946 };
@@ -66,8 +67,8 @@ describe.each([
     },
   );
 
-  it('a member that comes back at another address is known in time with 10 % packet loss', () => {
-    for (let seed = 1; seed <= 20; seed++) {
+  it('a member that comes back at another address is known in time with 10 % packet loss', SWEEP, () => {
+    for (let seed = 1; seed <= sweep(4, 20); seed++) {
       const group = cluster(8, preset, { seed, loss: 0.1 });
       group.crash('n1');
       group.run(100);
@@ -87,8 +88,8 @@ describe.each([
     }
   });
 
-  it('a live member keeps its name and address when a second process takes the name', () => {
-    for (let seed = 1; seed <= 20; seed++) {
+  it('a live member keeps its name and address when a second process takes the name', SWEEP, () => {
+    for (let seed = 1; seed <= sweep(4, 20); seed++) {
       const group = cluster(8, preset, { seed, loss: 0.1 });
       const first = group.node('n1');
       const second = startElsewhere(group, 'n1');

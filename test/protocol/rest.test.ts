@@ -7,6 +7,7 @@ import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { sum } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 /** Members of which nobody has had news for some seconds. */
 function calm(n: number, seed = 1, lanNames: readonly string[] = []): Simulation {
@@ -36,10 +37,10 @@ describe('a calm cluster', () => {
     expect(rate(sim, 'probesSent', 16_000)).toBeLessThan(0.5);
   });
 
-  it('a dead member is found within seconds when its predecessor on the ring is deaf', () => {
+  it('a dead member is found within seconds when its predecessor on the ring is deaf', SWEEP, () => {
     const names = Array.from({ length: 100 }, (_, i) => `n${i}`);
     const ring = names.sort((a, b) => ringPosition(bytesOf(a)) - ringPosition(bytesOf(b)));
-    for (let seed = 1; seed <= 6; seed++) {
+    for (let seed = 1; seed <= sweep(2, 6); seed++) {
       const sim = calm(100, seed);
       const [deaf, victim, witness] = ring.slice(10 * seed) as [string, string, string];
       sim.rule(({ to }) => (to === deaf ? 'drop' : undefined));

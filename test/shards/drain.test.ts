@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { Copies } from '../../src/shards/copies.ts';
 import { DRAIN_STALL_MS } from '../../src/shards/drain.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { FLAWLESS, World } from './counters.ts';
 import { collectWarnings } from './warnings.ts';
 
@@ -61,7 +62,7 @@ test.each<[string, (world: World) => unknown]>([
   expect(world.verdict()).toEqual(FLAWLESS);
 });
 
-test('a drain looks at each shard as often among 16,384 as among 256', async () => {
+test('a drain looks at each shard as often among thousands as among 256', SWEEP, async () => {
   const looksPerShard = async (count: number): Promise<number> => {
     const world = await World.start(2, { count });
     const [get, all] = [vi.spyOn(Copies.prototype, 'get'), vi.spyOn(Copies.prototype, 'all')];
@@ -70,7 +71,7 @@ test('a drain looks at each shard as often among 16,384 as among 256', async () 
     for (const spy of [get, all]) spy.mockRestore();
     return looks / handedOver;
   };
-  expect(await looksPerShard(16_384)).toBeLessThan(1.5 * (await looksPerShard(256)));
+  expect(await looksPerShard(sweep(2048, 16_384))).toBeLessThan(1.5 * (await looksPerShard(256)));
 });
 
 test.each(['leave', 'shutdown'] as const)('%s() warns of lost state, and rejects only when asked to', async (end) => {

@@ -19,10 +19,10 @@ async function finish(world: World, excused: number[] = []): Promise<void> {
 
 describe('joins and leaves', () => {
   // ClusterShardingSpec, verify_build_cluster, verify_leave
-  test('a cluster grows from one host to four and shrinks again, and keeps every call', async () => {
+  test('a cluster grows from one host to four and shrinks again, and keeps every call', SWEEP, async () => {
     const world = await World.start(1);
     expect(new Set(world.owners())).toEqual(new Set(['h0']));
-    world.load();
+    world.load('c', sweep(2, 4));
     for (const name of ['h1', 'h2', 'h3']) {
       world.join(name);
       await world.settled(name);
@@ -38,9 +38,9 @@ describe('joins and leaves', () => {
   });
 
   // Guarantee shard-2
-  test('when a host joins nine others, only shards for that host move', async () => {
+  test('when a host joins nine others, only shards for that host move', SWEEP, async () => {
     const world = await World.start(9, { count: 256 });
-    world.load();
+    world.load('c', sweep(2, 4));
     world.join('new');
     await world.settled('new');
     await finish(world);
@@ -93,10 +93,10 @@ describe('joins and leaves', () => {
     expect(world.failures).toEqual([]);
   });
 
-  test('a rolling restart loses no state when links break', async () => {
+  test('a rolling restart loses no state when links break', SWEEP, async () => {
     const world = await World.start(5, { quorum: 3, seed: 5 });
     world.sim.network.options = { ...world.sim.network.options, brokenStreams: 0.3 };
-    world.load();
+    world.load('c', sweep(2, 4));
     await world.rollingRestart(hosts(5));
     await finish(world);
   });
@@ -124,14 +124,14 @@ describe('joins and leaves', () => {
     expect(world.failures).toEqual([]);
   });
 
-  test('a host whose record does not spread is not overlooked by claims', async () => {
+  test('a host whose record does not spread is not overlooked by claims', SWEEP, async () => {
     const world = await World.start(3);
     world.sim.addNode('late', { seeds: ['c'] });
     await world.sim.runAsync(500);
     world.sim.rule(({ from, kind, lengthBytes }) =>
       from === 'late' && kind === 'packet' && lengthBytes > 110 ? 'drop' : undefined,
     );
-    world.load();
+    world.load('c', sweep(2, 4));
     world.host('late');
     await world.settled('late');
     await finish(world);
@@ -148,7 +148,7 @@ describe('crashes', () => {
     async (seed) => {
       const world = await World.start(5, { seed, quorum: 3 });
       const [before, own] = [world.owners(), world.shardsOf('h2')];
-      world.load();
+      world.load('c', sweep(2, 4));
       await world.sim.runAsync(3000);
       world.crash('h2');
       const crashedMs = world.sim.nowMs;
@@ -253,7 +253,7 @@ describe('quorum and partitions', () => {
     const world = await World.start(9, { seed, quorum: 5 });
     const minority = hosts(4);
     const own = world.shardsOf(...minority);
-    world.load();
+    world.load('c', sweep(1, 4));
     await world.sim.runAsync(3000);
     const heal = world.sim.partition(minority);
     await world.sim.runAsync(10_000);
@@ -265,9 +265,9 @@ describe('quorum and partitions', () => {
     await finish(world, own);
   });
 
-  test('with quorum 5, no side of 4:4 serves, and no state is lost', async () => {
+  test('with quorum 5, no side of 4:4 serves, and no state is lost', SWEEP, async () => {
     const world = await World.start(8, { quorum: 5 });
-    world.load();
+    world.load('c', sweep(2, 4));
     await world.sim.runAsync(1000);
     await world.unload();
     const heal = world.sim.partition(hosts(4));
@@ -305,16 +305,20 @@ describe('quorum and partitions', () => {
   });
 
   // IndirectlyConnected3NodeSpec, ConvergenceSpec
-  test('two hosts that reach each other only through a third never share a shard, and settled() waits', async () => {
-    const world = await World.start(2);
-    const mend = world.sim.rule(({ from, to }) => ([from, to].sort().join() === 'h0,h2' ? 'drop' : undefined));
-    world.load();
-    world.join('h2');
-    await expect(world.settled('h2', 15_000)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-    mend();
-    await world.settled('h2');
-    await finish(world);
-  });
+  test(
+    'two hosts that reach each other only through a third never share a shard, and settled() waits',
+    SWEEP,
+    async () => {
+      const world = await World.start(2);
+      const mend = world.sim.rule(({ from, to }) => ([from, to].sort().join() === 'h0,h2' ? 'drop' : undefined));
+      world.load('c', sweep(1, 4));
+      world.join('h2');
+      await expect(world.settled('h2', 15_000)).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+      mend();
+      await world.settled('h2');
+      await finish(world);
+    },
+  );
 });
 
 describe('singletons', () => {

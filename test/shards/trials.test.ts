@@ -6,7 +6,7 @@ import { runShardTrial } from '../../src/sim/trial/shard-trial.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 // Guarantee shard-6
-test.each(seedsTo(sweep(4, 16)))('no acknowledged write is lost without cause (seed %i)', SWEEP, async (seed) => {
+test.each(seedsTo(sweep(2, 16)))('no acknowledged write is lost without cause (seed %i)', SWEEP, async (seed) => {
   expect((await runShardTrial(seed)).problem).toBeUndefined();
 });
 

@@ -4,6 +4,7 @@ import { checkHistory } from '../../src/sim/chaos/check-history.ts';
 import { DELETED } from '../../src/sim/chaos/history.ts';
 import { drawSchedule } from '../../src/sim/chaos/schedule.ts';
 import { drawScale, runChaosTrial } from '../../src/sim/trial/chaos-trial.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const [A, B] = ['a#1', 'b#1'];
 const view = (processId, changes = {}) => ({
@@ -90,9 +91,10 @@ describe('chaos trials', () => {
     [3724, 'a member that was paused spreads the leave of an earlier process'],
   ])('seed %i passes: %s', async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined());
 
-  it('a trial passes, and its seed repeats it', async () => {
-    const report = await runChaosTrial(3);
+  it('a trial passes, and its seed repeats it', SWEEP, async () => {
+    const seed = sweep(3112, 3);
+    const report = await runChaosTrial(seed);
     expect(report.problem).toBeUndefined();
-    expect(await runChaosTrial(3, { backend: 'js' })).toEqual(report);
+    expect(await runChaosTrial(seed, { backend: 'js' })).toEqual(report);
   });
 });

@@ -7,12 +7,12 @@ const PLAIN = { profile: 'fast', times: 1, zones: 0, hasSeeds: false, hasService
 
 // Guarantee member-7
 it.each([
-  { members: sweep(60, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
-  { members: sweep(60, 300), share: 1 / 3, cutMs: 1000, times: 2 },
-  { members: sweep(30, 60), share: 1 / 3, cutMs: 15_000, profile: 'lan' },
+  { members: sweep(30, 300), share: 1 / 10, cutMs: 15_000, hasDeath: true },
+  { members: sweep(30, 300), share: 1 / 3, cutMs: 1000, times: 2 },
+  { members: sweep(15, 60), share: 1 / 3, cutMs: 15_000, profile: 'lan' },
   { members: 30, share: 1 / 3, cutMs: 3000, zones: 3, hasSeeds: true },
   { members: 3, share: 0, cutMs: 4000, times: 5, hasServices: true },
-  { members: 9, share: 1 / 3, cutMs: 600_000, hasServices: true },
+  { members: sweep(3, 9), share: 1 / 3, cutMs: 600_000, hasServices: true },
 ])('the majority loses no member of its own to a cut, and all are one cluster soon after: %j', SWEEP, async (cut) => {
   expect((await runCutTrial(1, { cut: { ...PLAIN, ...cut } })).problem).toBeUndefined();
 });

@@ -7,6 +7,7 @@ import { IncarnationChecker, LATENCY, Simulation, type SimulationOptions } from 
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { sum } from '../helpers/simulations.ts';
+import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 const backends = hasNativeClass('Digest') ? (['js', 'native', 'mixed'] as const) : (['js'] as const);
 
@@ -80,8 +81,9 @@ function troubled(seed: number, backend: SimulationOptions['backend']) {
 }
 
 describe('a simulated cluster with delta push-pull', () => {
-  it.each([1, 2, 3])(
+  it.each(seedsTo(sweep(1, 3)))(
     'a simulated cluster with delta push/pull agrees after loss, broken streams and a partition (seed %d)',
+    SWEEP,
     (seed) => {
       const { started, rows, failed } = troubled(seed, backends[seed % backends.length]);
       expect(started).toBeGreaterThan(30);

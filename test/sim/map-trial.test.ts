@@ -11,11 +11,11 @@ import { SWEEP, sweep } from '../helpers/sweep.ts';
  * Seeds that found a bug during development: an expired value that let an older one through, a tombstone that
  * only some nodes kept, two writes at the same moment.
  */
-const SEEDS = [23, 268, 20, 415, 493];
+const SEEDS = [415, 23, 268, 20, 493];
 
 describe('a replicated map', () => {
   // Guarantee map-10
-  it.each(sweep(SEEDS.slice(0, 2), SEEDS))(
+  it.each(sweep(SEEDS.slice(0, 1), SEEDS))(
     'a replicated map keeps its promises under random faults (seed %i)',
     SWEEP,
     (seed) => {
@@ -34,7 +34,7 @@ describe('a replicated map', () => {
     SWEEP,
     () => {
       const backends = sweep<('native' | 'js' | 'mixed')[]>(['native', 'mixed'], ['native', 'js', 'mixed']);
-      const reports = backends.map((backend) => runMapTrial(3, { backend }));
+      const reports = backends.map((backend) => runMapTrial(sweep(23, 3), { backend }));
       expect(new Set(reports.map(({ digest }) => digest)).size).toBe(1);
       expect(reports[0]?.problem).toBeUndefined();
     },

@@ -114,8 +114,8 @@ describe('finding the way back', () => {
     ['leave', 10 * 60_000, 3],
     ['crash', 0, 3],
     ['crash', 10 * 60_000, 3],
-    ['leave', 45_000, 60],
-  ])('a seed without seeds is back within 5 s: %s, down for %i ms, %i members', async (how, downMs, count) => {
+    ['leave', 45_000, sweep(30, 60)],
+  ])('a seed without seeds is back within 5 s: %s, down for %i ms, %i members', SWEEP, async (how, downMs, count) => {
     const sim = await formed(['seed', ...Array.from({ length: count - 1 }, (_, i) => `n${i}`)]);
     if (how === 'leave') await sim.cluster('seed').leave();
     else sim.crash('seed');
@@ -124,9 +124,9 @@ describe('finding the way back', () => {
     expect(sim.until(() => sim.isConverged(), 2 * REJOIN_MS)).toBeLessThan(5000);
   });
 
-  it('a partition heals within two rejoin intervals, without a seed and with 300 failed names', async () => {
+  it('a partition heals within two rejoin intervals, without a seed and with many failed names', SWEEP, async () => {
     const sim = await formed(['seed', 'a', 'b', 'c', 'd']);
-    for (let i = 0; i < 300; i++) {
+    for (let i = 0; i < sweep(100, 300); i++) {
       sim.addNode(`gone-${i}`, { seeds: ['seed'] });
       sim.run(300);
       sim.crash(`gone-${i}`);
@@ -142,7 +142,10 @@ describe('finding the way back', () => {
     const cutOff = sweep(['b'], ['b', 'c']);
     const sim = await formed(['seed', 'a', ...cutOff], { profile: 'wan' });
     const heal = sim.partition(cutOff);
-    sim.run(25 * 3_600_000);
+    sim.run(3_600_000);
+    // In the short form the members sleep through most of the day.
+    for (const { name } of sweep(sim.up, [])) sim.pause(name, 23 * 3_600_000);
+    sim.run(24 * 3_600_000);
     heal();
     expect(sim.until(() => sim.isConverged(), 10 * REJOIN_MS)).toBeLessThan(2 * REJOIN_MS);
   });

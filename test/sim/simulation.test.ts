@@ -42,20 +42,20 @@ function eventful(backend: (typeof backends)[number], seed: number): string[] {
     packet: (_: unknown, packet: Uint8Array) => (packets = hash32(packets, toHex(packet))),
   };
   sim.check(IncarnationChecker.of(sim), new BoundsChecker(), bytes);
-  sim.addNodes(12);
+  sim.addNodes(sweep(9, 12));
   for (const name of ['n0', 'n8']) sim.map(name, 'words').set(name, 'a value');
   sim.joinAll();
   sim.act('n1', (engine, now) => engine.broadcast(now, bytesOf('hello')));
   sim.crash('n2');
   sim.pause('n3', 2000);
-  sim.run(20_000);
+  sim.run(sweep(8000, 20_000));
   const heal = sim.partition(['n4', 'n5', 'n6']);
   sim.run(15_000);
   heal();
   sim.restart('n2');
   sim.act('n2', (engine, now) => engine.join(now, [sim.node('n0').address]));
   sim.act('n7', (engine, now) => engine.leave(now));
-  sim.run(30_000);
+  sim.run(sweep(10_000, 30_000));
   return [...lines, `packets ${packets}`, ...sim.map('n8', 'words').dump()];
 }
 
@@ -73,6 +73,7 @@ describe('the simulator', () => {
 
   it.runIf(backends.length > 1)(
     'the packets are the same on native kernels, TypeScript kernels and a mix of both',
+    SWEEP,
     () => {
       const traces = backends.map((backend) => eventful(backend, 5));
       for (const trace of traces) expect(trace).toEqual(traces[0]);

@@ -21,7 +21,7 @@ function reportOf(seed: number): TrialReport {
 }
 
 describe('a trial', () => {
-  it.each([...seedsTo(sweep(6, 40)), 1281])(
+  it.each([...seedsTo(sweep(2, 40)), 1281])(
     'a cluster with random faults keeps all its promises (seed %i)',
     SWEEP,
     (seed) => {
@@ -31,10 +31,10 @@ describe('a trial', () => {
     },
   );
 
-  it('a trial with the same seed has the same log twice, line by line', () => {
+  it('a trial with the same seed has the same log twice, line by line', SWEEP, () => {
     const run = (): string[] => {
       const lines: string[] = [];
-      runTrial(3, { backend: 'js', trace: (line) => lines.push(line) });
+      runTrial(sweep(1, 3), { backend: 'js', trace: (line) => lines.push(line) });
       return lines;
     };
     const first = run();

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { runZoneTrial } from '../../src/sim/index.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
-test.each([3, 7, 25, 36, 52, 107, 116])(
+test.each([3, 25, ...sweep([], [7, 36, 52, 107, 116])])(
   'a cluster with zones keeps its promises under random faults (seed %i)',
+  SWEEP,
   (seed) => {
     expect(runZoneTrial(seed)).toMatchObject({ problem: undefined });
   },

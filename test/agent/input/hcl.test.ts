@@ -8,7 +8,7 @@ import { SWEEP, sweep } from '../../helpers/sweep.ts';
 const read = (text: string): unknown => readDocument({ name: 'a.hcl', text, isDamaged: false }, () => undefined);
 const SAMPLE = readText('test/agent/input/files/web.hcl');
 /** `RUNS=1000000` fuzzes for longer, with another seed each time. */
-const RUNS = process.env['RUNS'] ? { numRuns: Number(process.env['RUNS']) } : { numRuns: sweep(500, 3000), seed: 1 };
+const RUNS = process.env['RUNS'] ? { numRuns: Number(process.env['RUNS']) } : { numRuns: sweep(150, 3000), seed: 1 };
 
 test('blocks of one name form a list, and labels are nested blocks', () => {
   expect(read('a { b { n = 1 } b { n = 2 } c "x" y { on = true } }')).toEqual({

@@ -23,6 +23,7 @@ import { KIND, RecordTable } from '../../../src/state/store/record-table.ts';
 import { SlotSets } from '../../../src/state/store/slot-sets.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
 import { Prng } from '../../../src/util/prng.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { mapCluster, untilSame } from './simulated.ts';
 
 describe('the ends of values', () => {
@@ -138,7 +139,7 @@ describe('keys and values', () => {
 });
 
 describe('a hostile member', () => {
-  it('damaged messages of a hostile member cannot make a map throw, grow or differ', () => {
+  it('damaged messages of a hostile member cannot make a map throw, grow or differ', SWEEP, () => {
     const { simulation, maps } = mapCluster(3, { antiEntropyIntervalMs: 1000 });
     const prng = new Prng(11);
     let damaged = 0;
@@ -157,12 +158,13 @@ describe('a hostile member', () => {
         engine.commandLayer = command;
       };
     });
-    for (let i = 0; i < 300; i++) {
+    const rounds = sweep(90, 300);
+    for (let i = 0; i < rounds; i++) {
       maps[0]?.set(`k${i % 40}`, `${i}`);
       maps[i % 3]?.orSet('s').add(`${i % 5}`);
       simulation.run(200);
     }
-    expect(damaged).toBeGreaterThan(200);
+    expect(damaged).toBeGreaterThan((2 * rounds) / 3);
     undo();
     untilSame(simulation, maps.slice(1), 120_000);
     for (const map of maps) expect(map.stats.records).toBeLessThan(1500);

@@ -1,6 +1,7 @@
 // synced(): from when on a node that has just started can trust what it reads.
 import { describe, expect, it } from 'vitest';
 import type { SimulationOptions } from '../../../src/sim/index.ts';
+import { SWEEP, sweep } from '../../helpers/sweep.ts';
 import { mapCluster } from './simulated.ts';
 
 describe('synced()', () => {
@@ -75,10 +76,10 @@ it('leave() hands over the writes of the last moment, also large ones and bursts
 });
 
 describe('synced() on a bad network', () => {
-  /** How long it takes for 200 maps, ms, the fastest first. Every tenth map needs streams. */
-  function times(network: SimulationOptions['network']): number[] {
+  /** How long it takes for 99 % of many maps, ms. Every tenth map needs streams. */
+  function p99(network: SimulationOptions['network']): number | undefined {
     const { simulation } = mapCluster(5, {}, { profile: 'lan' });
-    const names = Array.from({ length: 200 }, (_, i) => `m${i}`);
+    const names = Array.from({ length: sweep(40, 200) }, (_, i) => `m${i}`);
     const options = { antiEntropyIntervalMs: 0, gossipFanout: 0 };
     simulation.network.options = { ...simulation.network.options, ...network };
     const all: number[] = [];
@@ -94,16 +95,16 @@ describe('synced() on a bad network', () => {
       expect(map.stats.exchangesFailed).toBe(0);
       for (const open of [map, ...sources]) open.close();
     }
-    return all.sort((a, b) => a - b);
+    return all.sort((a, b) => a - b)[Math.floor(0.99 * all.length)];
   }
 
   // Guarantee map-11
-  it('takes less than 2 s at p99 with 2 % loss', () => {
-    expect(times({ loss: 0.02 })[198]).toBeLessThan(2000);
+  it('takes less than 2 s at p99 with 2 % loss', SWEEP, () => {
+    expect(p99({ loss: 0.02 })).toBeLessThan(2000);
   });
 
-  it('needs no second exchange with 10 % loss, and packets that are duplicated and reordered', () => {
-    expect(times({ loss: 0.1, duplication: 0.2, reordering: 0.2 })[198]).toBeLessThan(5000);
+  it('needs no second exchange with 10 % loss, and packets that are duplicated and reordered', SWEEP, () => {
+    expect(p99({ loss: 0.1, duplication: 0.2, reordering: 0.2 })).toBeLessThan(5000);
   });
 
   it('replaces a member that does not answer after a second or two', () => {

@@ -35,7 +35,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         },
       ),
       // A digest of 512 bytes is too small to name all gaps.
-      { numRuns: sweep(20, 60), examples: [[12_868_375, 376, 512]] },
+      { numRuns: sweep(8, 60), examples: [[12_868_375, 376, 512]] },
     );
   });
 
@@ -60,7 +60,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         converse(strategy, b, a, { salt: 3 });
         expect(a.dump()).toEqual(b.dump());
       }),
-      { numRuns: sweep(15, 40) },
+      { numRuns: sweep(6, 40) },
     );
   });
 
@@ -87,7 +87,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
         converse(strategy, a, b, { salt: 99 });
         expect(a.dump()).toEqual(b.dump());
       }),
-      { numRuns: sweep(10, 25), examples: [[833441956, 4]] },
+      { numRuns: sweep(4, 25), examples: [[833441956, 4]] },
     );
   });
 
@@ -102,7 +102,7 @@ describe.each(WHOLE.map((strategy) => ({ name: strategy.name, strategy })))('$na
           expect(store.dump()).toEqual(before);
         });
       }),
-      { numRuns: sweep(15, 40) },
+      { numRuns: sweep(6, 40) },
     );
   });
 
@@ -342,9 +342,9 @@ describe('many writers', () => {
     expect(bytesWith(CHECKSUM_FIRST)).toBeLessThan(0.7 * bytesWith(RANGE));
   });
 
-  test('two stores become equal whatever differs, and however short the messages are', () => {
+  test('two stores become equal whatever differs, and however short the messages are', SWEEP, () => {
     for (const budgetBytes of [512, 4000, 65_536]) {
-      for (const differences of [0, 1, 30, 300, 3000]) {
+      for (const differences of sweep([0, 1, 300], [0, 1, 30, 300, 3000])) {
         const { a, b } = pairOf(differences);
         converse(CHECKSUM_FIRST, a, b, { salt: differences, budgetBytes });
         expect(a.dump()).toEqual(b.dump());
