@@ -119,6 +119,8 @@ describe('ask()', () => {
     const next = new Uint8Array(16).fill(1);
     await sim.cluster('n0').keys.rotate(next);
     expect(await sim.cluster('n1').keys.list()).toEqual([next]);
+    // Open calls would keep this simulation running beside the next tests.
+    for (const { name } of sim.up) sim.crash(name);
   });
 
   it('a request whose reply was lost and evicted does not run the handler again, even after minutes', async () => {
