@@ -135,7 +135,7 @@ describe('a table of members with long, random metadata', () => {
   it('is not copied again while the lengths of the metadata change', () => {
     const group = new Group();
     const members = 12_000;
-    const node = group.add('a', { ...QUIET, membersMax: members + 1 });
+    const node = group.add('a', { ...QUIET, membersMax: members + 1, compression: false });
     fill(group, node, members);
     const { arena } = node.kernels.profiles;
     for (const [round, length] of [512, 480, 440, 400, 230, 100, 40, 10, 2].entries()) {

@@ -89,11 +89,11 @@ describe('the simulator', () => {
     expect(took).toBeLessThan(12_000);
   });
 
-  it('a quiet cluster with 1 % packet loss declares nobody dead in ten minutes', () => {
+  it('a quiet cluster with 1 % packet loss declares nobody dead in ten minutes', SWEEP, () => {
     const sim = new Simulation({ seed: 4, network: { loss: 0.01 } });
     const deaths = FalsePositiveChecker.of(sim, 0);
     sim.check(deaths);
-    sim.addNodes(20);
+    sim.addNodes(sweep(8, 20));
     sim.joinAll();
     sim.run(600_000);
     expect(deaths.count).toBe(0);

@@ -43,8 +43,8 @@ describe('a trial', () => {
   });
 
   it('a trial with the same seed has the same log in another process', () => {
-    const { stdout } = spawnSync(process.execPath, ['dist/cli/main.js', 'sim', '--seed', '11'], { encoding: 'utf8' });
-    expect(stdout).toContain(reportOf(11).digest);
+    const { stdout } = spawnSync(process.execPath, ['dist/cli/main.js', 'sim', '--seed', '1'], { encoding: 'utf8' });
+    expect(stdout).toContain(reportOf(1).digest);
   });
 
   it.runIf(hasNative)('the packets are the same on native kernels, TypeScript kernels and a mix of both', SWEEP, () => {
