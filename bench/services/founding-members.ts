@@ -11,7 +11,7 @@ interface Start {
   readonly seed?: string;
 }
 
-export type Command = Start | { readonly kind: 'list'; readonly service: string; readonly instances: number };
+export type Command = Start | { readonly kind: 'report' } | { readonly kind: 'list'; readonly service: string; readonly instances: number };
 
 export interface Reply {
   /** The address of its first member. */
@@ -20,6 +20,8 @@ export interface Reply {
   readonly deaths: number;
   /** Since the start of the process. */
   readonly cpuMs: number;
+  /** Utilization of its event loop since the last report, 0 to 1. */
+  readonly utilization: number;
 }
 
 const ZONES = ['rome', 'oslo', 'lima'];
@@ -36,6 +38,7 @@ const TIMERS_MS = {
 const registries: Registry[] = [];
 let address = '';
 let deaths = 0;
+let reported = performance.eventLoopUtilization();
 
 async function start({ index, service, slowdown, seed }: Start): Promise<void> {
   const cluster = await Cluster.start({
@@ -61,8 +64,10 @@ async function listed(service: string, instances: number): Promise<void> {
 
 process.on('message', async (command: Command) => {
   if (command.kind === 'start') await start(command);
-  else await listed(command.service, command.instances);
+  else if (command.kind === 'list') await listed(command.service, command.instances);
   const { user, system } = process.cpuUsage();
-  process.send?.({ address, deaths, cpuMs: (user + system) / 1000 } satisfies Reply);
+  const { utilization } = performance.eventLoopUtilization(reported);
+  if (command.kind === 'report') reported = performance.eventLoopUtilization();
+  process.send?.({ address, deaths, cpuMs: (user + system) / 1000, utilization } satisfies Reply);
 });
 process.on('disconnect', () => process.exit());

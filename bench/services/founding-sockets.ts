@@ -15,6 +15,9 @@ import type { Command, Reply } from './founding-members.ts';
 const STEP_MS_MAX = 15 * 60_000;
 /** The last member runs for this long before it is frozen, so that its neighbours expect its heartbeats, ms. */
 const SETTLE_MS = 5000;
+/** No member starts while an event loop is busier than this, and how often that is checked, ms. */
+const UTILIZATION_MAX = 0.9;
+const REPORT_MS = 200;
 
 const { instances, rate, slowdown, write } = new Program('make services')
   .requiredOption('--instances <count>', 'members, each with one instance', integer(10, 5000))
@@ -65,7 +68,9 @@ for (let index = 1; index < instances - 1; index++) {
     ask(host, { kind: 'start', index, service: 'web', slowdown, seed }),
     pause(1000 / rate),
   ]);
-  if (index % 50 === 0) console.error(`${index} members; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`);
+  while ((await all(hosts, { kind: 'report' })).some(({ utilization }) => utilization > UTILIZATION_MAX))
+    await pause(REPORT_MS);
+  if (index % 50 === 0) console.error(`${index} members after ${Math.round(process.uptime())} s; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`);
 }
 const everyWeb = { kind: 'list', service: 'web', instances: instances - 1 } as const;
 const allListed = await timed('all list all', () => all(hosts, everyWeb));
