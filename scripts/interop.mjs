@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
 /** The commit that settled the wire, the release without links and topics, and the last release. */
-const SETTLED = /settled since commit `(\w+)`/.exec(readFileSync('docs/internals/wire.md', 'utf8'))?.[1] ?? '';
+const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
 const RELEASED = '8f92703';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
