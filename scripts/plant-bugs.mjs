@@ -6,7 +6,7 @@
 // A bug consists of a piece of source text and its replacement. It is an error when this text does not occur
 // exactly once, so that the list stays correct. The changed sources are bundled outside of the repository and
 // run with the TypeScript kernels. The exit code is 1 when a bug is not found, or when the unchanged sources
-// fail. --write puts the table into docs/internals/testing.md.
+// fail. --write puts the table into test/sim/planted-bugs.md.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
@@ -209,7 +209,7 @@ function write(found, seeds) {
     ({ what, file, seed, problem }) =>
       `| ${what} | \`${file}\` | ${seed ?? 'not found'} | ${problem?.split(':')[0] ?? ''} |`,
   );
-  writeBetween('docs/internals/testing.md', 'planted-bugs', [
+  writeBetween('test/sim/planted-bugs.md', 'planted-bugs', [
     '| bug | planted in | first seed that finds it | by the checker |',
     '|---|---|---:|---|',
     ...rows,

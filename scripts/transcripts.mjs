@@ -105,7 +105,10 @@ export const MISTAKES = {
   },
 };
 
-export const documentOf = (code) => (code.startsWith('ERR_') ? 'docs/errors.md' : 'docs/warnings.md');
+/** The manual shows the causes of HEARSAY_NO_SEED, which only the message tells apart. */
+const IN_MANUAL = ['HEARSAY_NO_SEED', 'HEARSAY_KEYS_DIFFER', 'HEARSAY_LABEL_DIFFERS'];
+
+export const documentOf = (code) => (IN_MANUAL.includes(code) ? 'docs/warnings.md' : 'test/cluster/transcripts.md');
 
 /** Makes a mistake with real processes. Returns their output as lines of Markdown. */
 export async function play({ nodes, files = {} }) {

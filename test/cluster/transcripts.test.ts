@@ -6,7 +6,7 @@ import { WARNING_CODES } from '../../src/util/errors.ts';
 import { readText } from '../helpers/files.ts';
 
 it.each(Object.entries(MISTAKES))(
-  'docs/warnings.md shows what a program really prints for %s (node scripts/transcripts.mjs writes it)',
+  'the transcript of %s is what a program really prints (node scripts/transcripts.mjs writes it)',
   async (code, mistake) => {
     expect(readText(documentOf(code))).toContain((await play(mistake)).join('\n'));
   },

@@ -40,7 +40,7 @@ const PAGES = readdirSync(repoPath('docs'))
   .map((name) => `docs/${name}`);
 
 /** Their snippets run in test/cluster/first-steps.test.ts, test/cluster/transcripts.test.ts, and below. */
-const RUN_APART = ['docs/start.md', 'docs/errors.md', 'docs/warnings.md', 'docs/dns.md'];
+const RUN_APART = ['docs/start.md', 'docs/warnings.md', 'docs/dns.md'];
 
 test('every snippet of the README and the manual compiles under strict', () => {
   const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));

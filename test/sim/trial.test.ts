@@ -70,7 +70,7 @@ describe('a trial', () => {
 describe('planted bugs', () => {
   // The rarest kind needs about 50 seeds to appear.
   const SEEDS = 80;
-  const page = readText('docs/internals/testing.md');
+  const page = readText('test/sim/planted-bugs.md');
   // The short form has one bug for a plain trial and one for a trial of cuts.
   const FEW = ['weak-refutation', 'believed-accusations'];
   const bugs = sweep(
