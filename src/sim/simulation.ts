@@ -113,6 +113,7 @@ export class Simulation {
   /** Bytes of all packets that nodes have sent. */
   bytesSent = 0;
 
+  /** Creates a simulation without nodes. */
   constructor(options: SimulationOptions = {}) {
     checkOptions(options);
     this.#options = options;

@@ -56,6 +56,7 @@ export class FaultyNetwork {
   readonly #rules = new Set<FaultRule>();
   readonly #random: Prng;
 
+  /** The same seed gives the same random decisions. */
   constructor(rngSeed: number) {
     this.#random = new Prng(rngSeed);
   }
@@ -91,6 +92,7 @@ export class FaultyTransport implements Transport {
   readonly #connecting = new Set<(error: Error) => void>();
   #closed = false;
 
+  /** Applies the faults of `network` to the traffic of `inner`. */
   constructor(inner: Transport, network: FaultyNetwork) {
     this.#inner = inner;
     this.#network = network;

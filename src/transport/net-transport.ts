@@ -53,6 +53,7 @@ export class NetTransport implements Transport {
   #closing: Promise<void> | undefined;
   readonly #noPackets: PacketStats = newPacketStats();
 
+  /** Checks the options. No socket is bound yet. */
   constructor(given: NetTransportOptions) {
     const options = readOptions('NetTransport', given, OPTIONS);
     this.#options = options;

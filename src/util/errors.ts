@@ -93,6 +93,7 @@ export class HearsayError extends Error {
   /** Identifies the error. Match on this, not on the message (docs/errors.md). */
   readonly code: ErrorCode;
 
+  /** `options.cause` is the underlying error, if there is one. */
   constructor(code: ErrorCode, message: string, options?: { readonly cause?: unknown }) {
     super(message, options);
     this.name = 'HearsayError';

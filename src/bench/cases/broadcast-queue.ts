@@ -1,5 +1,5 @@
 /**
- * The cost of keeping news in order, by the number of waiting updates. Messages have 40 to 120 bytes, like
+ * The cost of keeping updates in order, by the number of waiting updates. Messages have 40 to 120 bytes, like
  * alive messages with little metadata; a packet has 1,400 bytes. Goal: one packet from 1,000 updates in at
  * most 5 us.
  */

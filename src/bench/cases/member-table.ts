@@ -1,5 +1,5 @@
 /**
- * The cost of membership: a push/pull body with mostly known members, a first join, a packet of news, a
+ * The cost of membership: a push/pull body with mostly known members, a first join, a packet of updates, a
  * random choice, the next probe, and our own push/pull body. Members have names of 10 bytes and metadata of
  * 24 bytes. Goal: 10,000 unchanged node states in at most 2 ms.
  */
@@ -87,7 +87,7 @@ function knownCase(
   work: (subject: TableSubject, out: Uint8Array) => number,
 ): BenchCase {
   return {
-    name: `${name}, ${sized(members)} members`,
+    name: `${name}, ${sized(members)} ${members === 1 ? 'member' : 'members'}`,
     operations,
     smoke: members <= 256,
     setup(backend): Subject {
@@ -155,7 +155,7 @@ function emptyCase(members: number): BenchCase {
 
 /** Ten new records as in gossip: five members raise their incarnation, and five are suspected. */
 function newsCase(members: number): BenchCase {
-  return knownCase('merge a packet of 10 news', members, 10, (subject) => {
+  return knownCase('merge a packet of 10 updates', members, 10, (subject) => {
     const { codec, table } = subject;
     let changes = 0;
     for (let packet = 0; packet < 10; packet++) {
@@ -163,7 +163,7 @@ function newsCase(members: number): BenchCase {
         const at = codec.recordsOffset + (1 + i) * RECORD.stride;
         const incarnation = (codec.u32[(at + RECORD.number) >>> 2] as number) + 1;
         codec.u32[(at + RECORD.number) >>> 2] = incarnation;
-        // A suspicion, and in the next packet its refutation, so that the next suspicion is news again.
+        // A suspicion, and in the next packet its refutation, so that the next suspicion is new again.
         codec.u8[at + RECORD.kind] = i >= 5 && packet % 2 === 0 ? MESSAGE.suspect : MESSAGE.alive;
       }
       changes += table.merge(0, codec, 1, 10, 0);

@@ -32,6 +32,7 @@ export class MemberReader {
   readonly #reader: SharedTableReader;
   readonly #snapshot: MemberSnapshot;
 
+  /** Takes the handle that the cluster's thread has sent. */
   constructor(handle: MemberHandle) {
     this.#reader = new SharedTableReader(handle.arenas);
     this.#snapshot = new MemberSnapshot(handle.name);

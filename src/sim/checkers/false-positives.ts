@@ -15,6 +15,7 @@ export class FalsePositiveChecker implements Checker {
   /** The members that they were about. */
   readonly members = new Set<string>();
 
+  /** `isUp` says whether a member runs. More than `max` dead declarations of running members are a violation. */
   constructor(isUp: (member: string) => boolean, max = Number.POSITIVE_INFINITY) {
     this.#isUp = isUp;
     this.#max = max;

@@ -38,7 +38,7 @@ const DRIZZLE_PERIODS = 15;
 const DRIZZLE_LOSS = 0.05;
 
 /**
- * One run of a small cluster with parameters from a seed. First the cluster forms. During SAFETY_PERIODS the
+ * One run of a small cluster with parameters from a seed. First the cluster forms. For 30 protocol periods the
  * faults happen, and no guarantee may be broken. Then the network works again, and all running nodes must
  * agree within a time limit. After that nothing may happen any more. Finally some packets are lost, and the
  * consequences must not exceed what the formulas predict.
