@@ -86,7 +86,8 @@ export class LoadThread {
     this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
     this.#tally = new Tally(input.nodes);
     this.#byIndex = Array.from({ length: input.nodes });
-    this.#scheduler = new Scheduler(this.#byIndex, Math.ceil(input.nodes / input.threads), this.#now());
+    const ownNodes = Math.ceil(input.nodes / input.threads);
+    this.#scheduler = new Scheduler(this.#byIndex, ownNodes, this.#now(), input.readingThreads);
     this.#heartbeats = new HeartbeatBoard({
       rows: input.nodes,
       packetBytes: HEARTBEAT_BYTES,

@@ -307,6 +307,7 @@ class LoadFleet implements Stage {
     const hasOneAddress = await hasOneLoopbackAddress();
     const key = this.#options.keys ? crypto.getRandomValues(new Uint8Array(32)) : undefined;
     const ports: number[] = [];
+    const readingThreads = new Int32Array(new SharedArrayBuffer(4));
     this.#waiting = threads;
     const bound = this.#ready();
     for (let index = 0; index < threads; index++) {
@@ -323,6 +324,7 @@ class LoadFleet implements Stage {
         seed,
         rejoinIntervalMs,
         hasOneAddress,
+        readingThreads,
       };
       const worker = new Worker(new URL('../../dist/cli/loadtest-worker.js', import.meta.url), {
         ...workerOptions(process.env),

@@ -20,12 +20,13 @@ const SOON_MS = 200;
 const CRC_BYTES = 5;
 
 /**
- * Decides which node of a shard runs next, as an operating system does for processes. The order matters only
+ * Decides which node of a thread runs next, as an operating system does for processes. The order matters only
  * when the thread cannot keep up:
  *
  *   1. work that other members wait for: answers, the steps of a dead declaration, the packets of leaders
  *   2. nodes with unread updates; each reads all of its packets in one turn
- *   3. periodic work
+ *   3. periodic work, when no thread has unread updates. Otherwise the nodes of a faster thread would compare
+ *      digests with those of a slower one, and send them repairs of what they have not read yet
  *
  * A node always reads its packets in their order, and before its timers fire.
  */
@@ -35,12 +36,16 @@ export class Scheduler {
   readonly #mail: Mailboxes;
   readonly #urgent: Wheel<LoadNode>;
   readonly #periodic: Wheel<LoadNode>;
+  /** One word that all threads share: how many of them have unread updates. */
+  readonly #readingThreads: Int32Array;
+  #isReading = false;
   /** The node whose packets are in the shared codec. */
   #collecting: LoadNode | undefined;
 
   /** `nodes` has a place for each node of all threads. `count` of them belong to this one. */
-  constructor(nodes: readonly (LoadNode | undefined)[], count: number, nowMs: number) {
+  constructor(nodes: readonly (LoadNode | undefined)[], count: number, nowMs: number, readingThreads: Int32Array) {
     this.#nodes = nodes;
+    this.#readingThreads = readingThreads;
     this.#mail = new Mailboxes(nodes.length, count * MAIL_BYTES);
     this.#urgent = new Wheel(nowMs);
     this.#periodic = new Wheel(nowMs);
@@ -98,13 +103,21 @@ export class Scheduler {
   run(nowMs: number): boolean {
     for (let left = TURNS_MAX; left > 0; left--) {
       const reader = this.#mail.nextOwner;
+      const periodicMs = this.#noteReading(reader >= 0) ? nowMs - WAIT_MS_MAX : nowMs;
       const overdue = left % OVERDUE_TURNS === 0 ? this.#periodic.pop(nowMs - WAIT_MS_MAX) : undefined;
-      const due = overdue ?? this.#urgent.pop(nowMs) ?? (reader < 0 ? this.#periodic.pop(nowMs) : undefined);
+      const due = overdue ?? this.#urgent.pop(nowMs) ?? (reader < 0 ? this.#periodic.pop(periodicMs) : undefined);
       if (due !== undefined) this.#wake(nowMs, due);
       else if (reader >= 0) this.deliver(this.#nodes[reader] as LoadNode);
       else return false;
     }
     return true;
+  }
+
+  /** Returns true when any thread has unread updates. */
+  #noteReading(isReading: boolean): boolean {
+    if (isReading !== this.#isReading) Atomics.add(this.#readingThreads, 0, isReading ? 1 : -1);
+    this.#isReading = isReading;
+    return Atomics.load(this.#readingThreads, 0) > 0;
   }
 
   #collect(node: LoadNode): void {

@@ -4,7 +4,7 @@ import { Scheduler } from '../../src/loadtest/scheduler.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 
 /** Three nodes that only note their turns. Others wait for the timers of node 2. */
-function shard() {
+function thread(readingThreads = new Int32Array(1)) {
   const turns: string[] = [];
   const nodes = [0, 1, 2].map((index) => {
     const packets: number[] = [];
@@ -17,7 +17,7 @@ function shard() {
     const engine = { urgentUntilMs: index === 2 ? 100 : 0 };
     return { index, driver, engine, isUp: true, held: [], ...times } as unknown as LoadNode;
   }) as [LoadNode, LoadNode, LoadNode];
-  const scheduler = new Scheduler(nodes, 3, 0);
+  const scheduler = new Scheduler(nodes, 3, 0, readingThreads);
   let sent = 0;
   const send = (node: LoadNode, type: number): void => {
     scheduler.receive(0, node, { ip: new Uint8Array(4), port: 1 }, Uint8Array.of(type, ++sent));
@@ -27,9 +27,9 @@ function shard() {
   return { nodes, plan, scheduler, send, turns };
 }
 
-describe('the scheduler of a shard', () => {
-  it('runs urgent timers, then news, then periodic work', () => {
-    const { nodes, plan, scheduler, send, turns } = shard();
+describe('the scheduler of a thread', () => {
+  it('runs urgent timers, then updates, then periodic work', () => {
+    const { nodes, plan, scheduler, send, turns } = thread();
     plan(nodes[0], 1);
     plan(nodes[2], 9);
     for (const node of [nodes[1], nodes[2], nodes[1]]) send(node, MESSAGE.dead);
@@ -37,23 +37,35 @@ describe('the scheduler of a shard', () => {
     expect(turns).toEqual(['2 reads 2', '2 wakes', '1 reads 1,3', '0 wakes']);
   });
 
+  it('holds periodic work back while another thread has unread updates', () => {
+    const shared = new Int32Array(1);
+    const [idle, busy] = [thread(shared), thread(shared)];
+    idle.plan(idle.nodes[0], 1);
+    busy.send(busy.nodes[0], MESSAGE.dead);
+    busy.nodes[0].driver.handlePackets = () => idle.scheduler.run(10);
+    busy.scheduler.run(10);
+    expect(idle.turns).toEqual([]);
+    idle.scheduler.run(10);
+    expect(idle.turns).toEqual(['0 wakes']);
+  });
+
   it('does not let periodic work wait for ever', () => {
-    const { nodes, plan, scheduler, send, turns } = shard();
+    const { nodes, plan, scheduler, send, turns } = thread();
     plan(nodes[0], 1);
     send(nodes[1], MESSAGE.dead);
     scheduler.run(2000);
     expect(turns).toEqual(['0 wakes', '1 reads 1']);
   });
 
-  it('delivers a ping at once, after the news that came before it', () => {
-    const { nodes, send, turns } = shard();
+  it('delivers a ping at once, after the updates that came before it', () => {
+    const { nodes, send, turns } = thread();
     send(nodes[0], MESSAGE.dead);
     send(nodes[0], MESSAGE.ping);
     expect(turns).toEqual(['0 reads 1,2']);
   });
 
   it('delivers to a paused node afterwards, and to a killed one never', () => {
-    const { nodes, scheduler, send, turns } = shard();
+    const { nodes, scheduler, send, turns } = thread();
     scheduler.pause(nodes[0], 50);
     send(nodes[0], MESSAGE.ping);
     send(nodes[1], MESSAGE.dead);
