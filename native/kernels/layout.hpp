@@ -63,7 +63,7 @@
 
 #define HEARSAY_CHANGE(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(record, 12) X(nameId, 16)       \
-  X(ext, 20) X(update, 24) X(stride, 32)
+  X(ext, 20) X(update, 24) X(accuser, 28) X(stride, 32)
 
 #define HEARSAY_ROW(X) \
   X(nameId, 0) X(profileId, 4) X(incarnation, 8) X(status, 12) X(flags, 13) X(generation, 14) X(statusSinceMs, 16)    \

@@ -46,7 +46,7 @@ struct Change {
   uint32_t name_id;
   uint32_t ext;
   uint32_t update;
-  uint32_t reserved;
+  uint32_t accuser;
 };
 static_assert(sizeof(Change) == layout::change::stride);
 static_assert(offsetof(Change, prev_status) == layout::change::prevStatus);
@@ -58,6 +58,7 @@ static_assert(offsetof(Change, record) == layout::change::record);
 static_assert(offsetof(Change, name_id) == layout::change::nameId);
 static_assert(offsetof(Change, ext) == layout::change::ext);
 static_assert(offsetof(Change, update) == layout::change::update);
+static_assert(offsetof(Change, accuser) == layout::change::accuser);
 
 class MemberRows {
  public:
@@ -252,8 +253,12 @@ class MemberRows {
     to.name_id = at.name_id;
     to.ext = at.ext;
     to.update = 0;
+    to.accuser = 0;
     if (kind != change_kind::confirm && kind != change_kind::conflict) mark_changed();
   }
+
+  /// Completes the last change. There is one.
+  void set_accuser(uint32_t name_id) { out_[change_count() - 1].accuser = name_id; }
 
   uint32_t change_count() const { return std::min(word(layout::table::outCount), out_capacity_); }
   /// `index` is below change_count().

@@ -277,12 +277,14 @@ class MemberTable {
     const uint32_t slot = rows_.slot_of(found.id);
     if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
     if (slot == MemberRows::kNone) return need::none;
-    if (record.kind == message::dead && record.from_length == record.name_length &&
-        view.is_inside(record.from_offset, record.from_length) &&
-        same_bytes(view.bytes(record.from_offset, record.from_length), name)) {
-      claim = status::left;
-    }
+    const bool has_accuser = record.kind == message::dead && view.is_inside(record.from_offset, record.from_length);
+    const auto accuser = has_accuser ? view.bytes(record.from_offset, record.from_length) : decltype(name){};
+    if (same_bytes(accuser, name)) claim = status::left;
+    const Row& row = rows_.row(slot);
+    const bool was_alive = row.status == status::alive && !rows_.is_self(slot);
     accuse_row(now_ms, slot, claim, record.number, index, record.ext);
+    if (has_accuser && was_alive && row.status == status::dead && rows_.change_count() > 0)
+      rows_.set_accuser(names_->lookup(accuser.data(), accuser.size()));
     return need::none;
   }
 

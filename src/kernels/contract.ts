@@ -274,7 +274,7 @@ export interface BroadcastQueue extends Kernel {
 
   /**
    * Passes on changes that merge() has listed: encodes and queues the updates of those that the engine has
-   * marked (CHANGE.news), from change `first` on. `codec` has the records that caused them. An alive message
+   * marked (CHANGE.update), from change `first` on. `codec` has the records that caused them. An alive message
    * is written from the row, an accusation names the accuser of its record. Uses the section `in`. Stops
    * before an update that does not fit, unless it `mayEvict` others. Returns the first change that is not
    * done.

@@ -189,6 +189,7 @@ export const CHANGE = {
   nameId: 16,
   ext: 20,
   update: 24, // written by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as made
+  accuser: 28, // name id of the accuser when a dead message has ended an unsuspected member, else 0
   stride: 32,
 } as const;
 export const NO_RECORD = 0xffffffff;

@@ -196,8 +196,14 @@ export class MemberRows {
     u32[(to + CHANGE.nameId) >>> 2] = u32[(at + ROW.nameId) >>> 2] as number;
     u32[(to + CHANGE.ext) >>> 2] = u32[(at + ROW.ext) >>> 2] as number;
     u32[(to + CHANGE.update) >>> 2] = 0;
+    u32[(to + CHANGE.accuser) >>> 2] = 0;
     this.setWord(TABLE.outCount, count + 1);
     if (kind !== CHANGE_KIND.confirm && kind !== CHANGE_KIND.conflict) this.markChanged();
+  }
+
+  /** Completes the last change. There is one. */
+  setAccuser(nameId: number): void {
+    this.setWord(TABLE.outOffset + (this.word(TABLE.outCount) - 1) * CHANGE.stride + CHANGE.accuser, nameId);
   }
 
   /** Signals a change to readers on other threads. */

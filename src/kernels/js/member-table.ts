@@ -237,13 +237,17 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const slot = rows.slotOf(nameId);
     if (status === STATUS.alive) return this.#applyAlive(nowMs, codec, index, slot, flags);
     if (slot < 0) return NEED.none;
-    if (u8[at + RECORD.kind] === MESSAGE.dead) {
-      const fromOffset = codec.u32[(at + RECORD.fromOffset) >>> 2] as number;
-      const fromLength = codec.u32[(at + RECORD.fromLength) >>> 2] as number;
-      if (fromLength === nameLength && sameBytes(u8, fromOffset, u8, nameOffset, nameLength)) status = STATUS.left;
-    }
+    const fromOffset = codec.u32[(at + RECORD.fromOffset) >>> 2] as number;
+    const fromLength = codec.u32[(at + RECORD.fromLength) >>> 2] as number;
+    const hasAccuser = u8[at + RECORD.kind] === MESSAGE.dead && fromOffset + fromLength <= u8.length;
+    if (hasAccuser && fromLength === nameLength && sameBytes(u8, fromOffset, u8, nameOffset, nameLength))
+      status = STATUS.left;
+    const statusAt = rows.at(slot) + ROW.status;
+    const wasAlive = rows.u8[statusAt] === STATUS.alive && rows.word(TABLE.selfSlot) !== slot + 1;
     const evidence = codec.u32[(at + RECORD.ext) >>> 2] as number;
     this.#accuseRow(nowMs, slot, status, codec.u32[(at + RECORD.number) >>> 2] as number, index, evidence);
+    if (hasAccuser && wasAlive && rows.u8[statusAt] === STATUS.dead)
+      rows.setAccuser(this.names.lookupAt(u8, fromOffset, fromLength));
     return NEED.none;
   }
 

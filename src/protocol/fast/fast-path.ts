@@ -1,4 +1,3 @@
-import type { PacketCodec } from '../../kernels/contract.ts';
 import { transmitLimit } from '../base/math.ts';
 import { type DeathReport, NO_GOSSIP, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
@@ -88,17 +87,17 @@ export class FastPath implements UrgentPath {
     this.#repairJoins(nowMs);
   }
 
-  applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number {
+  applyDeaths(nowMs: number, first: number, end: number, report: DeathReport): number {
     const { scope, unverified } = this.#context;
     if (!this.#isOn || scope.isPart || unverified.isFlooded) return first;
     this.leaders.update();
-    const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(codec, first, end);
+    const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(first, end);
     if (next === first) return first;
     this.#gone.note(nowMs, next - first);
     const transmits = this.#transmitsSaved(nowMs, URGENCY.gonePassedOn);
     this.#repairJoins(nowMs);
     if (transmits !== NO_GOSSIP) this.#deaths.gossip(first, next, transmits);
-    this.#deaths.apply(nowMs, codec, first, next, report);
+    this.#deaths.apply(nowMs, first, next, report);
     return next;
   }
 

@@ -1,5 +1,3 @@
-import type { PacketCodec } from '../../kernels/contract.ts';
-
 /** Whether a membership update is sent to everybody at once (protocol §24.4) or only gossiped. */
 export const URGENCY = {
   none: 0,
@@ -35,7 +33,7 @@ export interface UrgentPath {
   /**
    * Applies a run of deaths among the table's changes [first, end). Returns the first change that is left.
    */
-  applyDeaths(nowMs: number, codec: PacketCodec, first: number, end: number, report: DeathReport): number;
+  applyDeaths(nowMs: number, first: number, end: number, report: DeathReport): number;
 }
 
 export const GOSSIP_ONLY: UrgentPath = {
@@ -43,5 +41,5 @@ export const GOSSIP_ONLY: UrgentPath = {
   trySkip: () => 0,
   takeJoin: () => false,
   noteJoins: () => {},
-  applyDeaths: (_nowMs, _codec, first) => first,
+  applyDeaths: (_nowMs, first) => first,
 };

@@ -20,7 +20,7 @@ import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
 import type { AccusationChecks } from './accusation-checks.ts';
 import { Accusations } from './accusations.ts';
-import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE, causeOf } from './cause.ts';
+import { type Cause, causeOf, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import { isGone, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 import { Suspicions } from './suspicions.ts';
@@ -340,8 +340,8 @@ export class Membership {
       }
       if (codec !== undefined) i += this.#applyUpdates(nowMs, i, count, isBulk ? 0 : UPDATES_KEPT);
       if (i === count) break;
-      if (this.#changes.of(table, i).kind === CHANGE_KIND.dead && codec !== undefined) {
-        i = this.#urgent.applyDeaths(nowMs, codec, i, count, this.#watcher.onChange);
+      if (this.#changes.of(table, i).accuser !== 0) {
+        i = this.#urgent.applyDeaths(nowMs, i, count, this.#watcher.onChange);
         if (i === count) break;
       }
       const change = this.#changes.of(table, i);

@@ -195,6 +195,9 @@ export class TableView {
   name(slot: number): string {
     return this.#texts.of(this.nameId(slot));
   }
+  textOf(nameId: number): string {
+    return this.#texts.of(nameId);
+  }
   /** The text of a name in a message. For the names of members it is kept. */
   textAt(bytes: Uint8Array, at: number, length: number): string {
     return this.#texts.at(bytes, at, length);
