@@ -97,7 +97,7 @@ export const BUGS = [
     name: 'silent-death',
     what: 'whoever finds a member dead does not tell, and the suspicion that others hold never runs out',
     file: 'src/protocol/membership/membership.ts',
-    from: '    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), { ...OWN, evidence });',
+    from: '    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), causeOf({ evidence }));',
     to: '',
   },
   {

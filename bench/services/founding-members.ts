@@ -11,7 +11,10 @@ interface Start {
   readonly seed?: string;
 }
 
-export type Command = Start | { readonly kind: 'report' } | { readonly kind: 'list'; readonly service: string; readonly instances: number };
+export type Command =
+  | Start
+  | { readonly kind: 'report' }
+  | { readonly kind: 'list'; readonly service: string; readonly instances: number };
 
 export interface Reply {
   /** The address of its first member. */

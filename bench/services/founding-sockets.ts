@@ -70,7 +70,10 @@ for (let index = 1; index < instances - 1; index++) {
   ]);
   while ((await all(hosts, { kind: 'report' })).some(({ utilization }) => utilization > UTILIZATION_MAX))
     await pause(REPORT_MS);
-  if (index % 50 === 0) console.error(`${index} members after ${Math.round(process.uptime())} s; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`);
+  if (index % 50 === 0)
+    console.error(
+      `${index} members after ${Math.round(process.uptime())} s; this process: ${cpuMs | 0} ms of CPU, ${deaths} deaths`,
+    );
 }
 const everyWeb = { kind: 'list', service: 'web', instances: instances - 1 } as const;
 const allListed = await timed('all list all', () => all(hosts, everyWeb));

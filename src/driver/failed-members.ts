@@ -1,5 +1,5 @@
-import { type Address } from '../util/address.ts';
 import type { GossipEvent, MemberInfo } from '../protocol/base/types.ts';
+import type { Address } from '../util/address.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import type { Prng } from '../util/prng.ts';
 import { STATUS } from '../wire/constants.ts';

@@ -47,7 +47,7 @@ it('one living leader is enough for all members to hear of all deaths, without g
   expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
 });
 
-it('members gossip only their own of hundreds of deaths, and all hear of all although packets are lost', () => {
+it('members gossip only a few of hundreds of deaths, and all hear of all although packets are lost', () => {
   const { sim, names } = cluster(400, {});
   const random = new Prng(1);
   sim.rule(({ kind }) => (kind === 'packet' && random.unit() < 0.02 ? 'drop' : undefined));

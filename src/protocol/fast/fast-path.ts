@@ -18,6 +18,8 @@ const REPAIR_TRANSMITS = 10;
 const REPAIR_QUEUE_MAX = 120;
 /** Fewer deaths are no mass failure, however small the cluster is. */
 const MASS_DEATHS_MIN = 3;
+/** The deaths of a mass failure are gossiped only while fewer updates are queued. */
+const MASS_QUEUE_MAX = 16;
 const NO_BYTES = new Uint8Array(0);
 
 /** What the fast profile needs of SWIM. */
@@ -141,7 +143,8 @@ export class FastPath implements UrgentPath {
     // Neighbours on the ring find a missed death by their digests (ListRepair). That is too slow in a mass
     // failure, where whole slices have lost their leaders.
     const isMassFailure = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN);
-    if (urgency === URGENCY.gonePassedOn && this.leaders.doAllCompare && !isMassFailure) return NO_GOSSIP;
+    const needsGossip = !this.leaders.doAllCompare || (isMassFailure && this.#parts.queue.size < MASS_QUEUE_MAX);
+    if (urgency === URGENCY.gonePassedOn && !needsGossip) return NO_GOSSIP;
     if (!isOwn(urgency) && this.#parts.queue.size >= REPAIR_QUEUE_MAX) return NO_GOSSIP;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
   }

@@ -1,9 +1,9 @@
-import { UpdateBatch } from '../packets/update-batch.ts';
 import { PICK } from '../../kernels/contract.ts';
 import type { Sequences } from '../base/sequences.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { askToPing } from '../packets/indirect-ping.ts';
 import type { Outbox } from '../packets/outbox.ts';
+import { UpdateBatch } from '../packets/update-batch.ts';
 import type { Context } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 

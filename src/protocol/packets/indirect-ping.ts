@@ -15,7 +15,17 @@ export function askToPing(
   const { ip: target, port } = members.address(probe.slot);
   const { ip: sourceAddr, port: sourcePort } = self.address;
   const node = members.nameBytes(probe.slot);
-  const ping = { seqNo: probe.seqNo, target, port, node, nack, evidence, sourceAddr, sourcePort, sourceNode: self.name };
+  const ping = {
+    seqNo: probe.seqNo,
+    target,
+    port,
+    node,
+    nack,
+    evidence,
+    sourceAddr,
+    sourcePort,
+    sourceNode: self.name,
+  };
   outbox.reserve(UPDATE_BYTES_MAX);
   const end = encodeIndirectPing(outbox.bytes, outbox.top, ping);
   outbox.commit(end, members.address(relay), SEND.piggyback | (outbox.flagsOf(relay) & SEND.extended));

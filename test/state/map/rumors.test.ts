@@ -5,6 +5,7 @@ import { MapStore } from '../../../src/state/store/map-store.ts';
 import { recordKey, SPACE } from '../../../src/state/store/record.ts';
 import { RecordTable } from '../../../src/state/store/record-table.ts';
 import { bytesOf } from '../../../src/util/bytes.ts';
+import { mapCluster, untilSame } from './simulated.ts';
 
 const PEERS = ['a', 'b', 'c'];
 
@@ -54,4 +55,16 @@ it('a burst cancels the spare transmissions, also of records that were there bef
   expect([rumors.shorten(), rumors.shorten()]).toEqual([true, false]);
   expect(tick(rumors)).toEqual(['abc 2,3']);
   expect(rumors.waiting).toBe(0);
+});
+
+it('while new records keep coming, further copies share packets with them', () => {
+  const { simulation, maps } = mapCluster(40);
+  const sent = () => maps.reduce((sum, { stats }) => sum + stats.packetsSent, 0);
+  const before = sent();
+  for (const [i, map] of maps.entries()) {
+    map.set(`k${i}`, 'v');
+    simulation.run(200);
+  }
+  untilSame(simulation, maps);
+  expect((sent() - before) / maps.length ** 2).toBeLessThan(2.8);
 });
