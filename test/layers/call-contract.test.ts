@@ -62,23 +62,23 @@ const FEW_CALLS = 5000;
 /** More calls than a receiver remembers ids of: REQUEST_IDS_MAX and MAIL_IDS_MAX. */
 const MANY_CALLS = 100_000;
 
-/** For a route whose table of open requests another route fills in the short form. */
+/** For the short form, in which only the two routes between single members fill their tables. */
 const SAMPLE_CALLS = 500;
 
 /** The costlier routes get fewer calls. */
 const ROUTES: [route: string, to: string[], call: Call, count: number][] = [
   ['ask() to one member', ['n1'], ask, sweep(FEW_CALLS, MANY_CALLS)],
   ['ask() to several members', ['n1', 'n2'], ask, sweep(SAMPLE_CALLS, MANY_CALLS)],
-  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, sweep(FEW_CALLS, MANY_CALLS)],
+  ['ask() to all members', ['n0', 'n1', 'n2'], askAll, sweep(SAMPLE_CALLS, MANY_CALLS)],
   ['send() to a member', ['n1'], send, sweep(FEW_CALLS, MANY_CALLS)],
-  ['send() to a leaf', ['phone'], send, sweep(FEW_CALLS, MANY_CALLS)],
+  ['send() to a leaf', ['phone'], send, sweep(SAMPLE_CALLS, MANY_CALLS)],
   [
     'ask() from a leaf',
     ['n1', 'n2'],
     ({ sim, tablet }, to, text) => askFromLeaf(sim, tablet, to, text),
     sweep(SAMPLE_CALLS, FEW_CALLS),
   ],
-  ['send() from a leaf to a member', ['n1'], sendFromLeaf, FEW_CALLS],
+  ['send() from a leaf to a member', ['n1'], sendFromLeaf, sweep(SAMPLE_CALLS, FEW_CALLS)],
   ['send() from a leaf to a leaf', ['phone'], sendFromLeaf, sweep(SAMPLE_CALLS, FEW_CALLS)],
 ];
 

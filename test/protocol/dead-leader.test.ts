@@ -6,6 +6,7 @@ import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { STATUS } from '../../src/wire/constants.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const rank = (name: string): number => sliceRank(ringPosition(bytesOf(name)));
 /** Only leaders spread news with this. */
@@ -47,8 +48,8 @@ it('one living leader is enough for all members to hear of all deaths, without g
   expect(sim.until(() => isKnownToAll(sim), 5000)).toBeLessThan(2000);
 });
 
-it('members gossip only a few of hundreds of deaths, and all hear of all although packets are lost', () => {
-  const { sim, names } = cluster(400, {});
+it('members gossip only a few deaths of a mass failure, and all hear of all although packets are lost', SWEEP, () => {
+  const { sim, names } = cluster(sweep(120, 400), {});
   const random = new Prng(1);
   sim.rule(({ kind }) => (kind === 'packet' && random.unit() < 0.02 ? 'drop' : undefined));
   for (const name of names.filter((_, i) => i % 2 === 0)) sim.crash(name);

@@ -8,6 +8,7 @@ import { encodeCompound } from '../../src/wire/compound.ts';
 import { EVIDENCE } from '../../src/wire/constants.ts';
 import { deadBytes, suspectBytes } from '../helpers/messages.ts';
 import { acquainted } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const cluster = (count, options = {}) => acquainted(count, { seed: 5, history: 0, ...options }, 10_000);
 
@@ -86,12 +87,16 @@ describe('repair', () => {
     expect(sum(sim, (stats) => stats.repairs)).toBeGreaterThan(10);
   });
 
-  it.each([100, 200])('half of %i members are known to be dead within 1.6 s, also where TCP is blocked', (count) => {
-    const sim = cluster(count);
-    sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
-    for (let i = 0; i < count / 2; i++) sim.crash(`n${i}`);
-    expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(1600);
-  });
+  it.each(sweep([100], [100, 200]))(
+    'half of %i members are known to be dead within 1.6 s, also where TCP is blocked',
+    SWEEP,
+    (count) => {
+      const sim = cluster(count);
+      sim.rule(({ kind }) => (kind === 'stream' ? 'drop' : undefined));
+      for (let i = 0; i < count / 2; i++) sim.crash(`n${i}`);
+      expect(sim.until(() => sim.isConverged(), 10_000)).toBeLessThan(1600);
+    },
+  );
 });
 
 describe('a crash', () => {

@@ -170,17 +170,19 @@ describe('the fast profile', () => {
     expect(verdicts.at(-1)).toBeLessThan(n > 3 ? 1000 : 1100);
   });
 
-  it('300 members know of three crashes within a second (99th percentile)', () => {
-    const verdicts = kill(cluster(300), ['n7', 'n8', 'n9']);
-    expect(verdicts).toHaveLength(3 * 297);
+  it('all members know of three crashes within a second (99th percentile)', SWEEP, () => {
+    const count = sweep(100, 300);
+    const verdicts = kill(cluster(count), ['n7', 'n8', 'n9']);
+    expect(verdicts).toHaveLength(3 * (count - 3));
     expect(at(verdicts, 0.99)).toBeLessThan(1000);
   });
 
-  it('a cluster agrees again after half of its members were killed at once', () => {
-    const sim = cluster(200);
+  it('a cluster agrees again after half of its members were killed at once', SWEEP, () => {
+    const half = sweep(30, 100);
+    const sim = cluster(2 * half);
     const checker = FalsePositiveChecker.of(sim);
     sim.check(checker);
-    const names = Array.from({ length: 100 }, (_, i) => `n${2 * i}`);
+    const names = Array.from({ length: half }, (_, i) => `n${2 * i}`);
     kill(sim, names, 5000);
     sim.run(5000);
     expect(sim.isConverged()).toBe(true);
@@ -241,9 +243,9 @@ describe('the fast profile', () => {
   });
 
   // Guarantee member-8
-  it('a member that loses its packets never gets healthy members declared dead', () => {
+  it('a member that loses its packets never gets healthy members declared dead', SWEEP, () => {
     for (const rule of [flipFlop(['n3'], 20_000, 20_000), lossAt(['n3'], 0.8)]) {
-      const sim = cluster(60);
+      const sim = cluster(sweep(20, 60));
       const accused = new Set<string>();
       // What the deaf member itself believes does not count.
       sim.check({
@@ -341,7 +343,7 @@ describe('the fast profile', () => {
     let doubted = 0;
     const runs = sweep(2, 6);
     for (let seed = 0; seed < runs; seed++) {
-      const sim = cluster(60, { seed });
+      const sim = cluster(sweep(30, 60), { seed });
       // Drop streams too, otherwise its fallback pings would arrive.
       sim.rule(({ from, to }, random) => ((from === 'n4' || to === 'n4') && random.unit() < 0.8 ? 'drop' : undefined));
       sim.run(60_000);

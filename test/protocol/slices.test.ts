@@ -6,6 +6,7 @@ import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { acquainted, sum } from '../helpers/simulations.ts';
+import { SWEEP, sweep } from '../helpers/sweep.ts';
 
 const cluster = (n: number, options: SimulationOptions = {}): Simulation =>
   acquainted(n, { seed: n, profile: 'fast', history: 100, rejoinIntervalMs: 0, ...options }, 3000);
@@ -191,14 +192,15 @@ describe('joins', () => {
     expect(node.engine.stats.broadcastsQueued).toBeLessThan(5);
   });
 
-  it('when a hundred members join at once all know all, though most pass on nothing', () => {
-    const sim = cluster(100);
+  it('when many members join at once all know all, though most pass on nothing', SWEEP, () => {
+    const half = sweep(50, 100);
+    const sim = cluster(half);
     const news = (): number => sum(sim, 'broadcastsQueued');
     const before = news();
-    const nodes = sim.addNodes(100, 'joiner');
+    const nodes = sim.addNodes(half, 'joiner');
     for (const node of nodes) join(sim, node, sim.up[0]);
-    sim.until(() => seeing(sim, 200) === 200, 20_000);
-    expect(news() - before).toBeLessThan(100 * 200 * 0.75);
+    sim.until(() => seeing(sim, 2 * half) === 2 * half, 20_000);
+    expect(news() - before).toBeLessThan(half * 2 * half * 0.75);
   });
 
   it('two clusters become one when one member of each joins the other', () => {

@@ -85,11 +85,14 @@ describe('chaos trials', () => {
     expect(new Set(steps.flatMap(({ shape }) => shape ?? [])).size).toBe(5);
   });
 
-  it.each([
+  const regressions = [
     [1003, 'most clocks on one side of a partition are behind, and are corrected when it heals'],
     [3112, 'a member with the right time starts on such a side'],
     [3724, 'a member that was paused spreads the leave of an earlier process'],
-  ])('seed %i passes: %s', async (seed) => expect((await runChaosTrial(seed)).problem).toBeUndefined());
+  ] as const;
+  it.each(regressions.slice(0, sweep(1, 3)))('seed %i passes: %s', SWEEP, async (seed) =>
+    expect((await runChaosTrial(seed)).problem).toBeUndefined(),
+  );
 
   it('a trial passes, and its seed repeats it', SWEEP, async () => {
     const seed = sweep(3112, 3);
