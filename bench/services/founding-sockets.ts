@@ -100,7 +100,7 @@ if (falseDeaths > 0) process.exitCode = 1;
 const lines = [
   `| ${instances} members on sockets in three zones, one instance each | time |`,
   '|---|---:|',
-  `| CPU time to form the cluster, with ${rate} starts per second | ${formingSeconds} s |`,
+  `| CPU time to form the cluster, with up to ${rate} starts per second | ${formingSeconds} s |`,
   `| from the last start until all list all | ${allListed} |`,
   `| a new member's instance is listed everywhere | ${newListed} |`,
   `| a frozen member's instance is gone everywhere${slowdown > 1 ? `, with timers ${slowdown} times slower` : ''} | ${gone} |`,
