@@ -35,7 +35,7 @@ quick: $(INSTALLED) native ## Types, lint, tests in virtual time and those of wh
 
 test: build ## Build, check, and run all tests but interop and heavy fuzzing; sweeps in their short form
 ifdef ARGS
-	@node scripts/check.mjs
+	@$(MAKE) --no-print-directory check
 	@$(VITEST) $(ARGS)
 else
 	@$(MAKE) --no-print-directory -j2 test-pure test-system

@@ -47,9 +47,9 @@ export class Deaths {
   apply(nowMs: number, first: number, end: number, report: DeathReport): void {
     const { joinBurst, kernels, members, suspicionLog } = this.#context;
     for (let i = first; i < end; i++) {
-      const { accuser, nameId, slot } = change.of(kernels.table, i);
+      const { accuser, slot } = change.of(kernels.table, i);
       joinBurst.onGone(nowMs, slot);
-      suspicionLog.failed(nowMs, members.textOf(nameId), members.textOf(accuser));
+      suspicionLog.failed(nowMs, members.name(slot), members.textOf(accuser));
       this.#gossip.events.onDead(nowMs, slot);
       report(nowMs, slot);
     }

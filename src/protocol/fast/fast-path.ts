@@ -140,13 +140,19 @@ export class FastPath implements UrgentPath {
   #transmitsSaved(nowMs: number, urgency: number): number {
     const { config, scope } = this.#context;
     if (this.leaders.isMixed) return 0;
-    // Neighbours on the ring find a missed death by their digests (ListRepair). That is too slow in a mass
-    // failure, where whole slices have lost their leaders.
-    const isMassFailure = this.#gone.isMany(nowMs, scope.memberCount, MASS_DEATHS_MIN);
-    const needsGossip = !this.leaders.doAllCompare || (isMassFailure && this.#parts.queue.size < MASS_QUEUE_MAX);
-    if (urgency === URGENCY.gonePassedOn && !needsGossip) return NO_GOSSIP;
+    if (urgency === URGENCY.gonePassedOn && !this.#gossipsDeaths(nowMs)) return NO_GOSSIP;
     if (!isOwn(urgency) && this.#parts.queue.size >= REPAIR_QUEUE_MAX) return NO_GOSSIP;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
+  }
+
+  /**
+   * Neighbours on the ring find a missed death by their digests (ListRepair). That is too slow in a mass failure,
+   * where whole slices have lost their leaders.
+   */
+  #gossipsDeaths(nowMs: number): boolean {
+    if (!this.leaders.doAllCompare) return true;
+    const isMassFailure = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
+    return isMassFailure && this.#parts.queue.size < MASS_QUEUE_MAX;
   }
 
   #countJoins(nowMs: number, count: number): void {

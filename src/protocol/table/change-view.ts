@@ -41,9 +41,6 @@ export class ChangeView {
   get incarnation(): number {
     return this.#u32[(this.#at + CHANGE.incarnation) >>> 2] as number;
   }
-  get nameId(): number {
-    return this.#u32[(this.#at + CHANGE.nameId) >>> 2] as number;
-  }
   get ext(): number {
     return this.#u32[(this.#at + CHANGE.ext) >>> 2] as number;
   }
