@@ -5,7 +5,7 @@ import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
-import { EVIDENCE } from '../../src/wire/constants.ts';
+import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
 import { deadBytes, suspectBytes } from '../helpers/messages.ts';
 import { acquainted } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
@@ -62,6 +62,43 @@ it('a rack that reaches all but one member does not get it declared dead for the
     for (const { name, engine } of sim.up)
       if (name !== 'n0' && !rack.has(name)) expect(engine.stats.memberEvents.dead).toBe(0);
   }
+});
+
+describe('after a rack has returned', () => {
+  function healed(rackSize) {
+    const sim = cluster(40);
+    const names = sim.up.map(({ name }) => name);
+    const lift = sim.rule(partition(names.slice(0, rackSize), names.slice(rackSize)));
+    sim.run(5000);
+    lift();
+    sim.until(() => sim.isConverged(), 5000);
+    sim.run(500);
+    return sim;
+  }
+
+  function detectionMs(sim, name) {
+    sim.pause(name, 60_000);
+    return sim.until(() => sim.node('n39').member(name).status === STATUS.dead, 5000);
+  }
+
+  it('a member that is busy for a second is not declared dead', () => {
+    const sim = healed(10);
+    const before = deaths(sim);
+    sim.pause('n20', 1000);
+    sim.run(3000);
+    expect(deaths(sim)).toBe(before);
+  });
+
+  it('a silent failure is known within two seconds, and ten seconds later within one', () => {
+    const sim = healed(10);
+    expect(detectionMs(sim, 'n20')).toBeLessThan(2000);
+    sim.run(10_000);
+    expect(detectionMs(sim, 'n21')).toBeLessThan(1000);
+  });
+
+  it('detection is as fast as ever if the rack was a single member', () => {
+    expect(detectionMs(healed(1), 'n20')).toBeLessThan(1000);
+  });
 });
 
 describe('repair', () => {

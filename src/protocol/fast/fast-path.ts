@@ -5,7 +5,7 @@ import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { type DeathGossip, Deaths } from './deaths.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
-import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from './recent-count.ts';
+import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
 

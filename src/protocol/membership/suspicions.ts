@@ -1,5 +1,6 @@
 import { suspicionTimeoutMs } from '../base/math.ts';
-import { TIMER, type Timer } from '../base/timers.ts';
+import { RecentCount } from '../base/recent-count.ts';
+import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { Suspicion } from '../table/suspicion.ts';
@@ -41,6 +42,12 @@ const CHECK_SHARE = 0.4;
  */
 const POLL_WAIT_MS = 2000;
 
+/**
+ * Flap damping: for `lastsMs` after at least `returnsMin` failed members are back, a suspicion on the ring is longer by
+ * `factor` times `fastSuspicionMs`. Members are busiest when a partition heals, and each false death adds to that load.
+ */
+const DAMPING = { returnsMin: 3, lastsMs: 10_000, factor: 3 } as const;
+
 /** The running suspicions of an engine, with their timers. */
 export class Suspicions {
   readonly #context: Context;
@@ -50,6 +57,8 @@ export class Suspicions {
   readonly #checks: AccusationChecks;
   /** Of our suspicions on the ring, by slot. */
   readonly #polls = new Map<number, MajorityPoll>();
+  readonly #returns = new RecentCount();
+  #dampedUntilMs = LONG_AGO_MS;
 
   constructor(context: Context, direct: DirectUpdates, checks: AccusationChecks) {
     this.#checks = checks;
@@ -66,14 +75,23 @@ export class Suspicions {
     return this.#running[slot];
   }
 
+  /** A member that was declared dead has refuted that. */
+  noteReturn(nowMs: number): void {
+    this.#returns.note(nowMs);
+    if (this.#returns.isMany(nowMs, this.#context.scope.memberCount, DAMPING.returnsMin))
+      this.#dampedUntilMs = nowMs + DAMPING.lastsMs;
+  }
+
   /** With `isWitnessed` only the suspect is notified, repeatedly. */
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, { isWitnessed, poll }: Cause): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const ownMs = isWitnessed ? this.#witnessedMs : config.fastSuspicionMs;
+    const dampingMs = nowMs < this.#dampedUntilMs ? DAMPING.factor * config.fastSuspicionMs : 0;
+    const extraMs = allowanceMs(this.#context, slot) + dampingMs;
     const n = scope.memberCount;
     let fixedMs =
       areBothFast(this.#context, slot) && scope.isNear(slot)
-        ? (accuser === config.name ? ownMs : RECEIVED_SUSPICION_FACTOR * ownMs) + allowanceMs(this.#context, slot)
+        ? (accuser === config.name ? ownMs : RECEIVED_SUSPICION_FACTOR * ownMs) + extraMs
         : undefined;
     // Nobody else will confirm that an invented member does not answer: there are too many of them.
     if (unverified.isLikelyFake(slot)) fixedMs = suspicionTimeoutMs(config.suspicionMult, n, config.probeIntervalMs);

@@ -1,4 +1,4 @@
-/** The window in which joins are counted, ms. */
+/** The window in which events are counted, ms. */
 export const COUNTED_MS = 2000;
 /** More than one member in this many is a large share of the cluster. */
 export const FEW_SHARE = 20;
