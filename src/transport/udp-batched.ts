@@ -51,6 +51,7 @@ export class BatchedSocket implements PacketSocket {
   readonly #passPackets: number;
   #socket: NativeUdpSocket | undefined;
   #heartbeats: Heartbeats | undefined;
+  #isAlarmPlanned = false;
   #ring: Ring | undefined;
   /** Number of datagrams in the ring, and how many of them were delivered. */
   #received = 0;
@@ -200,7 +201,7 @@ export class BatchedSocket implements PacketSocket {
       this.#handlers.error(new Error('the UDP socket cannot be polled any more'));
       return;
     }
-    if ((bits & EVENT.alarm) !== 0) this.#heartbeats?.alarm();
+    if ((bits & EVENT.alarm) !== 0) this.#planAlarm();
     if ((bits & EVENT.refusals) !== 0) this.#drainRefusals();
     if ((bits & EVENT.writable) !== 0 && this.#blocked) {
       this.#blocked = false;
@@ -209,6 +210,19 @@ export class BatchedSocket implements PacketSocket {
     }
     // The rest of a batch already waits for its pass.
     if ((bits & EVENT.readable) !== 0 && this.#delivered === this.#received) this.#drain(true);
+  }
+
+  /**
+   * An alarm runs outside of the timer phase. The libuv of Node 20 stays in that phase as long as any timer is
+   * due. Under overload the next one is due when a turn ends, so no socket would be read again.
+   */
+  #planAlarm(): void {
+    if (this.#isAlarmPlanned) return;
+    this.#isAlarmPlanned = true;
+    setImmediate(() => {
+      this.#isAlarmPlanned = false;
+      if (this.#closing === undefined) this.#heartbeats?.alarm();
+    });
   }
 
   /**

@@ -12,7 +12,7 @@ const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
 const THREE_ROWS = { rows: 3, packetBytes: 16, firstIp: 0x7f000001, stepMs: 1 };
 const until = (check: () => void) => vi.waitFor(check, { interval: 1, timeout: 10_000 });
 
-async function setUp(shape: BoardShape) {
+async function setUp(shape: BoardShape, onAlarm = () => {}) {
   const seen = { passed: [] as string[], sent: [] as string[], alarms: 0, turns: 0 };
   const handlers = {
     packet: (_: unknown, bytes: Uint8Array) => seen.passed.push(`${bytes}`),
@@ -23,7 +23,11 @@ async function setUp(shape: BoardShape) {
   const socket = new BatchedSocket(bind, handlers, nativeUdp() as NativeUdpConstructor);
   const { port } = await socket.open();
   const board = new HeartbeatBoard(shape);
-  socket.keepHeartbeats({ board, now: () => 0, alarm: () => seen.alarms++ });
+  const alarm = () => {
+    seen.alarms++;
+    onAlarm();
+  };
+  socket.keepHeartbeats({ board, now: () => 0, alarm });
   const other = createSocket('udp4').bind(0, '127.0.0.1');
   await once(other, 'listening');
   other.on('message', (bytes, { address }) => seen.sent.push(`${address} ${[...bytes]}`));
@@ -86,6 +90,21 @@ describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')("the a
     board.setClock(1000, false);
     await until(() => expect(seen).toMatchObject({ alarms: 1, sent: ['127.0.0.1 2'] }));
     expect(board.alarmMs).toBe(8);
+  });
+
+  it('lets the event loop read sockets while slow alarms follow each other', async () => {
+    const LIMIT = 100;
+    const { board, seen, send, peer } = await setUp(ONE_ROW, () => {
+      for (const endMs = performance.now() + 4; performance.now() < endMs; );
+      // As at the end of an engine's turn. It advances the loop's clock, so the next alarm is due.
+      clearTimeout(setTimeout(() => {}, 1000));
+      if (seen.alarms === 2) send(0, Uint8Array.of(2));
+      if (seen.alarms === LIMIT || seen.passed.length > 0) board.stop(0);
+    });
+    board.keeper(0).listen(Uint8Array.of(1), peer, 0, 1);
+    board.setClock(0);
+    await until(() => expect(seen.passed).toEqual(['2']));
+    expect(seen.alarms).toBeLessThan(LIMIT);
   });
 
   it('refuses memory that is too small for its rows, and a second board', async () => {

@@ -1,11 +1,11 @@
 import { transmitLimit } from '../base/math.ts';
+import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
 import { type DeathReport, NO_GOSSIP, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { type DeathGossip, Deaths } from './deaths.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
-import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
 

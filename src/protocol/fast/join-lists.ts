@@ -1,7 +1,7 @@
 import { STATUS } from '../../wire/constants.ts';
+import { BURST_JOINS_MIN, RecentCount } from '../base/recent-count.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
-import { BURST_JOINS_MIN, RecentCount } from '../base/recent-count.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { mixBits } from '../../util/hash.ts';
 import { STATUS } from '../../wire/constants.ts';
+import { FEW_SHARE } from '../base/recent-count.ts';
 import { ringPosition } from '../base/ring.ts';
 import type { Context } from '../table/context.ts';
-import { FEW_SHARE } from '../base/recent-count.ts';
 
 /** Up to this many members there are no leaders: the sender of an urgent update sends it to all itself. */
 const DIRECT_MEMBERS = 32;
