@@ -64,6 +64,22 @@ it('a rack that reaches all but one member does not get it declared dead for the
   }
 });
 
+it.each([500, 600, 700, 800])('members that are busy for 150 ms when a cut of %i ms ends survive', (cutMs) => {
+  const sim = cluster(30);
+  const names = sim.up.map(({ name }) => name);
+  const lift = sim.rule(partition(names.slice(0, 10), names.slice(10)));
+  sim.run(cutMs);
+  lift();
+  const busy = names.slice(10, 20);
+  for (const name of busy) sim.pause(name, 150);
+  const lost = new Set();
+  for (let ms = 0; ms < 1000; ms += 5) {
+    sim.run(5);
+    for (const name of busy) if (sim.node('n29').member(name).status === STATUS.dead) lost.add(name);
+  }
+  expect([...lost]).toEqual([]);
+});
+
 describe('after a rack has returned', () => {
   function healed(rackSize) {
     const sim = cluster(40);

@@ -139,7 +139,7 @@ export class AccusationChecks {
     }
     // After a late timer the acks may be unread, or their senders as busy as we are.
     const isLate = check.round === ROUNDS && nowMs - dueMs > this.#context.config.ringTimeoutMs >> 2;
-    if (check.round < ROUNDS || isLate) {
+    if (check.round < ROUNDS || isLate || check.poll?.vetoMs) {
       this.#nextRound(nowMs, id, check, nowMs - dueMs);
       return;
     }

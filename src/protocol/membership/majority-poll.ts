@@ -18,12 +18,19 @@ const POLLED_MAX = 64;
  * Failed members count as part of the cluster for this long, ms: they may be the other side of a partition.
  */
 const SIZE_KEPT_MS = 3_600_000;
+/**
+ * A relay's nack comes early, and a late ack may follow. So a won poll stays open for this share of
+ * `fastSuspicionMs` after most have answered. When a partition heals, they have only just begun to ping.
+ */
+const VETO_SHARE = 0.4;
 
 /** Finds out whether a majority of the cluster reaches us, and does not reach the accused. */
 export interface MajorityPoll {
   /** Asks those who have not answered. Call it only together with a packet to the accused. */
   send(): void;
   readonly isWon: boolean;
+  /** For how much longer a won poll waits for a veto, ms. */
+  readonly vetoMs: number;
   /** True while a sample of a large cluster may still be won. */
   readonly isUndecided: boolean;
   readonly hasAnswers: boolean;
@@ -66,7 +73,7 @@ export class MajorityPolls {
    * `hasCrashed`, it is enough to reach them. Returns undefined when too few members are alive to win.
    */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
-    const { kernels, members, unverified } = this.#context;
+    const { config, kernels, members, timers, unverified } = this.#context;
     const { table } = kernels;
     this.noteSize(nowMs);
     const half = this.#size >> 1;
@@ -83,6 +90,7 @@ export class MajorityPolls {
     };
     let asked = 0;
     let sampleSize = LEAD;
+    let vetoEndMs: number | undefined;
     const isWon = (): boolean => {
       const votes = asked - silent.size;
       return !isVetoed && (votes >= half || 2 * votes - Math.round(asked * weight) >= LEAD);
@@ -91,7 +99,10 @@ export class MajorityPolls {
       send: () => {
         if (isVetoed || isWon() || sampleSize > POLLED_MAX) return;
         for (; asked < Math.min(picked, sampleSize); asked++) {
-          const onNack = (): void => void silent.delete(seqNo);
+          const onNack = (): void => {
+            silent.delete(seqNo);
+            if (2 * silent.size < asked) vetoEndMs ??= timers.nowMs + Math.ceil(VETO_SHARE * config.fastSuspicionMs);
+          };
           const seqNo = this.#sequences.allocate({ onAck: hasCrashed ? onNack : veto, onNack });
           seqNos.push(seqNo);
           silent.set(seqNo, sample[asked] as number);
@@ -105,6 +116,9 @@ export class MajorityPolls {
       },
       get isWon() {
         return isWon();
+      },
+      get vetoMs() {
+        return isWon() ? Math.max(0, (vetoEndMs ?? 0) - timers.nowMs) : 0;
       },
       get isUndecided() {
         return picked === POLLED_MAX && !isVetoed && !isWon();

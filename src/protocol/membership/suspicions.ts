@@ -168,8 +168,9 @@ export class Suspicions {
     const readsFirst = !suspicion.isPostponed && (lateMs > graceMs || (isLate && poll?.isWon === false));
     const isOverloaded = isLate || suspicion.wasLate || suspicion.isPostponed || poll?.hasAnswers === false;
     const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
-    if (readsFirst || awaitsPoll) {
-      suspicion.postpone(nowMs + (readsFirst ? graceMs : config.ringTimeoutMs >> 1));
+    const waitMs = Math.max(readsFirst ? graceMs : awaitsPoll ? config.ringTimeoutMs >> 1 : 0, poll?.vetoMs ?? 0);
+    if (readsFirst || awaitsPoll || waitMs > 0) {
+      suspicion.postpone(nowMs + waitMs);
       this.#schedule(slot, suspicion);
       stats.verdictsDeferred++;
       return false;
