@@ -93,7 +93,8 @@ describe('a suspicion with two witnesses', () => {
 });
 
 it('an accuser waits for a slow poll, so that the others need not check its declaration', () => {
-  const sim = cluster(200);
+  // Without the random walk, whose own suspicion of the victim would be checked too.
+  const sim = cluster(200, { tuning: { probeIntervalMs: 0 } });
   const victim = sim.up.find(({ name }) => !leadersOf(sim).includes(name))?.name as string;
   sim.crash(victim, { closeSockets: false });
   // Nacks are the shortest packets. Those of the ring probe are on time, and those of the poll are not.
