@@ -67,7 +67,7 @@ it('a rack that reaches all but one member does not get it declared dead for the
 it.each([500, 600, 700, 800])('members that are busy for 150 ms when a cut of %i ms ends survive', (cutMs) => {
   const sim = cluster(30);
   const names = sim.up.map(({ name }) => name);
-  const lift = sim.rule(partition(names.slice(0, 10), names.slice(10)));
+  const lift = sim.partition(names.slice(0, 10));
   sim.run(cutMs);
   lift();
   const busy = names.slice(10, 20);
@@ -84,7 +84,7 @@ describe('after a rack has returned', () => {
   function healed(rackSize) {
     const sim = cluster(40);
     const names = sim.up.map(({ name }) => name);
-    const lift = sim.rule(partition(names.slice(0, rackSize), names.slice(rackSize)));
+    const lift = sim.partition(names.slice(0, rackSize));
     sim.run(5000);
     lift();
     sim.until(() => sim.isConverged(), 5000);

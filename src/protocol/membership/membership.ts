@@ -429,8 +429,10 @@ export class Membership {
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
-        if ((flags & NO_REFUTATION) === 0) this.#checks.noteRefutation(nowMs);
-        if ((flags & NO_REFUTATION) === 0 && prevStatus === STATUS.dead) this.#suspicions.noteReturn(nowMs);
+        if ((flags & NO_REFUTATION) === 0) {
+          this.#checks.noteRefutation(nowMs);
+          if (prevStatus === STATUS.dead) this.#suspicions.noteReturn(nowMs);
+        }
         this.#events.onAlive(nowMs, change, isOneOfMany);
         break;
       case CHANGE_KIND.suspect: {
