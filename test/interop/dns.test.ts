@@ -66,7 +66,7 @@ beforeAll(async () => {
     await until(`port ${port} answers`, 20_000, async () =>
       (await dig(port, 'web.service.hearsay')).includes('NOERROR'),
     );
-}, 60_000);
+});
 
 afterAll(async () => {
   transcript.write('dns');

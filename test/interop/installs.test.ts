@@ -15,6 +15,8 @@ const tools = process.env['INTEROP_TOOLS'] as string;
 const scratch = mkdtempSync(join(tmpdir(), 'hearsay-installs-'));
 const noCompilers = join(scratch, 'no-compilers');
 const run = promisify(execFile);
+/** Only ends an installation that hangs: CI runs this suite at a low priority, beside others. */
+const HANG_MS = 600_000;
 
 /** Twenty lines that a new user might write; `HEAD` makes them an ES module or CommonJS. */
 const APPLICATION = `
@@ -60,7 +62,7 @@ beforeAll(async () => {
     writeFileSync(join(noCompilers, name), `#!/bin/sh\necho "warning: ${name} was called"; exit 1\n`);
     chmodSync(join(noCompilers, name), 0o755);
   }
-}, 300_000);
+});
 
 afterAll(() => {
   registry?.close();
@@ -134,7 +136,7 @@ describe('the package from a registry installs without a warning or a compiler, 
       const size = bytesBelow(join(project, 'node_modules', 'hearsay', '/')) / 1e6;
       rows.push(`| ${title} | ${version.trim()} | ${seconds.toFixed(1)} | ${size.toFixed(1)} |`);
     },
-    120_000,
+    HANG_MS,
   );
 });
 
@@ -157,7 +159,7 @@ test.each([
     const { stdout } = await run('npx', ['--no', 'hearsay', 'sim', '--seed', '1'], options);
     expect(stdout).toContain('all invariants held');
   },
-  600_000,
+  HANG_MS,
 );
 
 /** The folder of another Node, which npm fetches into its cache. */

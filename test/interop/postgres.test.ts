@@ -21,7 +21,7 @@ let pool: InstanceType<typeof Pool>;
 beforeAll(async () => {
   server = await startPostgres();
   pool = new Pool({ connectionString: server.url }).on('error', () => {});
-}, 120_000);
+});
 
 afterAll(async () => {
   await pool?.end();

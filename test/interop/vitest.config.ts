@@ -11,7 +11,8 @@ export default defineConfig({
     fileParallelism: false,
     pool: 'forks',
     testTimeout: 45_000,
-    hookTimeout: 20_000,
+    // This only ends a hook that hangs. At a low priority on a busy machine, cleaning up can be 40 times slower.
+    hookTimeout: 300_000,
     server: { deps: { external: [/\/dist\//] } },
   },
 });

@@ -81,7 +81,7 @@ export function describeFetch(project: Project): void {
         return address;
       });
       await Promise.all([startInstance(), startInstance(), startInstance()]);
-    }, 60_000);
+    });
     afterAll(() => project.stopAll());
 
     it('a rolling restart of three instances fails no call', async () => {

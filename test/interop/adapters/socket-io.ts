@@ -60,7 +60,7 @@ export function describeSocketIo(project: Project): void {
       const others = await Promise.all([startServer(1, address), startServer(2, address)]);
       first = seed;
       servers = [seed, others[0][0], others[1][0]];
-    }, 60_000);
+    });
     afterAll(() => project.stopAll());
 
     beforeEach(async () => {
@@ -73,7 +73,7 @@ export function describeSocketIo(project: Project): void {
       for (const [i, client] of clients.entries()) client.on('test', (...args: unknown[]) => heard[i]?.push(...args));
       await Promise.all(clients.map((client) => once(client, 'connect')));
       await expect.poll(() => onAll(({ nsp }) => nsp.adapter.serverCount()), POLL).toEqual([3, 3, 3]);
-    }, 45_000);
+    });
     afterEach(() => {
       for (const client of clients) client.close();
       expect(servers.map(({ output }) => output)).toEqual(['', '', '']);

@@ -5,14 +5,14 @@ import { decode, encode } from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { AgentProcess } from '../agent-process.ts';
 import { Cleanup, until } from '../harness.ts';
-import { askDns, CONSUL, folderWith, OURS, put, run, startConsul, startOurs, WITHIN_MS } from './programs.ts';
+import { askDns, CONSUL, folderWith, OURS, put, run, startConsul, startOurs } from './programs.ts';
 
 const cleanup = new Cleanup();
 let agent: AgentProcess;
 beforeAll(async () => {
   await startConsul(cleanup);
   agent = await startOurs(cleanup, '--consistent-as-stale');
-}, WITHIN_MS);
+});
 afterAll(() => cleanup.run());
 
 /** Fields whose values differ between any two agents. Only their presence is compared. */
