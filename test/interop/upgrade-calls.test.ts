@@ -58,3 +58,26 @@ test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
     }
   },
 );
+
+test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
+  'a member of %s that we met through memberlist answers our questions',
+  async (variable) => {
+    const released = await import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
+    const start = async (From: typeof Cluster, name: string, seeds: string[], extensions: boolean) => {
+      const tuning = { extensions, pushPullIntervalMs: 0 };
+      const cluster = await From.start({ name, bind: '127.0.0.1:0', profile: 'local', seeds, tuning });
+      cleanup.add(() => cluster.stop());
+      return cluster;
+    };
+    const seeds = [(await start(Cluster, 'plain', [], false)).self.address];
+    const old = await start(released.Cluster, 'old', seeds, true);
+    old.answer(({ data }) => data);
+    // From then on it no longer gossips its own alive message, which has its layers.
+    const hasAnnounced = async () => old.members().length === 2 && (await old.stats()).queued.news === 0;
+    await vi.waitUntil(hasAnnounced, { timeout: 20_000 });
+    const ours = await start(Cluster, 'new', seeds, true);
+    const answer = async () => textOf((await ours.ask(['old'], 'echo')).answers.get('old'));
+    await expect.poll(answer, { timeout: 20_000 }).toBe('echo');
+    expect((await old.stats()).engine.refutations).toBe(0);
+  },
+);

@@ -63,6 +63,28 @@ describe('layers in a mixed cluster', () => {
     expect(digestOf(a)).toBe(digestOf(b));
   });
 
+  it.each([1, 2, 3, 4, 5, 6])(
+    'members that met through memberlist share a map after their first probe (seed %d)',
+    (seed) => {
+      const sim = new Simulation({ seed });
+      sim.addNodes(20, 'plain', MEMBERLIST);
+      sim.joinAll();
+      const a = sim.addNode('a', { seeds: ['plain0'] });
+      sim.map('a', 'm').set('of a', '');
+      sim.run(5000);
+      const b = sim.addNode('b', { seeds: ['plain0'] });
+      sim.map('b', 'm').set('of b', '');
+      const isHalfKnown = (node: SimNode, name: string) => node.member(name)?.extended && layersOf(node, name) === 0;
+      // A member probes every other within two rounds.
+      sim.until(() => {
+        if (isHalfKnown(a, 'b') || isHalfKnown(b, 'a'))
+          throw new Error('an extension word is known without the layers');
+        return sim.map('a', 'm').has('of b') && sim.map('b', 'm').has('of a');
+      }, 44_000);
+      expect([a, b].map(({ engine }) => engine.stats.refutations)).toEqual([0, 0]);
+    },
+  );
+
   it("all members know each other's layers after changes that came through memberlist members", () => {
     const sim = new Simulation({ seed: 2, tuning: { pushPullIntervalMs: 3000 } });
     sim.addNodes(8, 'plain', MEMBERLIST);

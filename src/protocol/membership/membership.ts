@@ -276,10 +276,17 @@ export class Membership {
     }
   }
 
-  /** Notes an extension word that came from the member itself. */
+  /**
+   * Notes an extension word from a ping or an ack of the member itself. These carry no layers, and a member with a word
+   * but no layers is taken for an old release. So its first word must come in an alive message (protocol §20).
+   */
   noteExt(nowMs: number, slot: number, ext: number): void {
-    if (ext === 0 || ext === this.#context.members.ext(slot) || !this.#context.config.extensions) return;
-    if (this.#context.kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, OWN);
+    const { config, kernels, members, self } = this.#context;
+    if (ext === 0 || !config.extensions) return;
+    const known = members.ext(slot);
+    const isIncomplete = known === 0 || (self.layers !== 0 && members.layers(slot) === 0);
+    if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
+    if (known !== 0 && ext !== known && kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, OWN);
   }
 
   /**

@@ -65,6 +65,17 @@ export class DirectUpdates {
     this.#notify(slot, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
   }
 
+  /**
+   * Sends our alive message to a member, and requests its own. The request is a suspicion at incarnation 0, which is
+   * always outdated: it changes nothing, and is answered with the alive message. Call mayWarn() first.
+   */
+  requestAlive(slot: number): void {
+    const { members, self } = this.#context;
+    const middle = self.encodeAlive(parts, 0, members.incarnation(members.selfSlot));
+    const end = encodeSuspect(parts, middle, { incarnation: 0, node: members.nameBytes(slot), from: self.name });
+    this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
+  }
+
   /** Sends a member our state of another one. */
   sendStateOf(slot: number, other: number): void {
     this.#notify(slot, (out, at) => this.#context.members.encodeAlive(out, at, other));

@@ -1,7 +1,7 @@
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
-/** A member that does not have the map is not asked again for this time, ms. */
+/** A member that does not have the map is asked again at the first membership change after this time, ms. */
 const UNKNOWN_MS = 60_000;
 
 /** The live members that may share one map with this node, by zone. */
