@@ -1,3 +1,4 @@
+import { pathToFileURL } from 'node:url';
 import { afterAll, afterEach } from 'vitest';
 import { GoHost } from './go-peer.ts';
 import type { OurNode } from './our-node.ts';
@@ -45,6 +46,11 @@ export interface Bench {
   start(kind: PeerKind, settings: PeerSettings): Promise<Peer>;
   go: PeerFactory;
   ours(settings: PeerSettings): Promise<OurNode>;
+}
+
+/** The library of an earlier release, whose folder is in this environment variable. */
+export function importRelease(variable: string) {
+  return import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
 }
 
 let serial = 0;

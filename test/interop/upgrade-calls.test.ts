@@ -1,15 +1,14 @@
 // Members of release 2382bf0 have no links and no shards.
 import { once } from 'node:events';
-import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import { expect, test, vi } from 'vitest';
-import { bench } from './harness.ts';
+import { bench, importRelease } from './harness.ts';
 
 const { cleanup } = bench();
 const textOf = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
 test('questions, reliable messages and shards work beside a member of release 2382bf0', async () => {
-  const released = await import(pathToFileURL(`${process.env['INTEROP_EARLIER']}/dist/esm/index.js`).href);
+  const released = await importRelease('INTEROP_EARLIER');
   const options = { bind: '127.0.0.1:0', keys: [new Uint8Array(32).fill(1)] };
   const old: Cluster = await released.Cluster.start({ name: 'old', ...options });
   const a = await Cluster.start({ name: 'a', seeds: [old.self.address], ...options });
@@ -39,7 +38,7 @@ test('questions, reliable messages and shards work beside a member of release 23
 test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
   'members and leaves of %s and ours reach each other',
   async (variable) => {
-    const released = await import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
+    const released = await importRelease(variable);
     const old = await released.Cluster.start({ name: 'old', bind: '127.0.0.1:0' });
     const seeds = [old.self.address];
     const nodes = [old, await Cluster.start({ name: 'new', bind: '127.0.0.1:0', seeds })];
@@ -62,7 +61,7 @@ test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
 test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
   'a member of %s that we met through memberlist answers our questions',
   async (variable) => {
-    const released = await import(pathToFileURL(`${process.env[variable]}/dist/esm/index.js`).href);
+    const released = await importRelease(variable);
     const start = async (From: typeof Cluster, name: string, seeds: string[], extensions: boolean) => {
       const tuning = { extensions, pushPullIntervalMs: 0 };
       const cluster = await From.start({ name, bind: '127.0.0.1:0', profile: 'local', seeds, tuning });

@@ -1,7 +1,6 @@
-import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import { expect, test } from 'vitest';
-import { bench } from './harness.ts';
+import { bench, importRelease } from './harness.ts';
 
 const { cleanup } = bench();
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -10,7 +9,7 @@ test.each([1, 3])(
   'a rolling upgrade of shard hosts and its rollback lose no state (quorum %i)',
   { timeout: 120_000 },
   async (quorum) => {
-    const released = await import(pathToFileURL(`${process.env['INTEROP_RELEASED']}/dist/esm/index.js`).href);
+    const released = await importRelease('INTEROP_RELEASED');
     const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
     const client: Cluster = await released.Cluster.start({ name: 'client', ...options });
     cleanup.add(() => client.stop());

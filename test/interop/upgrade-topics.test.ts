@@ -1,13 +1,13 @@
 // Topics in a cluster that still has members of release 2382bf0.
-import { pathToFileURL } from 'node:url';
 import { Cluster } from 'hearsay';
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
+import { importRelease } from './harness.ts';
 
 const POLL = { timeout: 30_000 };
 
 it('members of release 2382bf0 see nothing of topics, and go on receiving plain messages', async () => {
-  const released = await import(pathToFileURL(`${process.env['INTEROP_EARLIER']}/dist/esm/index.js`).href);
+  const released = await importRelease('INTEROP_EARLIER');
   await using first = await Cluster.start({ name: 'first', bind: '127.0.0.1:0' });
   const options = { bind: '127.0.0.1:0', seeds: [first.self.address] };
   await using old: Cluster = await released.Cluster.start({ ...options, name: 'old' });

@@ -12,6 +12,9 @@ const parts = new Uint8Array(UPDATE_BYTES_MAX);
 /** How many members receive our leave directly. */
 const GOODBYES = 16;
 
+/** Writes a message at `at`, and returns its end. */
+type Encode = (out: Uint8Array, at: number) => number;
+
 /** Sends updates to a single member in its own packet, because it must not wait for gossip. */
 export class DirectUpdates {
   readonly #context: Context;
@@ -34,12 +37,9 @@ export class DirectUpdates {
   sendPing(slot: number, seqNo: number, suspectedAt?: number): void {
     const { members, self } = this.#context;
     const node = members.nameBytes(slot);
-    this.#notify(slot, (out, at) => {
-      if (suspectedAt === undefined) return self.encodePing(out, at, seqNo, node);
-      const middle = self.encodePing(parts, 0, seqNo, node);
-      const end = encodeSuspect(parts, middle, { incarnation: suspectedAt, node, from: self.name });
-      return encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]);
-    });
+    const ping: Encode = (out, at) => self.encodePing(out, at, seqNo, node);
+    if (suspectedAt === undefined) this.#notify(slot, ping);
+    else this.#notifyWithSuspicion(slot, suspectedAt, ping);
   }
 
   /** The next datagrams are handled. They may cause some warnings. */
@@ -71,9 +71,7 @@ export class DirectUpdates {
    */
   requestAlive(slot: number): void {
     const { members, self } = this.#context;
-    const middle = self.encodeAlive(parts, 0, members.incarnation(members.selfSlot));
-    const end = encodeSuspect(parts, middle, { incarnation: 0, node: members.nameBytes(slot), from: self.name });
-    this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
+    this.#notifyWithSuspicion(slot, 0, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
   }
 
   /** Sends a member our state of another one. */
@@ -108,7 +106,15 @@ export class DirectUpdates {
     }
   }
 
-  #notify(slot: number, encode: (out: Uint8Array, at: number) => number): void {
+  /** Sends a member a message, and in the same packet our suspicion of it at this incarnation. */
+  #notifyWithSuspicion(slot: number, incarnation: number, encode: Encode): void {
+    const { members, self } = this.#context;
+    const middle = encode(parts, 0);
+    const end = encodeSuspect(parts, middle, { incarnation, node: members.nameBytes(slot), from: self.name });
+    this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
+  }
+
+  #notify(slot: number, encode: Encode): void {
     const outbox = this.#outbox;
     outbox.reserve(UPDATE_BYTES_MAX);
     outbox.commit(
