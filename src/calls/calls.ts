@@ -1,8 +1,8 @@
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
-import { LINKS_MAX, type LinkCommand, type LinkEvent } from '../util/link-port.ts';
 import type { Channel } from './channel.ts';
 import { Inbound } from './inbound.ts';
+import { LINKS_MAX, type LinkCommand, type LinkEvent } from './link-port.ts';
 import { Outbound } from './outbound.ts';
 import { type Handler, type Outcome, Request, SERVICE, type Service } from './request.ts';
 

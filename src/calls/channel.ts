@@ -1,5 +1,5 @@
-import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from '../util/link-port.ts';
 import { FRAME_HEAD_BYTES, type Frame, FrameReader, FrameWriter } from './frames.ts';
+import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from './link-port.ts';
 
 /** Credit travels with data. Without data it gets its own record when this much is due. */
 const CREDIT_BYTES = WINDOW_BYTES / 4;

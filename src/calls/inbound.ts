@@ -1,6 +1,6 @@
-import type { LinkCommand } from '../util/link-port.ts';
 import { Channel } from './channel.ts';
 import { FRAME, type Frame, NO_BYTES } from './frames.ts';
+import type { LinkCommand } from './link-port.ts';
 import { type Handler, REQUESTS_OPEN_MAX } from './request.ts';
 
 /**

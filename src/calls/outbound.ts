@@ -1,7 +1,7 @@
 import { Fifo } from '../util/fifo.ts';
-import type { LinkCommand } from '../util/link-port.ts';
 import { Channel } from './channel.ts';
 import { FRAME, FRAME_HEAD_BYTES, type Frame, NO_BYTES } from './frames.ts';
+import type { LinkCommand } from './link-port.ts';
 import { REQUESTS_OPEN_MAX, type Request, SERVICE, type Service } from './request.ts';
 
 /** A link is replaced before its ids run out. */

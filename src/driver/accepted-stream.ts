@@ -1,8 +1,8 @@
 import type { EngineConfig } from '../protocol/base/config.ts';
 import type { StreamAnswer } from '../protocol/base/types.ts';
 import { ANSWER_RATIO } from '../protocol/packets/gate.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import { formatIp } from '../util/address.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import { MESSAGE, REJECT } from '../wire/constants.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLink } from './links/peer-link.ts';

@@ -1,6 +1,6 @@
 import { STREAM_REFUSED, type WatchTarget } from '../protocol/base/types.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import { atOnce } from '../util/sliced-task.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import { MESSAGE } from '../wire/constants.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { whyFailed } from './stream-problems.ts';

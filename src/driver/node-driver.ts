@@ -1,6 +1,6 @@
 import type { GossipEngine } from '../protocol/engine.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import { AcceptedStream } from './accepted-stream.ts';
 import { CrashWatch } from './crash-watch.ts';
 import { type LinkOwner, PeerLinks } from './links/peer-links.ts';

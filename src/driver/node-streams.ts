@@ -1,6 +1,6 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { PeerLinks } from './links/peer-links.ts';
 import { OwnState } from './own-state.ts';

@@ -1,6 +1,6 @@
 import type { StreamAnswer, StreamRequest } from '../protocol/base/types.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import { HearsayError } from '../util/errors.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import type { StreamReader, StreamResult } from '../wire/stream.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { NO_ANSWER, whyFailed, whyUnreadable } from './stream-problems.ts';

@@ -1,7 +1,7 @@
 import type { GossipEvent } from '../protocol/base/types.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import type { Clock } from '../util/clock.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import type { OpenJob, OpenOutcome, PackJob } from '../wire/stream-job.ts';
 
 /**

@@ -1,7 +1,7 @@
 // The events of the built-in layers. They cross to the application's thread as bytes, like those of any layer.
 import { ByteReader } from '../util/byte-reader.ts';
-import { ByteWriter } from '../util/byte-writer.ts';
 import { bytesOf, textOf } from '../util/bytes.ts';
+import { ByteWriter } from './byte-writer.ts';
 
 /** A request for the program, from the layer `messages`, `broadcast`, `topics` or `leaves`: id f64 | body */
 export interface RequestEvent {

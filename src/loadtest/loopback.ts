@@ -1,8 +1,8 @@
 import type { PacketHandlers, PacketSocket } from '../transport/packet-socket.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import { TcpEndpoint } from '../transport/tcp.ts';
 import { DgramSocket } from '../transport/udp-dgram.ts';
 import type { Address } from '../util/address.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 import { ipOf } from './addresses.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);

@@ -1,7 +1,7 @@
 import type { NodeWorld, StreamJobs } from '../driver/world.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
+import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
 
 /** The outside world of all nodes of a thread. The first argument is the index of the node. */
 export interface ThreadWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 'jobs'> {

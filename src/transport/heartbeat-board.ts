@@ -1,6 +1,6 @@
 import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
-import type { HeartbeatKeeper } from '../util/heartbeat-keeper.ts';
+import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
 import type { PacketStats } from './packet-socket.ts';
 

@@ -1,7 +1,7 @@
 import type { Address } from '../util/address.ts';
-import type { StreamConnection } from '../util/stream-connection.ts';
+import type { StreamConnection } from './stream-connection.ts';
 
-export type { StreamConnection } from '../util/stream-connection.ts';
+export type { StreamConnection } from './stream-connection.ts';
 
 /** The callbacks by which a transport passes on what it receives. */
 export interface TransportHandlers {

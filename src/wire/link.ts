@@ -1,5 +1,5 @@
+import { RECORD_DATA_BYTES } from '../calls/link-port.ts';
 import { bytesOf, concatBytes, textOf } from '../util/bytes.ts';
-import { RECORD_DATA_BYTES } from '../util/link-port.ts';
 import { MESSAGE, NAME_BYTES_MAX, REJECT } from './constants.ts';
 import { decrypt, encryptedBytes, encryptInto, NONCE_BYTES, type NonceSource } from './crypto.ts';
 import type { Keyring } from './keyring.ts';

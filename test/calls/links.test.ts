@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { Calls, INBOUND_BYTES_MAX, LINK_IDLE_MS } from '../../src/calls/calls.ts';
 import { FRAME, FrameWriter } from '../../src/calls/frames.ts';
+import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from '../../src/calls/link-port.ts';
 import { SERVICE } from '../../src/calls/request.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/simulation.ts';
+import type { StreamConnection } from '../../src/transport/stream-connection.ts';
 import { textOf } from '../../src/util/bytes.ts';
-import { type LinkCommand, RECORD_DATA_BYTES, WINDOW_BYTES } from '../../src/util/link-port.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
-import type { StreamConnection } from '../../src/util/stream-connection.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { Keyring } from '../../src/wire/keyring.ts';
 import { encodeHello, RecordWriter } from '../../src/wire/link.ts';

@@ -9,10 +9,10 @@ import { type EngineConfig, type EngineOptions, lan } from '../../src/protocol/b
 import type { GossipEvent, MemberInfo } from '../../src/protocol/base/types.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
 import { EventHeap } from '../../src/sim/time/event-heap.ts';
+import type { StreamConnection } from '../../src/transport/stream-connection.ts';
 import { type Address, formatAddress } from '../../src/util/address.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
-import type { StreamConnection } from '../../src/util/stream-connection.ts';
 
 /**
  * What happens to a packet or stream: undefined or 'pass' = it arrives, 'drop' = it is lost, or an additional

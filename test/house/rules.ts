@@ -2,9 +2,11 @@
 // can also test them with samples that break them. Each returns a list of complaints, which is empty when all
 // is well.
 
+const TRANSPORT_PORTS = ['heartbeat-keeper', 'stream-connection'];
+
 /**
- * The room of a file of src/. This is its folder; kernels/ has several rooms, and the port of the layers is a
- * room too.
+ * The room of a file of src/. This is its folder; kernels/ has several rooms, and each port is a room too, so
+ * that others can import it without the rest of its folder.
  */
 export function roomOf(path: string): string {
   const parts = path
@@ -13,6 +15,8 @@ export function roomOf(path: string): string {
     .split('/');
   if (parts.length === 1) return 'root';
   if (parts[0] === 'protocol' && parts[1] === 'layer') return 'protocol/port';
+  if (parts[0] === 'calls' && parts[1] === 'link-port') return 'calls/port';
+  if (parts[0] === 'transport' && TRANSPORT_PORTS.includes(parts[1] as string)) return 'transport/port';
   if (parts[0] === 'wire' && parts[1] === 'constants') return 'wire/constants';
   if (parts[0] !== 'kernels') return parts[0] as string;
   const name = parts[1] as string;
@@ -28,6 +32,7 @@ interface Allowed {
 
 const PORT = ['util', 'wire/constants', 'kernels/port'];
 const ENGINE = ['protocol', 'protocol/port'];
+const IO_PORTS = ['calls/port', 'transport/port'];
 const ALL_KERNELS = [
   ...PORT,
   'kernels/arenas/',
@@ -54,9 +59,11 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   // The twins handle calls that are too small to be worth a call into C++.
   'kernels/native/': { rooms: [...PORT, 'kernels/arenas/', 'kernels/js/', 'kernels/native'], modules: [] },
   'kernels/backend': { rooms: ALL_KERNELS, modules: [] },
-  wire: { rooms: ['util', 'wire/constants'], modules: [] },
+  'calls/port': { rooms: ['util'], modules: [] },
+  'transport/port': { rooms: ['util'], modules: [] },
+  wire: { rooms: ['util', 'wire/constants', 'calls/port'], modules: [] },
   'protocol/port': { rooms: ['util'], modules: [] },
-  protocol: { rooms: [...PORT, 'kernels/arenas/', 'wire', 'protocol/port'], modules: [] },
+  protocol: { rooms: [...PORT, 'kernels/arenas/', 'wire', 'protocol/port', 'transport/port'], modules: [] },
   // A layer knows only the port of the engine.
   layers: { rooms: ['util', 'wire', 'wire/constants', 'protocol/port'], modules: [] },
   // A node without a list of members. It has its own small engine.
@@ -68,11 +75,14 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
     modules: ['node:async_hooks', 'node:dns', 'node:net', 'node:stream'],
   },
   // Requests and replies over links, on the application's thread.
-  calls: { rooms: ['util'], modules: [] },
+  calls: { rooms: ['util', 'calls/port'], modules: [] },
   // Like the registry, it knows the cluster only as an interface.
   shards: { rooms: ['util', 'calls'], modules: [] },
-  transport: { rooms: [...PORT, 'kernels/native'], modules: ['node:dgram', 'node:net', 'node:stream'] },
-  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state'], modules: [] },
+  transport: {
+    rooms: [...PORT, 'kernels/native', 'transport/port'],
+    modules: ['node:dgram', 'node:net', 'node:stream'],
+  },
+  driver: { rooms: [...PORT, 'wire', ...ENGINE, 'state', ...IO_PORTS], modules: [] },
   pool: { rooms: [...PORT, 'kernels/backend', 'wire'], modules: ['node:fs', 'node:module', 'node:url', 'piscina'] },
   cluster: {
     rooms: [
@@ -87,6 +97,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
       'shards',
       'driver',
       'transport',
+      ...IO_PORTS,
       'pool',
     ],
     modules: ['node:*'],
@@ -99,11 +110,11 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
   sim: {
-    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'shards', 'driver', 'cluster'],
+    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'shards', 'driver', ...IO_PORTS, 'cluster'],
     modules: [],
   },
   loadtest: {
-    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'driver', 'transport', 'sim'],
+    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'driver', 'transport', 'transport/port', 'sim'],
     modules: ['node:os', 'node:perf_hooks', 'node:timers/promises', 'node:worker_threads'],
   },
   // The microbenchmarks of `hearsay bench` and `make bench`.

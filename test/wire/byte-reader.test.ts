@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { ByteWriter } from '../../src/layers/byte-writer.ts';
 import { ByteReader } from '../../src/util/byte-reader.ts';
-import { ByteWriter } from '../../src/util/byte-writer.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 
 const message = new ByteWriter(23).u8(1).u16(0x0302).u32(0xf7060504).f32(1.5).f64(-2).text(bytesOf('é')).finish();

@@ -1,7 +1,7 @@
+import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 import type { LayerCaller } from '../../layers/call.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
-import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { RuntimeEvent } from './change-log.ts';

@@ -2,7 +2,7 @@
 // objects takes half as long again.
 //
 //   id i32 | credit u32 | data
-import type { LinkCommand, LinkEvent } from '../../util/link-port.ts';
+import type { LinkCommand, LinkEvent } from '../../calls/link-port.ts';
 
 const HEAD_BYTES = 8;
 /** For more than this, a further copy costs more than the objects. */

@@ -1,8 +1,8 @@
+import type { LinkCommand } from '../../calls/link-port.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Fifo } from '../../util/fifo.ts';
-import type { LinkCommand } from '../../util/link-port.ts';
 import { STREAM_LIMITS } from '../../wire/stream-limits.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello } from './bridge.ts';

@@ -1,9 +1,9 @@
 import { Calls, type LinkStats } from '../../calls/calls.ts';
+import { type LinkEvent, RECORD_DATA_BYTES } from '../../calls/link-port.ts';
 import { type Handler, type Outcome, SERVICE, type Service } from '../../calls/request.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
-import { type LinkEvent, RECORD_DATA_BYTES } from '../../util/link-port.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { Bridge } from '../bridge/bridge.ts';

@@ -1,5 +1,5 @@
+import type { LinkCommand } from '../../calls/link-port.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
-import type { LinkCommand } from '../../util/link-port.ts';
 import type { Bridge, RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
 import type { RuntimeEvent } from '../bridge/change-log.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';

@@ -1,8 +1,8 @@
 import { Worker } from 'node:worker_threads';
+import type { LinkCommand } from '../../calls/link-port.ts';
 import { engineFile, workerFileProblem } from '../../pool/worker-file.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { type ErrorCode, HearsayError } from '../../util/errors.ts';
-import type { LinkCommand } from '../../util/link-port.ts';
 import { workerOptions } from '../../util/node-options.ts';
 import { stopped } from '../bridge/abort.ts';
 import type {

@@ -1,6 +1,6 @@
+import { type LinkEvent, WINDOW_BYTES } from '../../calls/link-port.ts';
+import type { StreamConnection } from '../../transport/stream-connection.ts';
 import { concatBytes } from '../../util/bytes.ts';
-import { type LinkEvent, WINDOW_BYTES } from '../../util/link-port.ts';
-import type { StreamConnection } from '../../util/stream-connection.ts';
 import { REJECT } from '../../wire/constants.ts';
 import { NONCE_BYTES } from '../../wire/crypto.ts';
 import { type LinkKeys, type LinkRecord, RECORD_FLAG, RecordReader, RecordWriter } from '../../wire/link.ts';

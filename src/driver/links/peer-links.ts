@@ -1,8 +1,8 @@
+import { LINKS_MAX, type LinkCommand, type LinkEvent } from '../../calls/link-port.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
+import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
-import { LINKS_MAX, type LinkCommand, type LinkEvent } from '../../util/link-port.ts';
 import { atOnce } from '../../util/sliced-task.ts';
-import type { StreamConnection } from '../../util/stream-connection.ts';
 import { REJECT, STATUS } from '../../wire/constants.ts';
 import { NONCE_BYTES, systemNonces } from '../../wire/crypto.ts';
 import { encodeHello, type LinkKeys, parseHello } from '../../wire/link.ts';

@@ -1,5 +1,5 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
+import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * The messages of averaging (docs/internals/wire.md §10); an exchange consists of two:

@@ -1,6 +1,6 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, latin1, textOf } from '../../util/bytes.ts';
+import { ByteWriter } from '../byte-writer.ts';
 
 /** How the answers of many members become one. */
 export const COMBINE = {

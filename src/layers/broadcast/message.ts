@@ -1,6 +1,6 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf } from '../../util/bytes.ts';
+import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, countOf, ID_BYTES, idOf } from './id.ts';
 import { NAMES_MAX, type Tally } from './tally.ts';
 

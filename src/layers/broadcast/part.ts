@@ -1,5 +1,5 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
+import { ByteWriter } from '../byte-writer.ts';
 import { bootIdOf, idOf } from './id.ts';
 
 /** A longer message travels in parts of this size. Each has a tree of its own. */

@@ -1,5 +1,5 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
+import { ByteWriter } from '../byte-writer.ts';
 import type { Combination } from './combine.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { MsgpackReader, MsgpackWriter } from '../../wire/msgpack.ts';
+import { ByteWriter } from '../byte-writer.ts';
 import { type Coordinate, DIMENSIONS, ERROR_MAX, ROUND_TRIP_MAX } from './vivaldi.ts';
 
 /** First byte of a coordinate on an ack, in both forms. */

@@ -1,6 +1,6 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, concatBytes } from '../../util/bytes.ts';
+import { ByteWriter } from '../byte-writer.ts';
 
 /** Id of the layer `leaves` on the wire. */
 export const LEAVES_LAYER = 7;

@@ -1,5 +1,5 @@
 import type { LayerPort, MemberRef } from '../../protocol/layer.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
+import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * The subject of a request. The engine's thread answers requests about keys, and confirms the notice that the asker had

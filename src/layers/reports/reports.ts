@@ -1,8 +1,8 @@
 import type { Layer, LayerKind, LayerPort, MemberDigest, MemberRef, RecentUpdate } from '../../protocol/layer.ts';
 import { BoundedMap } from '../../util/bounded-map.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { ByteWriter } from '../byte-writer.ts';
 import { type AnyCommand, type Command, refuseCommand } from '../command.ts';
 import { Asker, type AskResult, OUTCOME } from '../messages/requests.ts';
 import {

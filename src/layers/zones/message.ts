@@ -1,6 +1,6 @@
 import { ByteReader } from '../../util/byte-reader.ts';
-import { ByteWriter } from '../../util/byte-writer.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
+import { ByteWriter } from '../byte-writer.ts';
 
 /**
  * What members say in the layer `zones` (docs/internals/wire.md §17), all little-endian:

@@ -1,7 +1,7 @@
+import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
-import type { HeartbeatKeeper } from '../../util/heartbeat-keeper.ts';
 import { META_BYTES_MAX, NAME_BYTES_MAX, START_BYTES } from '../../wire/constants.ts';
 import type { NonceSource } from '../../wire/crypto.ts';
 import type { Keyring } from '../../wire/keyring.ts';

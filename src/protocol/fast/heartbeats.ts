@@ -1,6 +1,6 @@
+import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
-import type { HeartbeatKeeper } from '../../util/heartbeat-keeper.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { DIGEST_BYTES } from '../../wire/constants.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';

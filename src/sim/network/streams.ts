@@ -1,6 +1,6 @@
+import type { StreamConnection } from '../../transport/stream-connection.ts';
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
-import type { StreamConnection } from '../../util/stream-connection.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { Network } from './network.ts';

@@ -1,3 +1,4 @@
+import type { LinkCommand } from '../../calls/link-port.ts';
 import { ATTACH } from '../../cluster/bridge/attachment.ts';
 import type {
   Bridge,
@@ -13,7 +14,6 @@ import { CommandRunner } from '../../cluster/runtime/command-runner.ts';
 import type { MapDriver } from '../../driver/map-driver.ts';
 import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { GossipEngine } from '../../protocol/engine.ts';
-import type { LinkCommand } from '../../util/link-port.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import type { NodeEnvironment } from './node-environment.ts';

@@ -4,8 +4,8 @@ import { JS_MAP_RECORDS } from '../../kernels/js/map-records.ts';
 import { MAP_LIMIT, MAP_RECORD } from '../../kernels/layout.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { bytesOf, textOf } from '../../util/bytes.ts';
-import { recurringAscii, recurringText } from '../../util/recurring-text.ts';
 import { REJECT } from '../../wire/constants.ts';
+import { recurringAscii, recurringText } from '../recurring-text.ts';
 import { HashedEntry } from './hashes.ts';
 import {
   type Cover,

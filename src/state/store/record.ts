@@ -1,7 +1,7 @@
 import { bytesOf, concatBytes, textOf } from '../../util/bytes.ts';
-import { recurringLatin1, recurringText } from '../../util/recurring-text.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import type { StateEntry } from '../reconcile/port.ts';
+import { recurringLatin1, recurringText } from '../recurring-text.ts';
 import type { Stamp } from './clock.ts';
 
 /**

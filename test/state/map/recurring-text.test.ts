@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { recurringLatin1, recurringText } from '../../../src/state/recurring-text.ts';
 import { latin1, textOf } from '../../../src/util/bytes.ts';
 import { Prng } from '../../../src/util/prng.ts';
-import { recurringLatin1, recurringText } from '../../../src/util/recurring-text.ts';
 
 it('a recurring text is that of its bytes, also when there are more texts than places', () => {
   const prng = new Prng(1);

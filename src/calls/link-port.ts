@@ -1,4 +1,4 @@
-import type { Address } from './address.ts';
+import type { Address } from '../util/address.ts';
 
 /**
  * A link is a persistent stream from one member to another. The engine's thread owns its socket and its

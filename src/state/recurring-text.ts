@@ -1,4 +1,4 @@
-import { latin1, textOf } from './bytes.ts';
+import { latin1, textOf } from '../util/bytes.ts';
 
 /** Places for texts. Two neighbours belong to one hash. */
 const PLACES = 1 << 15;

@@ -1,4 +1,4 @@
-import type { Address } from './address.ts';
+import type { Address } from '../util/address.ts';
 
 /**
  * An accepted or opened byte stream, for code that runs over TCP as well as in a simulation. Writes never

@@ -1,4 +1,4 @@
-import type { Address } from './address.ts';
+import type { Address } from '../util/address.ts';
 
 /**
  * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most

@@ -1,4 +1,4 @@
-import { assert } from './assert.ts';
+import { assert } from '../util/assert.ts';
 
 /** Converts floats. A DataView per message would cost more than the message. */
 const scratch = new DataView(new ArrayBuffer(8));
