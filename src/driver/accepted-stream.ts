@@ -95,7 +95,8 @@ export class AcceptedStream {
       return;
     }
     this.#account.hold(result.message.length, false);
-    const begun = turn((nowMs) => engine.handleStream(nowMs, this.#connection.remote, result.message, true));
+    const { remote, local } = this.#connection;
+    const begun = turn((nowMs) => engine.handleStream(nowMs, remote, result.message, true, local));
     this.#streams.complete(
       begun,
       () => this.#isOver,

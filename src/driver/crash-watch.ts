@@ -1,7 +1,9 @@
 import { STREAM_REFUSED, type WatchTarget } from '../protocol/base/types.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
+import { bytesEqual } from '../util/bytes.ts';
 import { atOnce } from '../util/sliced-task.ts';
-import { MESSAGE } from '../wire/constants.ts';
+import { decodeMessage } from '../wire/decode.ts';
+import { encodeEndpoints } from '../wire/endpoints.ts';
 import type { NodeStreams } from './node-streams.ts';
 import { whyFailed } from './stream-problems.ts';
 
@@ -15,8 +17,8 @@ const QUICK_ATTEMPTS = 4;
 
 /**
  * Keeps an idle connection to one member (protocol §24.10). When a process ends, its system closes the
- * connection and refuses the next. Only both together are reported to the engine: a proxy or a NAT closes
- * connections too, and a firewall refuses them.
+ * connection in order and refuses the next. Only both together are reported to the engine, and only for a connection
+ * that is end to end: a proxy that restarts does the same, and a firewall resets and refuses.
  */
 export class CrashWatch {
   readonly target: WatchTarget;
@@ -62,12 +64,16 @@ export class CrashWatch {
     const { engine, world } = this.#streams;
     const reader = engine.streamReader(false);
     let isHeld = false;
+    let isEndToEnd = false;
     this.#connection = connection;
     this.#cancelTimer = world.after(engine.config.tcpTimeoutMs, () => connection.destroy());
     connection.onData((chunk) => {
       const step = isHeld ? undefined : reader.pushOrDefer(chunk);
       if (step === 'more') return;
-      isHeld = step?.kind === 'message' && step.message[0] === MESSAGE.ack;
+      const theirView = step?.kind === 'message' ? ackPayload(step.message) : undefined;
+      const { local, remote } = connection;
+      isHeld = theirView !== undefined;
+      isEndToEnd = !!theirView && !!local && bytesEqual(theirView, encodeEndpoints(local, remote));
       this.#cancelTimer?.();
       if (isHeld) connection.persist?.();
       else {
@@ -75,7 +81,7 @@ export class CrashWatch {
         connection.destroy();
       }
     });
-    connection.onEnd(() => {
+    connection.onEnd((error) => {
       this.#cancelTimer?.();
       connection.destroy();
       if (isHeld && world.now() - this.#quickSinceMs >= PAUSE.firstMs) {
@@ -83,7 +89,7 @@ export class CrashWatch {
         this.#quickLeft = QUICK_ATTEMPTS;
         this.#pauseMs = PAUSE.firstMs;
       }
-      this.#retry(isHeld || hasJustClosed);
+      this.#retry(isHeld ? isEndToEnd && error === undefined : hasJustClosed);
     });
     connection.write(atOnce(engine.sealStream(this.target.hello, true)));
   }
@@ -96,4 +102,10 @@ export class CrashWatch {
       this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE.longestMs);
     }
   }
+}
+
+/** undefined for any other message. */
+function ackPayload(message: Uint8Array): Uint8Array | undefined {
+  const ack = decodeMessage(message);
+  return typeof ack === 'object' && ack.type === 'ack' ? (ack.payload ?? new Uint8Array(0)) : undefined;
 }

@@ -124,11 +124,11 @@ export class GossipEngine {
   /**
    * Handles a message from a stream that the other side opened, without its outer layers. Write the answer if
    * there is one. Then read one more message if the answer says so (it may never come), or close. A large
-   * state is merged in several turns, so do not change `message` afterwards.
+   * state is merged in several turns, so do not change `message` afterwards. `local` is our side of the stream.
    */
-  handleStream(nowMs: number, from: Address, message: Uint8Array, mayDefer = false): StreamAnswer {
+  handleStream(nowMs: number, from: Address, message: Uint8Array, mayDefer = false, local?: Address): StreamAnswer {
     this.#advance(nowMs);
-    const work = this.#serve(nowMs, from, message, mayDefer);
+    const work = this.#serve(nowMs, from, message, mayDefer, local);
     return answerOf(work, mayDefer, (laterMs) => this.#advance(laterMs));
   }
 
@@ -173,7 +173,7 @@ export class GossipEngine {
     this.handleTimeout(nowMs);
   }
 
-  /** The watch connection to this member has closed, and its host has refused a new one. */
+  /** The system of this member has closed the watch connection, and has refused a new one. */
   handleWatchRefused(nowMs: number, name: string): void {
     this.#advance(nowMs);
     const slot = this.#parts.members.find(bytesOf(name));
@@ -498,8 +498,14 @@ export class GossipEngine {
     return this.#parts.rejectedFrom[code];
   }
 
-  *#serve(nowMs: number, from: Address, message: Uint8Array, mayDefer: boolean): SlicedTask<StreamAnswer> {
-    const answer = yield* this.#parts.acceptor.handle(nowMs, from, message, mayDefer);
+  *#serve(
+    nowMs: number,
+    from: Address,
+    message: Uint8Array,
+    mayDefer: boolean,
+    local?: Address,
+  ): SlicedTask<StreamAnswer> {
+    const answer = yield* this.#parts.acceptor.handle(nowMs, from, message, mayDefer, local);
     if (answer === undefined) return { bytes: NO_BYTES, more: false };
     if (!(answer instanceof Uint8Array)) return { bytes: NO_BYTES, state: answer, more: false };
     const { streamSeal } = this.#parts;

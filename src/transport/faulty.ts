@@ -158,6 +158,7 @@ export class FaultyTransport implements Transport {
     return {
       remote: inner.remote,
       localIp: inner.localIp,
+      local: inner.local,
       onData: (handler) => inner.onData(handler),
       onEnd: (handler) => inner.onEnd(handler),
       write: (bytes, sent) =>

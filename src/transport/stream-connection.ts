@@ -12,6 +12,8 @@ export interface StreamConnection {
    * when it is unknown.
    */
   readonly localIp?: Uint8Array | undefined;
+  /** Address of our side. Without it, a crash cannot be told from a silent failure. */
+  readonly local?: Address | undefined;
   /** Calls `handler` with each chunk; the chunk is only valid during the call. */
   onData(handler: (chunk: Uint8Array) => void): void;
   /** The other side sent its last byte (undefined) or the stream failed (error). Called once. */

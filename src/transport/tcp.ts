@@ -197,7 +197,6 @@ export class TcpEndpoint {
  */
 class NetStream implements StreamConnection {
   readonly remote: Address;
-  readonly localIp: Uint8Array | undefined;
   error: Error | undefined;
   /** Only an accepted stream has a slot. */
   releaseSlot: (() => void) | undefined;
@@ -210,8 +209,6 @@ class NetStream implements StreamConnection {
     this.#socket = socket;
     this.#pace = pace;
     this.remote = remote;
-    const local = parseIp(socket.localAddress ?? '');
-    this.localIp = local && plainIp(local);
     socket.on('error', (error) => {
       this.error ??= error;
     });
@@ -225,6 +222,15 @@ class NetStream implements StreamConnection {
       this.error ??= new HearsayError('ERR_STREAM_TIMEOUT', text);
       socket.destroy();
     });
+  }
+
+  get localIp(): Uint8Array | undefined {
+    return this.local?.ip;
+  }
+
+  get local(): Address | undefined {
+    const ip = parseIp(this.#socket.localAddress ?? '');
+    return ip && { ip: plainIp(ip), port: this.#socket.localPort ?? 0 };
   }
 
   onData(handler: (chunk: Uint8Array) => void): void {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
 import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
+import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';
 import { encodeCompound } from '../../src/wire/compound.ts';
 import { EVIDENCE, STATUS } from '../../src/wire/constants.ts';
@@ -192,6 +193,40 @@ describe('a crash', () => {
       expect(sim.until(() => sim.isConverged(), 1000)).toBeLessThan(50);
     },
   );
+
+  // Guarantee member-1
+  it.each([
+    ['port proxy is away', 200, stopProxy],
+    ['firewall rejects', 200, rejectAt],
+    ['port proxy is away', 20_000, stopProxy],
+    ['firewall rejects', 20_000, rejectAt],
+  ])('is not assumed of a running member whose %s for %i ms', (_, lastsMs, fault) => {
+    for (const count of [2, 4, 40]) {
+      const sim = acquainted(count, { seed: 5, history: 0 });
+      sim.node('n1').isProxied = fault === stopProxy;
+      sim.run(10_000);
+      const end = fault(sim.network, sim.node('n1'));
+      sim.run(lastsMs);
+      end();
+      sim.run(10_000);
+      expect(sum(sim, (stats) => stats.membersCrashed)).toBe(0);
+      expect(deaths(sim) > 0).toBe(lastsMs > 200);
+      expect(sim.isConverged()).toBe(true);
+    }
+  });
+
+  it('needs two witnesses, also when datagrams are duplicated', () => {
+    const sim = cluster(5, { network: { duplication: 1 } });
+    const watcher = watcherOf(sim, 'n1').name;
+    const witness = sim.up.find(({ name }) => name !== 'n1' && name !== watcher).name;
+    sim.rule(({ kind, from, to }) => (kind === 'stream' && to === 'n1' && from !== witness ? 'drop' : undefined));
+    const end = rejectAt(sim.network, sim.node('n1'));
+    sim.act(watcher, (engine, nowMs) => engine.handleWatchRefused(nowMs, 'n1'));
+    sim.run(200);
+    end();
+    sim.run(5000);
+    expect(deaths(sim)).toBe(0);
+  });
 
   it('is watched for on a bounded number of connections, which may carry nothing', () => {
     const sim = cluster(3);

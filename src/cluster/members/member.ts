@@ -28,7 +28,7 @@ export interface Member {
   readonly status: MemberStatus;
   /**
    * How a `dead` member has failed; absent with any other status. `crashed`: its process has ended, because
-   * its host refuses connections or a new process has taken its place. `silent`: it does not answer, and may
+   * its system has closed its connections or a new process has taken its place. `silent`: it does not answer, and may
    * be paused or cut off.
    */
   readonly failure?: 'crashed' | 'silent';

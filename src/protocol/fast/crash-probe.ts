@@ -15,7 +15,8 @@ interface Probe {
   readonly slot: number;
   readonly generation: number;
   readonly incarnation: number;
-  readonly seqNo: number;
+  /** That of our own pings, and one for each witness, so that a duplicated nack counts once. */
+  readonly seqNos: number[];
   readonly endMs: number;
   readonly poll: MajorityPoll | undefined;
   /** Witnesses that have yet to report a refused connection. */
@@ -45,12 +46,7 @@ export class CrashProbe {
       slot,
       generation: members.generation(slot),
       incarnation: members.incarnation(slot),
-      seqNo: sequences.allocate({
-        onAck: () => this.#end(),
-        onNack: (_, evidence) => {
-          if ((evidence & EVIDENCE.crashed) !== 0) probe.missing--;
-        },
-      }),
+      seqNos: [sequences.allocate({ onAck: () => this.#end(), onNack() {} })],
       endMs: nowMs + config.fastSuspicionMs + 2 * farthest.allowanceMs(slot),
       poll: polls.open(nowMs, slot, true),
       missing: Math.min(WITNESSES, scope.aliveCount - 2),
@@ -60,8 +56,18 @@ export class CrashProbe {
     this.#probe = probe;
     const { table } = kernels;
     const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, slot);
-    for (const witness of pickedSlots(table, picked))
-      if (members.canWatch(witness)) askToPing(context, outbox, witness, probe, true, EVIDENCE.crashed);
+    for (const witness of pickedSlots(table, picked)) {
+      if (!members.canWatch(witness)) continue;
+      let isCounted = false;
+      const onNack = (_: number, evidence: number): void => {
+        if (isCounted || (evidence & EVIDENCE.crashed) === 0) return;
+        isCounted = true;
+        probe.missing--;
+      };
+      const seqNo = sequences.allocate({ onAck: () => this.#end(), onNack });
+      probe.seqNos.push(seqNo);
+      askToPing(context, outbox, witness, { slot, seqNo }, true, EVIDENCE.crashed);
+    }
     this.step(nowMs, 0);
   }
 
@@ -84,7 +90,7 @@ export class CrashProbe {
       membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
     } else {
       if (probe.steps++ < PINGS) {
-        direct.sendPing(slot, probe.seqNo);
+        direct.sendPing(slot, probe.seqNos[0] as number);
         poll?.send();
       }
       probe.token = timers.schedule(nowMs + stepMs, TIMER.crashProbe, 0);
@@ -96,7 +102,7 @@ export class CrashProbe {
     if (probe === undefined) return;
     this.#probe = undefined;
     probe.poll?.close();
-    this.#parts.sequences.release(probe.seqNo);
+    for (const seqNo of probe.seqNos) this.#parts.sequences.release(seqNo);
     this.#parts.context.timers.cancel(probe.token);
   }
 }

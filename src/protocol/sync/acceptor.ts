@@ -3,8 +3,10 @@ import { bytesEqual, bytesOf, keepable } from '../../util/bytes.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
+import { encodeEndpoints } from '../../wire/endpoints.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
+import { HEARTBEAT } from '../base/sequences.ts';
 import { countReject, countUnverified } from '../base/stats.ts';
 import type { WantedState } from '../base/types.ts';
 import type { Layers } from '../layer-runner/layers.ts';
@@ -12,7 +14,7 @@ import type { Context } from '../table/context.ts';
 import type { DeltaSync } from './delta-sync.ts';
 import type { PushPull } from './push-pull.ts';
 
-const ACK_BYTES_MAX = 64;
+const ACK_BYTES_MAX = 128;
 
 /**
  * Answers the messages on streams that others opened to us: one per stream (protocol §7.5), or two with delta
@@ -37,6 +39,7 @@ export class Acceptor {
     from: Address,
     message: Uint8Array,
     mayDefer: boolean,
+    local?: Address,
   ): SlicedTask<Uint8Array | WantedState | undefined> {
     switch (message[0]) {
       case MESSAGE.pushPull:
@@ -48,7 +51,7 @@ export class Acceptor {
         this.#layer(nowMs, from, message);
         return undefined;
       case MESSAGE.ping:
-        return this.#ping(message);
+        return this.#ping(message, from, local);
       case MESSAGE.sync:
         if (!this.#context.config.deltaSync) return this.#refuse(REJECT.unknownType);
         return (yield* this.#sync.accept(message)).answer;
@@ -99,8 +102,8 @@ export class Acceptor {
     return slot < 0 ? '' : members.name(slot);
   }
 
-  /** Answers a ping that came over a stream because packets failed. This ack never has a payload. */
-  #ping(message: Uint8Array): Uint8Array | undefined {
+  /** Answers a ping that came over a stream because packets failed, or that opens a watch connection. */
+  #ping(message: Uint8Array, from: Address, local: Address | undefined): Uint8Array | undefined {
     const { self, stats } = this.#context;
     const ping = decodeMessage(message);
     if (typeof ping === 'number' || ping.type !== 'ping')
@@ -111,7 +114,8 @@ export class Acceptor {
     }
     this.#context.reachability.onPinged();
     const out = new Uint8Array(ACK_BYTES_MAX);
-    return out.subarray(0, encodeAck(out, 0, { seqNo: ping.seqNo, payload: null, ext: self.ext }));
+    const payload = local && self.isFast && ping.seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;
+    return out.subarray(0, encodeAck(out, 0, { seqNo: ping.seqNo, payload, ext: self.ext }));
   }
 
   #refuse(code: number): undefined {

@@ -5,8 +5,9 @@ import type { SimNode } from '../node/sim-node.ts';
 import type { Timeline } from '../time/timeline.ts';
 import type { Network } from './network.ts';
 
-/** Port from which streams come. */
+/** Ports from which streams come: that of the initiator, and that of a proxy. */
 const CLIENT_PORT = 40_000;
+const PROXY_PORT = 40_001;
 /** A long message arrives in pieces of this length. */
 const PIECE_BYTES = 65_536;
 
@@ -42,14 +43,10 @@ export class StreamCourier {
       return;
     }
     const brokenSide = this.#network.brokenSide();
-    const ours = new SimStream(
-      this,
-      timeline,
-      from,
-      { ip: target.address.ip, port: target.address.port },
-      brokenSide === 0,
-    );
-    const theirs = new SimStream(this, timeline, target, { ip: from.address.ip, port: CLIENT_PORT }, brokenSide === 1);
+    const client = { ip: from.address.ip, port: CLIENT_PORT };
+    const seen = target.isProxied ? { ...client, port: PROXY_PORT } : client;
+    const ours = new SimStream(this, timeline, from, client, target.address, brokenSide === 0);
+    const theirs = new SimStream(this, timeline, target, target.address, seen, brokenSide === 1);
     ours.other = theirs;
     theirs.other = ours;
     let isRefused = false;
@@ -57,6 +54,8 @@ export class StreamCourier {
       node: target,
       life: target.life,
       run: () => {
+        isRefused = target.refusals > 0;
+        if (isRefused) return;
         target.traffic.streamsAccepted++;
         target.driver.accept(theirs);
       },
@@ -82,6 +81,7 @@ export class StreamCourier {
 
 /** One side of a stream. */
 class SimStream implements StreamConnection {
+  readonly local: Address;
   readonly remote: Address;
   other!: SimStream;
   readonly #courier: StreamCourier;
@@ -104,13 +104,25 @@ class SimStream implements StreamConnection {
   #onData: (chunk: Uint8Array) => void = () => {};
   #onEnd: (error: Error | undefined) => void = () => {};
 
-  constructor(courier: StreamCourier, timeline: Timeline, node: SimNode, remote: Address, isBreaking: boolean) {
+  constructor(
+    courier: StreamCourier,
+    timeline: Timeline,
+    node: SimNode,
+    local: Address,
+    remote: Address,
+    isBreaking: boolean,
+  ) {
     this.#courier = courier;
     this.#timeline = timeline;
     this.#node = node;
     this.#life = node.life;
+    this.local = local;
     this.remote = remote;
     this.#isBreaking = isBreaking;
+  }
+
+  get isAccepted(): boolean {
+    return this.local.port !== CLIENT_PORT;
   }
 
   onData(handler: (chunk: Uint8Array) => void): void {
@@ -126,7 +138,7 @@ class SimStream implements StreamConnection {
     if (this.#isEnded) return;
     const length = this.#isBreaking ? bytes.length >> 1 : bytes.length;
     for (let at = 0; at < length; at += PIECE_BYTES) this.#send(bytes.subarray(at, Math.min(length, at + PIECE_BYTES)));
-    if (this.#isBreaking) this.#break();
+    if (this.#isBreaking) this.reset();
     else if (sent && !this.#isSilent) this.#at(this.other.#lastMs, () => this.#isDestroyed || sent());
   }
 
@@ -147,7 +159,9 @@ class SimStream implements StreamConnection {
     });
   }
 
-  #break(): void {
+  /** Both sides get a reset. */
+  reset(): void {
+    this.#node.streams.delete(this);
     this.#isBreaking = false;
     this.#isEnded = true;
     this.#send(systemError('ECONNRESET'));

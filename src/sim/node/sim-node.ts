@@ -72,7 +72,11 @@ export class SimNode {
   /** Packets and streams of the current process. */
   traffic: { -readonly [K in keyof ClusterStats['transport']]: number } = noTraffic();
   /** @internal Its sides of the streams on which it may still send. */
-  readonly streams = new Set<{ end(): void }>();
+  readonly streams = new Set<{ readonly isAccepted: boolean; end(): void; destroy(): void; reset(): void }>();
+  /** @internal The streams that it accepts come from a port proxy. */
+  isProxied = false;
+  /** @internal Number of faults that make its address refuse streams. */
+  refusals = 0;
   /** @internal Random choices of its driver. */
   readonly luck: Prng;
   /** Events of the engine in the current process. */

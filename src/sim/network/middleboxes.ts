@@ -1,0 +1,26 @@
+import type { SimNode } from '../node/sim-node.ts';
+import type { Network } from './network.ts';
+
+/**
+ * Stops the port proxy in front of a node (SimNode.isProxied) until the returned function is called. Its connections
+ * are closed in order, as those of a process that ends.
+ */
+export function stopProxy(network: Network, node: SimNode): () => void {
+  for (const stream of [...node.streams]) if (stream.isAccepted) stream.destroy();
+  return refuse(network, node);
+}
+
+/** Lets a firewall reject everything for a node until the returned function is called. It resets connections. */
+export function rejectAt(network: Network, node: SimNode): () => void {
+  for (const stream of [...node.streams]) stream.reset();
+  return refuse(network, node);
+}
+
+function refuse(network: Network, node: SimNode): () => void {
+  const remove = network.add(({ to, kind }) => (kind === 'packet' && to === node.name ? 'drop' : undefined));
+  node.refusals++;
+  return () => {
+    remove();
+    node.refusals--;
+  };
+}
