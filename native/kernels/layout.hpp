@@ -70,7 +70,7 @@
   X(orderIndex, 24) X(ext, 28) X(stride, 32)
 
 #define HEARSAY_ROW_FLAG(X) \
-  X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8) X(evidence, 48) X(crashed, 16)
+  X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8) X(evidence, 48)
 
 #define HEARSAY_ROW_COPY(X) \
   X(type, 0) X(slot, 1) X(changeCount, 2) X(profileHash, 3) X(status, 4) X(incarnation, 5) X(ext, 6) X(sinceLow, 7)   \

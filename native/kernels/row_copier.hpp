@@ -32,7 +32,8 @@ inline int64_t copy_rows(const MemberTable& table, uint32_t type, std::span<cons
       to[copy::slot] = slot;
       to[copy::changeCount] = rows.word(layout::header::changeCount);
       to[copy::profileHash] = table.profiles().hash(row.profile_id);
-      to[copy::status] = row.status | ((row.flags & layout::row_flag::crashed) << 8) | (uint32_t{row.generation} << 16);
+      to[copy::status] =
+          row.status | ((row.flags & layout::row_flag::evidence) << 8) | (uint32_t{row.generation} << 16);
       to[copy::incarnation] = row.incarnation;
       to[copy::ext] = row.ext;
       std::memcpy(to + copy::sinceLow, &row.status_since_ms, sizeof row.status_since_ms);

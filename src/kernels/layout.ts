@@ -215,9 +215,8 @@ export const ROW_FLAG = {
    * the member knows which. Cleared by the engine when it asks the member.
    */
   disputed: 8,
-  /** The EVIDENCE bits of a dead member, and the one of them that programs see. */
+  /** The EVIDENCE bits of a dead member. */
   evidence: 48,
-  crashed: 16,
 } as const;
 /**
  * A row with its name and profile, which stays valid when the table changes (MemberTable.copyRows). These are
@@ -228,7 +227,7 @@ export const ROW_COPY = {
   slot: 1,
   changeCount: 2, // of the table, when the row was copied
   profileHash: 3, // interned ids are reused; the hash shows whether one still means the same profile
-  status: 4, // status and generation as in the row; of the flags only ROW_FLAG.crashed
+  status: 4, // status and generation as in the row; of the flags only ROW_FLAG.evidence
   incarnation: 5,
   ext: 6,
   sinceLow: 7, // the halves of statusSinceMs

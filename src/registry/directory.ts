@@ -10,6 +10,9 @@ export interface RegistryMember {
   readonly address: Address;
   readonly status: Status;
   readonly stalled: boolean;
+  /** Of a dead member: the end of its process was observed, or its accuser reached a majority. */
+  readonly crashed?: boolean;
+  readonly isConfirmed?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */
   readonly startedMs?: number;

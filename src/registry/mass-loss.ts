@@ -97,7 +97,9 @@ export class MassLossGuard {
   noteDead(member: RegistryMember): void {
     const { name } = member;
     const nowMs = this.#port.clock.now();
-    if (this.#live.delete(name)) {
+    // Such a death says nothing about our own network.
+    if (member.crashed || member.isConfirmed) this.noteLeft(name);
+    else if (this.#live.delete(name)) {
       this.#lost.set(name, { member, atMs: nowMs });
       if (this.#cancelEnd === undefined && this.#isMassLoss(nowMs)) this.#begin(this.#lost.size);
     }

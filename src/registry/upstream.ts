@@ -245,12 +245,10 @@ export class Upstream<M = Meta> {
     return 2 * passing.length >= all.length ? passing : working;
   }
 
-  /** The instances outside of lost zones. When there are none, those of lost zones may be worth a try. */
+  /** The instances that are not stale. When there are none, the stale ones may be worth a try. */
   #reachable(): readonly Instance<M>[] {
     const all = this.#instances();
-    const remoteMembers = this.#host.remoteMembers();
-    const some =
-      remoteMembers.size === 0 ? all : all.filter(({ isStale, member }) => !(isStale && remoteMembers.has(member)));
+    const some = all.some(({ isStale }) => isStale) ? all.filter(({ isStale }) => !isStale) : all;
     return some.length > 0 ? some : all;
   }
 

@@ -267,6 +267,31 @@ describe('a node that loses most members at once', () => {
     await sim.untilAsync(() => ids(caller).length === 6, 1500);
   });
 
+  // Guarantee registry-1
+  it.each([true, false])('a sharp scale-down leaves only running instances (crashes: %s)', async (closeSockets) => {
+    const { sim, registries } = startRegistries(17);
+    const names = ['cart', 'user', 'shop'];
+    for (let i = 2; i < 17; i++) await registries[i].register({ name: names[i % 3], port: 1 });
+    const [caller] = registries;
+    for (const name of names) await caller.ready(name, { atLeast: 5 });
+    await sim.runAsync(4000);
+    for (let i = 5; i < 17; i++) {
+      sim.crash(`n${i}`, { closeSockets });
+      await sim.runAsync(700);
+    }
+    await sim.runAsync(2000);
+    expect(names.flatMap((name) => caller.instances(name).map(({ member }) => member))).toEqual(['n3', 'n4', 'n2']);
+  });
+
+  it('a stale instance gets no call while another one is live', async () => {
+    const { sim, caller } = await startServices(6);
+    sim.partition(['n5', 'n11']);
+    await sim.runAsync(30_000);
+    expect(ids(caller).length).toBe(6);
+    const web = caller.upstream('web');
+    expect(new Set(Array.from({ length: 12 }, () => web.pick().instance.member))).toEqual(new Set(['n5']));
+  });
+
   it('a single crash is believed within a second by all', async () => {
     const { sim, registries } = await startServices();
     sim.crash('n0');

@@ -1,10 +1,10 @@
 import { metaAt, metaEnd, startOf } from '../../kernels/arenas/profile.ts';
 import { PROFILE } from '../../kernels/contract.ts';
-import { ROW_COPY, ROW_FLAG } from '../../kernels/layout.ts';
+import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
-import { EXT, type Status } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, type Status } from '../../wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
@@ -54,7 +54,10 @@ export class MemberRow implements MemberInfo {
     return ((this.words[this.at + ROW_COPY.status] as number) & 255) as Status;
   }
   get crashed(): boolean {
-    return ((this.words[this.at + ROW_COPY.status] as number) & (ROW_FLAG.crashed << 8)) !== 0;
+    return ((this.words[this.at + ROW_COPY.status] as number) & (EVIDENCE.crashed << 8)) !== 0;
+  }
+  get isConfirmed(): boolean {
+    return ((this.words[this.at + ROW_COPY.status] as number) & (EVIDENCE.confirmed << 8)) !== 0;
   }
   get incarnation(): number {
     return (this.words[this.at + ROW_COPY.incarnation] as number) >>> 0;
@@ -109,7 +112,7 @@ export class MemberRow implements MemberInfo {
   /** A plain value. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
-    const { crashed, statusSinceMs, startedMs } = this;
+    const { crashed, isConfirmed, statusSinceMs, startedMs } = this;
     return {
       name,
       address,
@@ -117,6 +120,7 @@ export class MemberRow implements MemberInfo {
       incarnation,
       status,
       crashed,
+      isConfirmed,
       stalled,
       extended,
       replicates,

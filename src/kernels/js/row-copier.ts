@@ -4,7 +4,7 @@ import type { Arena } from '../contract.ts';
 import { BLOCK_BYTES_MAX, HEADER, INTERNER_ENTRY, ROW, ROW_COPY, ROW_FLAG } from '../layout.ts';
 
 /** Of a row's status word: without the flags that programs do not see. */
-const STATUS_BITS = 0xffff00ff | (ROW_FLAG.crashed << 8);
+const STATUS_BITS = 0xffff00ff | (ROW_FLAG.evidence << 8);
 /** Names and profiles are shorter than a block. The mask bounds a length that another thread is writing. */
 const LENGTH_BITS = BLOCK_BYTES_MAX - 1;
 

@@ -12,6 +12,8 @@ export interface MemberInfo {
   readonly status: Status;
   /** It is dead, and the end of its process was observed. */
   readonly crashed?: boolean;
+  /** @internal It is dead, and its accuser reached a majority of the cluster meanwhile. */
+  readonly isConfirmed?: boolean;
   /** Its process answers, but its application thread is blocked. Only hearsay members can announce this. */
   readonly stalled: boolean;
   /** The member announced hearsay's extensions. */

@@ -4,7 +4,7 @@ import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
-import { EXT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
 import {
@@ -282,7 +282,8 @@ export class TableView {
       meta: this.meta(slot),
       incarnation: u32[(at + ROW.incarnation) >>> 2] as number,
       status: u8[at + ROW.status] as Status,
-      crashed: (this.evidence(slot) & ROW_FLAG.crashed) !== 0,
+      crashed: (this.evidence(slot) & EVIDENCE.crashed) !== 0,
+      isConfirmed: (this.evidence(slot) & EVIDENCE.confirmed) !== 0,
       stalled: (ext & EXT.stalled) !== 0,
       extended: (ext & EXT.present) !== 0,
       replicates: (ext & EXT.state) !== 0,
