@@ -45,6 +45,7 @@ const SUITES = {
     }),
   },
   tools: { prepare: () => ({ TOOLS: installPackages('tools') }) },
+  runtimes: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   installs: { prepare: () => ({ TOOLS: installPackages('tools') }) },
   attack: {},
   bursts: {},

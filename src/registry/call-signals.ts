@@ -1,38 +1,54 @@
 import { HearsayError } from '../util/errors.ts';
+import type { Instance } from './types.ts';
 
-/** The abort signals of running calls, by the member that they go to. */
+interface RunningCall {
+  readonly controller: AbortController;
+  readonly instance: Instance<unknown>;
+  /** The member whose death makes us look at this call again. */
+  member: string;
+}
+
+/**
+ * The abort signals of running calls. A call is aborted when the last member that offers its address has died:
+ * workers of node:cluster share a port, and any of them may have accepted the connection.
+ */
 export class CallSignals {
-  readonly #byMember = new Map<string, Set<AbortController>>();
-  readonly #isOffered: (member: string) => boolean;
+  readonly #byMember = new Map<string, Set<RunningCall>>();
+  readonly #memberAt: (instance: Instance<unknown>) => string | undefined;
 
-  constructor(isOffered: (member: string) => boolean) {
-    this.#isOffered = isOffered;
+  /** `memberAt` names a member that still offers the address of an instance. */
+  constructor(memberAt: (instance: Instance<unknown>) => string | undefined) {
+    this.#memberAt = memberAt;
   }
 
-  /** The controller of a call to a member. Call `release` when the call has ended. */
-  open(member: string): { readonly controller: AbortController; readonly release: () => void } {
-    const controller = new AbortController();
-    const calls = this.#byMember.get(member) ?? new Set();
-    this.#byMember.set(member, calls.add(controller));
-    if (!this.#isOffered(member)) this.abort(member);
+  /** The controller of a call to an instance. Call `release` when the call has ended. */
+  open(instance: Instance<unknown>): { readonly controller: AbortController; readonly release: () => void } {
+    const call = { controller: new AbortController(), instance, member: instance.member };
+    this.#watch(call);
     return {
-      controller,
+      controller: call.controller,
       release: () => {
-        calls.delete(controller);
-        if (calls.size === 0 && this.#byMember.get(member) === calls) this.#byMember.delete(member);
+        const calls = this.#byMember.get(call.member);
+        if (calls?.delete(call) && calls.size === 0) this.#byMember.delete(call.member);
       },
     };
   }
 
-  /** The member was declared dead. */
+  /** The member was declared dead, and its instances are no longer offered. */
   abort(member: string): void {
-    const calls = this.#byMember.get(member);
-    if (calls === undefined) return;
+    const calls = this.#byMember.get(member) ?? [];
     this.#byMember.delete(member);
-    const reason = new HearsayError(
-      'ERR_SERVICE_UNAVAILABLE',
-      `the member ${JSON.stringify(member)} of this instance is dead`,
-    );
-    for (const controller of calls) controller.abort(reason);
+    for (const call of calls) this.#watch(call);
+  }
+
+  #watch(call: RunningCall): void {
+    const member = this.#memberAt(call.instance);
+    if (member === undefined) {
+      const message = `the member ${JSON.stringify(call.instance.member)} of this instance is dead`;
+      call.controller.abort(new HearsayError('ERR_SERVICE_UNAVAILABLE', message));
+      return;
+    }
+    call.member = member;
+    this.#byMember.set(member, (this.#byMember.get(member) ?? new Set()).add(call));
   }
 }

@@ -115,6 +115,12 @@ export class Directory {
     return this.#owners.get(name)?.member !== undefined;
   }
 
+  /** The instance's member while it is offered, else another one with the same service at the same address. */
+  memberAt({ name, member, host, port }: Instance<unknown>): string | undefined {
+    if (this.hasMember(member)) return member;
+    return this.all(name).find((other) => other.port === port && other.host === host)?.member;
+  }
+
   /** A zone cannot be reached, or can be reached again. */
   setZone(zone: string, isLost: boolean): void {
     if (isLost) this.#lostZones.add(zone);

@@ -56,7 +56,7 @@ export class Registry<S extends ServicesOf<S> = Services> {
   readonly #directory: Directory;
   readonly #distances: Distances;
   readonly #guard: MassLossGuard | undefined;
-  readonly #signals = new CallSignals((member) => this.#directory.hasMember(member));
+  readonly #signals = new CallSignals((instance) => this.#directory.memberAt(instance));
   readonly #own = new Map<string, Registration>();
   /** Callbacks that wait for a change, by service. */
   readonly #waiting = new Map<string, Set<() => void>>();

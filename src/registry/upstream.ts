@@ -53,8 +53,8 @@ export interface Call<M = Meta> {
   /** `http://host:port/path`. */
   url(path?: string): string;
   /**
-   * Aborts when the instance's member is declared dead before ok() or failed(). Pass it to fetch(): a host
-   * that has vanished closes no connection.
+   * Aborts when the instance's member is declared dead before ok() or failed(), unless another member offers
+   * the same address. Pass it to fetch(): a host that has vanished closes no connection.
    */
   readonly signal: AbortSignal;
   /** The instance answered. Ends the call, so that it no longer counts as the instance's load. */
@@ -112,7 +112,7 @@ export class Upstream<M = Meta> {
     host: ZonedPort,
     distances: Distances,
     instances: () => readonly Instance<M>[],
-    signals = new CallSignals(() => true),
+    signals = new CallSignals(({ member }) => member),
   ) {
     const forms = { tag: AS_IS, pick: choice(PICKS), protocol: choice(PROTOCOLS) };
     const { tag, pick = 'round-robin', protocol = 'http' } = readOptions('upstream()', options, forms);
@@ -177,7 +177,7 @@ export class Upstream<M = Meta> {
       instance,
       url: (path = '/') => urlOf(this.#protocol, instance, path),
       get signal(): AbortSignal {
-        watch ??= signals.open(instance.member);
+        watch ??= signals.open(instance);
         if (isOver) watch.release();
         return watch.controller.signal;
       },

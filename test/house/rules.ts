@@ -72,7 +72,7 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   // It uses a map and knows the cluster only as an interface, so it also runs on simulated clusters.
   registry: {
     rooms: ['util', 'wire/constants', 'state'],
-    modules: ['node:async_hooks', 'node:dns', 'node:net', 'node:stream'],
+    modules: ['node:async_hooks', 'node:diagnostics_channel', 'node:dns', 'node:net', 'node:stream'],
   },
   // Requests and replies over links, on the application's thread.
   calls: { rooms: ['util', 'calls/port'], modules: [] },

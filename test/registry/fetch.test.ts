@@ -1,6 +1,8 @@
 // registry.fetch() against HTTP servers on loopback. Membership is simulated, so a death needs no real time.
+// `make interop ARGS=runtimes` runs this file on Bun and Deno too.
 import { getEventListeners, once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -9,6 +11,8 @@ import { listening } from '../helpers/servers.ts';
 import { joined } from '../helpers/simulations.ts';
 
 const WEB = 'http://web.service.hearsay';
+/** Whether fetch() is that of Node. */
+const IS_UNDICI = !('Bun' in globalThis || 'Deno' in globalThis);
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;
 
 let lastServer: Server;
@@ -48,7 +52,7 @@ async function service(...handlers: (Handler | 'refuses')[]) {
       .register({ name: 'web', ...address, tags: [`t${i}`] });
   }
   const registry = sim.cluster(`n${handlers.length}`).registry();
-  await registry.ready('web', { atLeast: handlers.length });
+  if (handlers.length > 0) await registry.ready('web', { atLeast: handlers.length });
   const kill = async (name: string): Promise<void> => {
     sim.crash(name);
     await sim.untilAsync(() => registry.all('web').every(({ member }) => member !== name), 5000);
@@ -66,7 +70,8 @@ describe('registry.fetch', () => {
     expect(failures(await times(20, () => fetch(`${WEB}/users?a=1`)))).toEqual([]);
     expect(new Set(seen.splice(0))).toEqual(new Set(['n0 GET /users?a=1', 'n1 GET /users?a=1']));
     await times(5, () => fetch(new URL('http://t1.web.service.hearsay//other/x')));
-    expect(new Set(seen)).toEqual(new Set(['n1 GET //other/x']));
+    // Bun's fetch() drops the second slash.
+    expect(new Set(seen)).toEqual(new Set([`n1 GET ${'Bun' in globalThis ? '' : '/'}/other/x`]));
     const { port } = await listen(answers);
     expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('ok');
     await expect(fetch('http://none.service.hearsay/')).rejects.toMatchObject({ code: 'ERR_SERVICE_UNAVAILABLE' });
@@ -112,10 +117,11 @@ describe('registry.fetch', () => {
     ];
     const tries: number[] = [];
     for (const call of calls) {
-      await expect(call()).rejects.toThrow('fetch failed');
+      await expect(call()).rejects.toThrow(/fetch failed|ECONNRESET/);
       tries.push(new Set(seen.splice(0)).size);
     }
-    expect(tries).toEqual([3, 1, 1, 1, 1]);
+    // Only Node tells whether the body of a Request is a stream. Elsewhere one that has ended counts as bytes.
+    expect(tries).toEqual([3, 1, 1, 1, IS_UNDICI ? 1 : 3]);
   });
 
   it('does not retry on a status code, an invalid request, or an abort by the caller', async () => {
@@ -145,11 +151,74 @@ describe('registry.fetch', () => {
     expect(await body).toBeInstanceOf(Error);
   });
 
+  it.runIf(IS_UNDICI)('sends a POST elsewhere when its member dies before the connection opens', async () => {
+    const { fetch, registry, seen, kill } = await service(answers);
+    const vanished = new net.Socket();
+    onTestFinished(() => void vanished.destroy(new Error('the test has ended')));
+    const connect = vi.spyOn(net, 'connect').mockReturnValueOnce(vanished);
+    const post = fetch(WEB, { method: 'POST', body: 'x' });
+    await vi.waitUntil(() => connect.mock.calls.length > 0, { timeout: 30_000 });
+    await registry.register({ name: 'web', ...(await listen(answers)) });
+    await kill('n0');
+    expect([await (await post).text(), seen]).toEqual(['ok', []]);
+  });
+
+  it('aborts no call to a shared port until the last of its workers has died', async () => {
+    const held: ServerResponse[] = [];
+    const { fetch, registry, kill, sim } = await service((_, response) => held.push(response), answers);
+    const [{ host, port }] = registry.instances('web', { tag: 't0' });
+    const posts = [1, 2].map(() => fetch('http://t0.web.service.hearsay/', { method: 'POST' }).catch((error) => error));
+    const { signal } = registry.upstream('web', { tag: 't0' }).pick();
+    await expect.poll(() => held.length, { timeout: 30_000 }).toBe(2);
+    await sim.cluster('n1').registry().register({ name: 'web', host, port });
+    await sim.untilAsync(() => registry.all('web').length === 3, 5000);
+    await kill('n0');
+    held[0].end('ok');
+    expect([await (await Promise.race(posts)).text(), signal.aborted]).toEqual(['ok', false]);
+    await kill('n1');
+    expect((await Promise.all(posts)).map(({ code }) => code).sort()).toEqual(['ERR_SERVICE_UNAVAILABLE', undefined]);
+    expect(signal.aborted).toBe(true);
+  });
+
+  it('sends the beginning of a stream body before its end exists', async () => {
+    const { fetch, registry } = await service();
+    let end = (): void => {};
+    const address = await listen((request, response) => {
+      request.once('data', () => end()).on('end', () => response.end('ok'));
+    });
+    await registry.register({ name: 'web', ...address });
+    const init = () => {
+      const start = (body: ReadableStreamDefaultController): void => {
+        body.enqueue(Buffer.from('first'));
+        end = () => body.close();
+      };
+      return { method: 'POST', duplex: 'half', body: new ReadableStream({ start }) } as const;
+    };
+    expect(await (await fetch(WEB, init())).text()).toBe('ok');
+    expect(await (await fetch(new Request(WEB, init()))).text()).toBe('ok');
+  });
+
+  it('does not repeat a POST on a reused connection whose instance ends while it runs', async () => {
+    const { fetch, registry, seen } = await service(({ method }, response) =>
+      method === 'GET' ? response.end() : [first.closeAllConnections(), first.close()],
+    );
+    const first = lastServer;
+    await (await fetch(WEB)).text();
+    await new Promise(setImmediate);
+    const other = vi.fn(answers);
+    await registry.register({ name: 'web', ...(await listen(other)) });
+    const post = () => fetch(WEB, { method: 'POST', body: 'x' }).then((response) => response.text());
+    let answered = 0;
+    while (await post().catch(() => false)) if (++answered > 100) break;
+    expect([seen, other.mock.calls.length]).toEqual([['n0 GET /', 'n0 POST / x'], answered]);
+  });
+
   it('does not repeat a POST whose redirect leads to a closed port', async () => {
     const { host, port } = await closedAddress();
     const handler: Handler = (_, response) => response.writeHead(303, { location: `http://${host}:${port}/` }).end();
     const { fetch, seen } = await service(handler, handler);
-    await expect(fetch(WEB, { method: 'POST' })).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
+    const error = await fetch(WEB, { method: 'POST' }).catch((thrown) => thrown.cause ?? thrown);
+    expect(error.message).toMatch(/ECONNREFUSED|Connection refused/);
     expect(seen).toHaveLength(1);
   });
 
@@ -200,7 +269,7 @@ describe('registry.fetch', () => {
     expect(await Promise.all(replies)).toEqual(users);
   });
 
-  it('uses the dispatcher of the options, and up to Node 22 that of a Request', async () => {
+  it.runIf(IS_UNDICI)('uses the dispatcher of the options, and up to Node 22 that of a Request', async () => {
     const { fetch } = await service(answers);
     const cause = new Error('dispatched');
     const dispatch = () => {
@@ -293,7 +362,9 @@ describe('registry.fetch', () => {
   });
 
   it('keeps no connection to a shared port while one of its workers drains, which takes 7 s', async () => {
-    const { fetch, registry, sim } = await service(({ headers }, response) => response.end(headers.connection));
+    const { fetch, registry, sim } = await service(({ headers }, response) =>
+      response.end(headers.connection ?? 'keep-alive'),
+    );
     const [{ host, port }] = registry.instances('web');
     const worker = await registry.register({ name: 'web', host, port });
     const connection = async () => (await fetch(WEB)).text();

@@ -14,18 +14,35 @@ const CALLER_CODES = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MIS
 const UNSENT_CODES = /^UND_ERR_CONNECT_TIMEOUT$|^UNABLE_TO_|^CERT_|_CERT(_IN_CHAIN)?$|^ERR_TLS_CERT_ALTNAME_INVALID$/;
 const CLOSED_CODES = /^(UND_ERR_SOCKET|ECONNRESET|EPIPE)$/;
 
+/** Bun gives errors of connecting and of an open connection the same codes, so the text decides. */
+const BUN_UNSENT = /^(\w+: )?(Unable to connect|Was there a typo in the url or port)/;
+/** Deno's errors have only the text of its HTTP client. */
+const DENO_UNSENT = /^error sending request for url \(\S*\): client error \(Connect\)/;
+const DENO_CLOSED = /connection closed before message completed|Connection reset by peer|Broken pipe/;
+
+const unsent = new WeakSet<object>();
+
+/** Notes that the request that has failed with this error never got a connection. */
+export function markUnsent(error: unknown): void {
+  unsent.add(Object(error));
+}
+
 export function failureOf(error: unknown): Failure {
-  const { name, code, cause } = Object(error) as ErrorFields & { readonly cause?: ErrorFields };
+  const fields = Object(error) as ErrorFields & { readonly cause?: ErrorFields };
+  if (unsent.has(fields)) return 'unsent';
   // The instance's member was declared dead.
-  if (code === 'ERR_SERVICE_UNAVAILABLE') return 'broken';
-  // fetch() reports network errors as a TypeError with a cause, and invalid arguments without one.
-  if (name !== 'TypeError' || !cause || CALLER_CODES.test(String(cause.code))) return 'caller';
-  if (isUnsent(cause)) return 'unsent';
-  return CLOSED_CODES.test(String(cause.code)) ? 'closed' : 'broken';
+  if (fields.code === 'ERR_SERVICE_UNAVAILABLE') return 'broken';
+  // Node and Deno report a network error as the cause of a TypeError. Bun throws it itself, with the URL as `path`.
+  const network = /^https?:/.test(String(fields.path)) ? fields : fields.name === 'TypeError' && fields.cause;
+  if (!network || CALLER_CODES.test(String(network.code))) return 'caller';
+  if (isUnsent(network)) return 'unsent';
+  return CLOSED_CODES.test(String(network.code)) || DENO_CLOSED.test(String(network.message)) ? 'closed' : 'broken';
 }
 
 function isUnsent(error: ErrorFields): boolean {
   // A host name with several addresses has one error for each.
   if (Array.isArray(error.errors)) return error.errors.every(isUnsent);
-  return error.syscall === 'connect' || error.syscall === 'getaddrinfo' || UNSENT_CODES.test(String(error.code));
+  const { syscall, code, message = '' } = error;
+  if (syscall === 'connect' || syscall === 'getaddrinfo' || UNSENT_CODES.test(String(code))) return true;
+  return BUN_UNSENT.test(message) || DENO_UNSENT.test(message);
 }

@@ -1,9 +1,11 @@
+import { type Body, bodyOf } from './body.ts';
+
 /** A call of fetch() in a form that can be sent more than once, and to another URL. */
 export interface ServiceRequest {
   readonly url: URL;
   readonly method: string;
   readonly headers: Headers;
-  readonly body: ArrayBuffer | ReadableStream | null;
+  readonly body: Body;
   /** The call as the platform has read it. */
   readonly source: Request;
   /** The first argument. A Request passes aborts on only until it is garbage-collected. */
@@ -26,27 +28,22 @@ export async function requestOf(url: URL, input: string | Request, init?: Reques
   // A Request has no getter for its dispatcher. Node 20 and 22 keep it under a symbol.
   const symbol = Object.getOwnPropertySymbols(source).find(({ description }) => description === 'dispatcher');
   if (symbol) extensions['dispatcher'] = Reflect.get(source, symbol);
-  return { url, method: source.method, headers: source.headers, body: await bodyOf(source), source, input, extensions };
-}
-
-/** A Request exposes every body as a stream. One that was not made from a stream is read, for retries. */
-async function bodyOf(request: Request): Promise<ServiceRequest['body']> {
-  if (request.body === null) return null;
-  let copy: Request;
-  try {
-    // The Fetch standard refuses this mode exactly when the body's source is a stream.
-    copy = new Request(request, { method: 'POST', mode: 'no-cors', cache: 'default', signal: null } as RequestInit);
-  } catch {
-    return request.body;
-  }
-  return copy.arrayBuffer();
+  return {
+    url,
+    method: source.method,
+    headers: source.headers,
+    body: await bodyOf(source, init?.body),
+    source,
+    input,
+    extensions,
+  };
 }
 
 /** The options for one exchange with one server. Redirects and `integrity` are left to the caller. */
 export function initOf({ method, headers, body, source, extensions }: ServiceRequest): RequestInit {
   const { cache, credentials, keepalive, mode, referrer, referrerPolicy } = source;
   const unchanged = { cache, credentials, keepalive, mode, referrer, referrerPolicy } as RequestInit;
-  return { ...extensions, ...unchanged, method, headers, body, duplex: 'half', redirect: 'manual' };
+  return { ...unchanged, ...extensions, method, headers, body, duplex: 'half', redirect: 'manual' };
 }
 
 /** The same request, after which its connection is closed. */

@@ -4,7 +4,8 @@ import type { CallSignals } from '../call-signals.ts';
 import { type HostNames, SERVICE_SUFFIX } from '../host-names.ts';
 import type { Instance } from '../types.ts';
 import type { Call } from '../upstream.ts';
-import { failureOf } from './failures.ts';
+import { dispatched } from './dispatched.ts';
+import { failureOf, markUnsent } from './failures.ts';
 import { globalFetch } from './global-fetch.ts';
 import { Outliers } from './outliers.ts';
 import {
@@ -144,7 +145,7 @@ export class ServiceFetch {
   /** One exchange. Until its body ends, it is aborted by the caller and by the death of the instance. */
   async #send(request: ServiceRequest, instance: Instance<unknown> | undefined): Promise<Response> {
     // Not call.signal: that ends with ok(), and the body may still stall afterwards.
-    const watch = instance && this.#signals.open(instance.member);
+    const watch = instance && this.#signals.open(instance);
     const controller = watch?.controller ?? new AbortController();
     const abort = (): void => controller.abort(request.source.signal.reason);
     request.source.signal.addEventListener('abort', abort);
@@ -154,12 +155,17 @@ export class ServiceFetch {
     };
     // Any connection to a shared port may end at the worker that is about to close its idle connections.
     const init = initOf(instance && this.#isPortDraining(instance) ? withoutKeepAlive(request) : request);
+    const { result, isWaiting } = dispatched(request.url, async () =>
+      globalFetch(request.url.href, { ...init, signal: controller.signal }),
+    );
     try {
-      const response = await globalFetch(request.url.href, { ...init, signal: controller.signal });
+      const response = await result;
       afterBody(response, release);
       return response;
     } catch (error) {
       release();
+      // An address that has vanished refuses nothing, so its member is declared dead before the connect times out.
+      if (controller.signal.aborted && !request.source.signal.aborted && isWaiting()) markUnsent(error);
       throw error;
     }
   }

@@ -1,0 +1,51 @@
+/** Bytes can be sent again, a stream only once. */
+export type Body = ArrayBuffer | ReadableStream | null;
+
+/** How much of a body of unknown kind is read to find its end. A stream may produce data without ever waiting. */
+const PEEK_BYTES_MAX = 1024 * 1024;
+
+let refusesStreams: boolean | undefined;
+
+/**
+ * A Request exposes every body as a stream. One that was not made from a stream is read, for retries. `given` is
+ * the body in the options of fetch().
+ */
+export async function bodyOf(request: Request, given: unknown): Promise<Body> {
+  if (given !== undefined && given !== null && !isStream(given)) return request.arrayBuffer();
+  if (request.body === null) return null;
+  if (given) return request.body;
+  refusesStreams ??= !withoutStream(
+    new Request('http://a/', { method: 'POST', body: new ReadableStream(), duplex: 'half' }),
+  );
+  if (!refusesStreams) return peeked(request.body);
+  return withoutStream(request)?.arrayBuffer() ?? request.body;
+}
+
+function isStream(body: unknown): boolean {
+  // Bun also takes an async generator function.
+  return typeof body === 'function' || Symbol.asyncIterator in Object(body);
+}
+
+/** The Fetch standard refuses this mode exactly when the body's source is a stream. Bun and Deno do not. */
+function withoutStream(request: Request): Request | undefined {
+  try {
+    return new Request(request, { method: 'POST', mode: 'no-cors', cache: 'default', signal: null } as RequestInit);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The bytes of a stream that ends within this turn of the event loop, else a stream with the same data. */
+async function peeked(body: ReadableStream<Uint8Array>): Promise<Body> {
+  const [ahead, whole] = body.tee();
+  const reader = ahead.getReader();
+  const nextTurn = new Promise<undefined>((resolve) => setImmediate(() => resolve(undefined)));
+  for (let bytes = 0; bytes <= PEEK_BYTES_MAX; ) {
+    const step = await Promise.race([reader.read(), nextTurn]);
+    if (step === undefined) break;
+    if (step.done) return new Response(whole).arrayBuffer();
+    bytes += Math.max(1, step.value.length);
+  }
+  reader.cancel().catch(() => undefined);
+  return whole;
+}

@@ -1,0 +1,18 @@
+import { fileURLToPath } from 'node:url';
+import { defineConfig } from 'vitest/config';
+
+// For Vitest on Bun and Deno (runtimes.test.ts). Both load TypeScript themselves.
+export default defineConfig({
+  root: fileURLToPath(new URL('../..', import.meta.url)),
+  test: {
+    include: ['test/registry/fetch.test.ts', 'test/calls/links.test.ts', 'test/cluster/{requests,shards}.test.ts'],
+    // That test runs a program of the manual on Node.
+    testNamePattern: /^(?!.*the deployment recipe)/,
+    pool: 'forks',
+    fileParallelism: false,
+    isolate: false,
+    setupFiles: ['test/helpers/setup.ts'],
+    testTimeout: 120_000,
+    tags: [{ name: 'slow' }, { name: 'sweep' }],
+  },
+});
