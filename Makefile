@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -96,6 +96,12 @@ chaos: build ## Real processes in network namespaces under restarts, partitions,
 
 sim-swarm: build ## Run many simulated clusters on all CPU cores (SEEDS=200)
 	@node dist/cli/main.js sim-swarm --seeds $(SEEDS) $(ARGS)
+
+sim-diff: $(INSTALLED) ## List the seeds whose events or packets differ from those of a commit (BASE=commit, SEEDS=200)
+	@$(NODE_TS) scripts/sim/diff.ts '$(BASE)' --seeds $(SEEDS) $(ARGS)
+
+sim-mixed: $(INSTALLED) ## Run simulated clusters in which a third of the processes are of a commit (BASE=commit, SEEDS=200)
+	@$(NODE_TS) scripts/sim/mixed.ts '$(BASE)' --seeds $(SEEDS) $(ARGS)
 
 sim-bugs: build ## Plant bugs in the engine one at a time, and find each by simulation
 	@node scripts/plant-bugs.mjs $(ARGS)

@@ -8,6 +8,13 @@ export function hash32(start: number, text: string): number {
   return hash;
 }
 
+/** The same over bytes. */
+export function hashBytes(start: number, bytes: Uint8Array, from = 0, end = bytes.length): number {
+  let hash = start;
+  for (let i = from; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
+  return hash;
+}
+
 /** The last step of MurmurHash3: each bit of the result depends on each bit of the value. u32. */
 export function mixBits(value: number): number {
   let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);

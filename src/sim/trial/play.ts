@@ -1,5 +1,5 @@
 import type { BackendName } from '../../kernels/contract.ts';
-import { HASH_START, hash32 } from '../../util/hash.ts';
+import { HASH_START, hash32, hashBytes } from '../../util/hash.ts';
 import type { SimulationOptions } from '../options.ts';
 import { Simulation } from '../simulation.ts';
 import type { TrialParameters } from './parameters.ts';
@@ -31,6 +31,12 @@ export function stage(
     trace: (line) => {
       digest = hash32(digest, line);
       trace?.(line);
+    },
+  });
+  simulation.check({
+    name: 'digest',
+    packet: (_, bytes) => {
+      digest = hashBytes(digest, bytes);
     },
   });
   const outcomeOf = (error: unknown, healMs: number, endState: Iterable<string> = []): Outcome => {
@@ -90,6 +96,6 @@ export interface TrialReport {
   readonly steps: number;
   /** Packets that the nodes sent. */
   readonly packets: number;
-  /** Hash of the whole trace. Equal runs have equal hashes. */
+  /** Hash of the whole trace and of all packets. Equal runs have equal hashes. */
   readonly digest: string;
 }

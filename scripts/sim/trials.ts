@@ -1,0 +1,81 @@
+// Loads the simulator's trials from the sources of the working tree or of a commit.
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
+import { build, type Plugin } from 'esbuild';
+import type { TRIALS } from '../../src/cli/swarm-worker.ts';
+import { ROOT } from '../release/build.ts';
+
+type Trials = typeof TRIALS;
+type Kind = keyof Trials;
+
+export interface Sweep {
+  /** The folder with the sources of the commit that was named. */
+  readonly base: string;
+  readonly seeds: readonly number[];
+  readonly kinds: readonly string[] | undefined;
+}
+
+/** Reads `COMMIT [--seeds 200] [--from 1] [--only kind,kind]`. Exits with 2 when that is wrong. */
+export function readSweep(): Sweep {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      seeds: { type: 'string', default: '200' },
+      from: { type: 'string', default: '1' },
+      only: { type: 'string' },
+    },
+  });
+  const [count, from] = [Number(values.seeds), Number(values.from)];
+  if (![count, from].every((value) => Number.isInteger(value) && value > 0))
+    stop('--seeds, --from: expected whole numbers from 1');
+  const seeds = Array.from({ length: count }, (_, i) => from + i);
+  return { base: sourcesOf(positionals[0] ?? ''), seeds, kinds: values.only?.split(',') };
+}
+
+/** The selected kinds. */
+export function kindsOf(trials: Trials, { kinds }: Sweep): Kind[] {
+  const all = Object.keys(trials) as Kind[];
+  const unknown = kinds?.find((kind) => !(kind in trials));
+  if (unknown !== undefined) stop(`--only: expected some of ${all.join(', ')}, got ${unknown}`);
+  return all.filter((kind) => kinds?.includes(kind) ?? true);
+}
+
+/** The trials must run with the backend `js`, because the addon belongs to one commit. */
+export async function loadTrials(tree: string, plugins: Plugin[] = []): Promise<Trials> {
+  const folder = mkdtempSync(join(tmpdir(), 'hearsay-trials-'));
+  process.env['HEARSAY_BACKEND'] = 'js';
+  try {
+    const outfile = join(folder, 'trials.mjs');
+    const entryPoints = [join(tree, 'src/cli/swarm-worker.ts')];
+    await build({ entryPoints, outfile, plugins, bundle: true, platform: 'node', format: 'esm', logLevel: 'error' });
+    return ((await import(pathToFileURL(outfile).href)) as { TRIALS: Trials }).TRIALS;
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+function sourcesOf(name: string): string {
+  const git = (...args: string[]): Buffer =>
+    execFileSync('git', args, { cwd: ROOT, maxBuffer: 2 ** 30, stdio: 'pipe' });
+  let commit: string;
+  try {
+    commit = git('rev-parse', '--verify', '--end-of-options', `${name}^{commit}`).toString().trim();
+  } catch {
+    stop(`BASE: expected a commit, got ${JSON.stringify(name)}`);
+  }
+  const folder = join(ROOT, 'out', 'sources', commit);
+  if (!existsSync(folder)) {
+    mkdirSync(folder, { recursive: true });
+    execFileSync('tar', ['-x', '-C', folder], { input: git('archive', commit, 'src', 'package.json') });
+  }
+  return folder;
+}
+
+function stop(message: string): never {
+  console.error(message);
+  process.exit(2);
+}
