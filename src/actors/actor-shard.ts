@@ -2,8 +2,9 @@ import type { ShardClock } from '../index.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { invoke } from './invoke.ts';
-import type { Session, States } from './states.ts';
-import { encodeRefusal, type Frame, Refusal, type Request } from './wire.ts';
+import { Run } from './run.ts';
+import type { States } from './states.ts';
+import { encodeRefusal, Refusal, type Request } from './wire.ts';
 
 /** What the shards of one host share. */
 export interface ActorHost {
@@ -19,9 +20,9 @@ export interface ActorHost {
 interface Mailbox {
   size: number;
   /** The run of the method that has the turn. */
-  run: string | undefined;
-  /** Gives the turn to each waiting call, the oldest first. */
-  readonly waiting: (() => void)[];
+  run: Run | undefined;
+  /** The calls that wait for the turn, the oldest first. */
+  readonly waiting: { readonly run: Run; readonly start: () => void }[];
   /** Of the latest call that has succeeded. */
   answer: string | undefined;
 }
@@ -50,12 +51,17 @@ export class ActorShard<S extends States = States> {
     return running;
   }
 
+  close(): void {
+    this.states.close();
+    for (const { run } of this.#mailboxes.values()) run?.abort(new Error('the shard of the actor has closed'));
+  }
+
   #refusalOf({ size, run }: Mailbox, key: string, { method, chain }: Request): Refusal | undefined {
     const { name, methods, mailbox } = this.#host.definition;
     if (!methods.has(method))
       return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
     if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
-    const start = chain.findIndex((frame) => frame[2] === run);
+    const start = chain.findIndex((frame) => frame[2] === run?.id);
     if (start < 0) return undefined;
     const cycle = [...chain.slice(start), [name, key]].map(([set, one]) => `${set}(${JSON.stringify(one)})`);
     return new Refusal(
@@ -67,18 +73,15 @@ export class ActorShard<S extends States = States> {
   /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
   async #run(mailbox: Mailbox, key: string, request: Request): Promise<string> {
     const { definition, deadline, clock } = this.#host;
-    const frame: Frame = [definition.name, key, this.#host.nextRun()];
-    const scope = { chain: [...request.chain, frame], isOver: false };
+    const run = new Run(request.chain, [definition.name, key, this.#host.nextRun()], clock);
     let waitedMs = 0;
     mailbox.size++;
     if (mailbox.run !== undefined) {
       const beganMs = clock.now();
-      await new Promise<void>((resolve) => mailbox.waiting.push(resolve));
+      await new Promise<void>((start) => mailbox.waiting.push({ run, start }));
       waitedMs = clock.now() - beganMs;
     }
-    mailbox.run = frame[2];
-    /** Set once the state was read. Also an exception may depend on the state, so it too waits for the store. */
-    let toConfirm: Session | undefined;
+    mailbox.run = run;
     let outcome: string | { readonly error: unknown };
     try {
       if (request.timeoutMs > 0 && waitedMs >= request.timeoutMs)
@@ -87,22 +90,24 @@ export class ActorShard<S extends States = States> {
       const session = opening instanceof Promise ? await opening : opening;
       const reading = session.read(key);
       const stored = reading instanceof Promise ? await reading : reading;
-      toConfirm = session;
-      const running = invoke({ definition, deadline, key, request, scope }, stored);
+      run.session = session;
+      const running = invoke({ definition, deadline, key, request, run }, stored);
       const { answer, state } = running instanceof Promise ? await running : running;
       if (state !== stored) session.write(key, state);
       outcome = answer;
     } catch (error) {
       outcome = { error };
     }
-    scope.isOver = true;
+    run.isOver = true;
     passTurn(mailbox);
     try {
-      const confirming = toConfirm?.confirm();
+      // An exception may depend on the state too, so it also waits for the store.
+      const confirming = run.session?.confirm();
       if (confirming) await confirming;
     } catch (error) {
       outcome = { error };
     }
+    run.release();
     if (--mailbox.size === 0 && this.#mailboxes.size > 0) this.#mailboxes.delete(key);
     if (typeof outcome !== 'string') {
       if (outcome.error instanceof Refusal) return encodeRefusal(outcome.error);
@@ -115,7 +120,6 @@ export class ActorShard<S extends States = States> {
 
 function passTurn(mailbox: Mailbox): void {
   const next = mailbox.waiting.shift();
-  // '' keeps the turn for the next call until it runs.
-  mailbox.run = next && '';
-  next?.();
+  mailbox.run = next?.run;
+  next?.start();
 }

@@ -1,36 +1,46 @@
-// Which methods wait for the call that is being made. The owner recognizes a cycle by it.
+// Which method makes a call. The call waits until that method's state is confirmed, and names it against cycles.
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Run } from './run.ts';
 import type { Frame } from './wire.ts';
 
 const NONE: readonly Frame[] = [];
 /** It slows all promises of a process from its first use on, so synchronous methods do without it. */
-const storage = new AsyncLocalStorage<Scope>();
+const storage = new AsyncLocalStorage<Run>();
 /** Functions without `async` that have returned a promise. */
 const returnsPromise = new WeakSet<object>();
-let synchronous: Scope | undefined;
-
-/** One run of a method. */
-export interface Scope {
-  /** The methods that wait for it, and itself last. */
-  readonly chain: readonly Frame[];
-  /** Timers that the method has set still see the scope after it has ended. */
-  isOver: boolean;
-}
+/** The runs in which such a function did so first. Their later calls cannot be told from others. */
+const untracked = new Set<Run>();
+let synchronous: Run | undefined;
 
 export function currentChain(): readonly Frame[] {
-  const scope = synchronous ?? storage.getStore();
-  return scope && !scope.isOver ? scope.chain : NONE;
+  const run = synchronous ?? storage.getStore();
+  return run && !run.isOver ? run.chain : NONE;
+}
+
+/** What a call that is made now must wait for. It rejects when the call must not be made. */
+export function outputGate(): Promise<unknown> | undefined {
+  const run = synchronous ?? storage.getStore();
+  if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
+  return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }
 
 /** `call` calls `method`. */
-export function runInScope(scope: Scope, method: object, call: () => unknown): unknown {
+export function runInScope(run: Run, method: object, call: () => unknown): unknown {
   const isAsync = returnsPromise.has(method) || Symbol.toStringTag in method;
   const outer = synchronous;
-  synchronous = scope;
+  synchronous = run;
   try {
-    const result = isAsync ? storage.run(scope, call) : call();
-    if (!isAsync && isThenable(result)) returnsPromise.add(method);
-    return result;
+    const result = isAsync ? storage.run(run, call) : call();
+    if (!isThenable(result)) return result;
+    if (!isAsync) {
+      returnsPromise.add(method);
+      untracked.add(run);
+    }
+    run.hold();
+    return Promise.resolve(result).finally(() => {
+      run.release();
+      untracked.delete(run);
+    });
   } finally {
     synchronous = outer;
   }

@@ -20,13 +20,15 @@ export class Deadline {
   }
 
   /** Rejects after the limit. The operation goes on, and its outcome is ignored. */
-  within<T>(what: string, operation: PromiseLike<T>): Promise<T> {
+  within<T>(what: string, operation: PromiseLike<T>, onOverdue?: (error: Error) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       let isOverdue = false;
       const cancel = this.#clock.after(this.#limitMs, () => {
         isOverdue = true;
         this.#overdue++;
-        reject(new Error(`${what} has not ended within ${this.#limitMs} ms`));
+        const error = new Error(`${what} has not ended within ${this.#limitMs} ms`);
+        reject(error);
+        onOverdue?.(error);
       });
       void Promise.resolve(operation)
         .then(resolve, reject)

@@ -1,7 +1,7 @@
 // Actors as the callbacks of shards.
 
 import type { Cluster, ShardGain, ShardLoss, Shards } from '../index.ts';
-import { AS_TEXT } from '../util/as-text.ts';
+import { ACTOR_HOOKS } from '../util/actor-hooks.ts';
 import { type ActorHost, ActorShard } from './actor-shard.ts';
 import { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
@@ -28,14 +28,14 @@ export function hostActors(cluster: ActorsCluster, definition: Definition): Shar
   const storeDeadline = new Deadline(clock, timeoutMs);
   const open = <S extends States>({ signal }: ShardGain, statesOf: (isBusy: (key: string) => boolean) => S) => {
     const shard = new ActorShard(host, statesOf);
-    signal.addEventListener('abort', () => shard.states.close());
+    signal.addEventListener('abort', () => shard.close());
     return shard;
   };
   const answer = (
     shard: ActorShard,
     { key, data }: { readonly key: string; readonly data: unknown },
   ): string | Promise<string> => shard.answer(key, decodeRequest(data as string));
-  const common = { ...placement, answer, [AS_TEXT]: true };
+  const common = { ...placement, answer, [ACTOR_HOOKS]: { hasStore: store !== undefined } };
   const reportLoss = ({ state }: ShardLoss): Promise<unknown> =>
     Promise.all([...(state ? unpack(state) : [])].map(async ([key, { json }]) => onLoss?.(key, JSON.parse(json))));
 

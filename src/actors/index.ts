@@ -1,14 +1,14 @@
 /** hearsay/actors: an object for each key, with typed methods and state that can survive a crash. */
 
 import type { ShardCallOptions, Shards } from '../index.ts';
-import { AS_TEXT } from '../util/as-text.ts';
+import { ACTOR_HOOKS } from '../util/actor-hooks.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import { invalidArgument } from '../util/error-helpers.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { HearsayError } from '../util/errors.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { converted, MS } from '../util/options.ts';
-import { currentChain } from './chain.ts';
+import { currentChain, outputGate } from './chain.ts';
 import { definitionOf, RESERVED_METHODS } from './definition.ts';
 import { type ActorsCluster, hostActors } from './host.ts';
 import type { ActorCallOptions, ActorStub, ActorsOptions } from './types.ts';
@@ -91,7 +91,7 @@ function limitsOf(options: ActorCallOptions | undefined): Limits {
 function askOptions(limits: Limits, method: string): ShardCallOptions {
   const known = limits === DEFAULT_LIMITS && defaultOptions.get(method);
   if (known) return known;
-  const options = { ...limits, headers: Object.freeze({ method }), [AS_TEXT]: true };
+  const options = { ...limits, headers: Object.freeze({ method }), [ACTOR_HOOKS]: true };
   if (limits === DEFAULT_LIMITS) defaultOptions.set(method, Object.freeze(options));
   return options;
 }
@@ -105,7 +105,13 @@ function call({ shards, key, limits }: Target, method: string, args: unknown[]):
   } catch (error) {
     return Promise.reject(invalidArgument(`${shards.name}.${method}(): the call did not run: ${errorMessage(error)}`));
   }
-  return shards.ask(key, request, askOptions(limits, method)).then((text: unknown) => {
+  const options = askOptions(limits, method);
+  const asking =
+    outputGate()?.then(
+      () => shards.ask(key, request, options),
+      (reason) => shards.ask(key, request, { ...options, signal: AbortSignal.abort(reason) }),
+    ) ?? shards.ask(key, request, options);
+  return asking.then((text: unknown) => {
     const answer = decodeAnswer(text as string);
     if (answer instanceof Refusal) throw new HearsayError(answer.code, `${shards.name}.${method}(): ${answer.message}`);
     return answer[0];

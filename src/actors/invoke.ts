@@ -1,9 +1,10 @@
 // One run of a method. It works on a parsed copy of the state, so a failure changes nothing.
 import { Buffer } from 'node:buffer';
-import { isThenable, runInScope, type Scope } from './chain.ts';
+import { isThenable, runInScope } from './chain.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition, Method } from './definition.ts';
 import { toJson } from './json.ts';
+import type { Run } from './run.ts';
 import type { StoredState } from './store.ts';
 import type { ActorContext } from './types.ts';
 import { ACTOR_BYTES_MAX, encodeResult, Refusal, type Request } from './wire.ts';
@@ -20,31 +21,47 @@ export interface Invocation {
   readonly deadline: Deadline;
   readonly key: string;
   readonly request: Request;
-  readonly scope: Scope;
+  readonly run: Run;
 }
 
 /** Throws or rejects with the program's exception, or a Refusal. */
 export function invoke(invocation: Invocation, stored: StoredState | undefined): Effect | Promise<Effect> {
-  const { definition, deadline, key, request, scope } = invocation;
+  const { definition, deadline, key, request, run } = invocation;
   const { version } = definition;
   const method = definition.methods.get(request.method) as Method;
   const before = currentJson(definition, key, stored);
   const state: unknown = JSON.parse(before);
-  let isDeleted = false;
-  const context: ActorContext = {
-    key,
-    delete() {
-      isDeleted = true;
-    },
-  };
+  const context = new MethodContext(key, run);
   const finish = (result: unknown): Effect => {
     const answer = bounded('result', encodeResult(result));
-    if (isDeleted) return { answer, state: undefined };
+    if (run.deletes) return { answer, state: undefined };
     const json = bounded('state', toJson(state, 'state'));
     return { answer, state: json === before ? stored : { version, json } };
   };
-  const result = runInScope(scope, method, () => method.call(context, state, ...request.args));
-  return isThenable(result) ? deadline.within(`${request.method}()`, result).then(finish) : finish(result);
+  const result = runInScope(run, method, () => method.call(context, state, ...request.args));
+  if (!isThenable(result)) return finish(result);
+  return deadline.within(`${request.method}()`, result, (overdue) => run.abort(overdue)).then(finish);
+}
+
+/** A class, because an object literal with a getter is slow to create. */
+class MethodContext implements ActorContext {
+  readonly key: string;
+  readonly #run: Run;
+
+  constructor(key: string, run: Run) {
+    this.key = key;
+    this.#run = run;
+  }
+
+  get signal(): AbortSignal {
+    return this.#run.signal;
+  }
+
+  readonly delete = (): void => {
+    this.#run.deletes = true;
+  };
+
+  readonly confirmed = (): Promise<void> => this.#run.confirmed() ?? Promise.resolve();
 }
 
 /** The state in the format of this host. */

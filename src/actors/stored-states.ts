@@ -103,7 +103,7 @@ class FencedSession implements Session {
   }
 
   confirm(): Promise<void> {
-    if (this.#failure) throw this.#failure;
+    if (this.#failure) return Promise.reject(this.#failure);
     this.#next ??= new Batch();
     if (!this.#isCommitting) void this.#commitAll();
     return this.#next.done;

@@ -7,6 +7,13 @@ export interface ActorContext {
   readonly key: string;
   /** Deletes the actor when the method returns. Its next call starts with `init`. */
   delete(): void;
+  /**
+   * Resolves when the state that the method was given is known to be current and stored. Await it before an effect
+   * outside of actors. Rejects with ERR_ABORTED when it is not; the call then fails and changes nothing.
+   */
+  confirmed(): Promise<void>;
+  /** Aborts when the method has timed out, its state was not confirmed, or its shard has closed. */
+  readonly signal: AbortSignal;
 }
 
 /** The methods of actors. Each gets the state, which it may change, and then the arguments of the call. */

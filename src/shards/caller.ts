@@ -23,7 +23,7 @@ export interface CallSettings {
   /** As JSON. */
   readonly headers: Uint8Array | undefined;
   readonly signal: AbortSignal | undefined;
-  /** See AS_TEXT. */
+  /** See ACTOR_HOOKS. */
   readonly asText: boolean;
 }
 

@@ -1,3 +1,4 @@
+import { ACTOR_HOOKS, type HostHooks } from '../util/actor-hooks.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
@@ -22,7 +23,7 @@ const JOB_WORKED_MS = 300_000;
 
 /** The callbacks of a host. With `isJob`, the promise of `gain` is the running work and not the opening. */
 export type Callbacks = Pick<SingletonOptions, 'answer' | 'lose' | 'merge' | 'onLoss'> &
-  Resolved<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean };
+  Resolved<Pick<SingletonOptions, 'gain'>> & { readonly isJob: boolean; readonly [ACTOR_HOOKS]?: HostHooks };
 
 /** Running calls that a closing shard waits for together. */
 class Batch {
@@ -338,7 +339,7 @@ export class Copies {
   }
 
   #run({ value }: Tenure, from: string, { key, data: given, headers }: ParsedCall): unknown {
-    // It is a string only for a host with AS_TEXT.
+    // It is a string only for a host with ACTOR_HOOKS.
     const data = given as Uint8Array;
     const { name, port } = this.#context;
     const { answer } = this.#callbacks;

@@ -64,7 +64,9 @@ export class HostList {
     if (member === this.#port.node && !isFirstHand) return;
     if (!known && record.stage === STAGE.caller) return;
     if (known?.life === record.life) {
-      if ((record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0)) <= 0) return;
+      const order = record.stage - known.stage || (record.revision ?? 0) - (known.revision ?? 0);
+      // An earlier release passes records on without the fields that it does not know.
+      if ((order || Object.keys(record).length - Object.keys(known).length) <= 0) return;
     } else if (known && !isFirstHand) {
       const bootId = this.#port.member(member)?.life;
       if (record.life !== bootId && (known.life === bootId || record.life < known.life)) return;
@@ -116,10 +118,10 @@ export class HostList {
       } else this.#noteDeparture({ name, ...record }, isReplaced);
     }
     const view = new View(living);
-    if (
-      view.digest !== this.#view.digest ||
-      view.all.some(({ version }, i) => version !== this.#view.all[i]?.version)
-    ) {
+    // The digest covers only the fields that all releases know.
+    const differs = (host: Host, i: number): boolean =>
+      (['version', 'storage', 'excluded'] as const).some((field) => host[field] !== this.#view.all[i]?.[field]);
+    if (view.digest !== this.#view.digest || view.all.some(differs)) {
       this.#view = view;
       this.#changedMs = port.clock.now();
     }

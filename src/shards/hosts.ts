@@ -1,6 +1,7 @@
 import { HASH_START, hash32, mixBits } from '../util/hash.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { hashOf, Rendezvous } from '../util/rendezvous.ts';
+import { agreedStorage, isSameStorage } from './storage.ts';
 
 export const SHARD_COUNT_MAX = 16_384;
 /** The `count` of a singleton. */
@@ -31,9 +32,22 @@ export interface HostRecord {
   /** Number of states that it has discarded, and when it last did. */
   readonly lost?: number;
   readonly lostAt?: number;
+  /** For actors: see STORAGE. */
+  readonly storage?: number;
+  /** 1 once its storage has differed. It also drains, so hosts that ignore these two fields give it nothing. */
+  readonly excluded?: number;
 }
 
-const OPTIONAL_FIELDS = ['version', 'revision', 'warmUpMs', 'failedAt', 'lost', 'lostAt'] as const;
+const OPTIONAL_FIELDS = [
+  'version',
+  'revision',
+  'warmUpMs',
+  'failedAt',
+  'lost',
+  'lostAt',
+  'storage',
+  'excluded',
+] as const;
 
 export interface Host extends HostRecord {
   readonly name: string;
@@ -69,10 +83,11 @@ export function shardOfKey(key: string, count: number): number {
 export class View {
   /** The oldest first. */
   readonly all: readonly Host[];
-  /** Those with the `count` of the oldest. The others take no part. */
+  /** Those with the `count` and the storage of the oldest. The others take no part. */
   readonly hosts: readonly Host[];
   /** undefined without hosts. */
   readonly count: number | undefined;
+  readonly storage: number | undefined;
   /** Equal at members that see the same hosts in the same stages. */
   readonly digest: number;
   /** Hosts that are no targets yet, because of `minUptimeMs`. */
@@ -85,7 +100,8 @@ export class View {
   constructor(living: Host[]) {
     this.all = living.sort((a, b) => a.since - b.since || (a.name < b.name ? -1 : 1));
     this.count = this.all[0]?.count;
-    this.hosts = this.all.filter(({ count }) => count === this.count);
+    this.storage = agreedStorage(this.all.filter(({ count, excluded }) => count === this.count && !excluded));
+    this.hosts = this.all.filter((host) => this.matches(host));
     // All hosts must choose the same targets, and version 1 knows neither `warmUpMs` nor `failedAt`.
     const isCurrent = this.all.every(({ version }) => version);
     const staying = this.hosts.filter(({ stage }) => stage === STAGE.host);
@@ -107,6 +123,11 @@ export class View {
   /** False when all hosts are draining. */
   get hasTakers(): boolean {
     return this.#takers.length > 0;
+  }
+
+  /** False for a host that takes no part. */
+  matches({ count, storage, excluded }: HostRecord): boolean {
+    return count === this.count && !excluded && isSameStorage(storage, this.storage);
   }
 
   host(name: string): Host | undefined {

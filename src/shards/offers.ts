@@ -4,6 +4,7 @@ import { type HostRecord, SINGLETON } from './hosts.ts';
 import { assumedLineage, choose, extend, isUncalledOriginal, overlap, type Rival } from './lineage.ts';
 import type { Offer, OfferOutcome } from './messages.ts';
 import type { Presence } from './presence.ts';
+import { isSameStorage } from './storage.ts';
 
 /** What offers need from their host. */
 export interface OfferPort {
@@ -34,6 +35,7 @@ export class Offers {
     const { hosts, record } = this.#context;
     if (offer.life !== record.life || sender.count !== record.count || offer.id >= Math.max(1, record.count))
       return Promise.resolve('refused');
+    if (sender.excluded || !isSameStorage(sender.storage, record.storage)) return Promise.resolve('refused');
     let known = this.#outcomes.get(from);
     if (known?.life !== sender.life) {
       for (const [name, { life: bootId }] of this.#outcomes)

@@ -1,4 +1,4 @@
-import { AS_TEXT } from '../util/as-text.ts';
+import { ACTOR_HOOKS } from '../util/actor-hooks.ts';
 import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
@@ -10,6 +10,7 @@ import { type Contacts, Lease } from './lease.ts';
 import {
   type Control,
   encodeResult,
+  type Offer,
   type ParsedCall,
   RESULT,
   type StatusReply,
@@ -17,6 +18,7 @@ import {
 } from './messages.ts';
 import { Offers } from './offers.ts';
 import { Presence } from './presence.ts';
+import { isSameStorage, STORAGE, storageDifference } from './storage.ts';
 import type { Drained, ShardLoss } from './types.ts';
 
 /** Calls of `gain` at a time, for shards that no other host offers. */
@@ -60,6 +62,8 @@ export class ShardHost {
   #cancelTimer: (() => void) | undefined;
   #hadQuorum = false;
   #isMismatchReported = false;
+  /** How its storage differs from that of the others. */
+  #exclusion: string | undefined;
   #drain: Drain | undefined;
 
   constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
@@ -76,7 +80,7 @@ export class ShardHost {
     });
     this.#context = context;
     this.quorum = quorum;
-    this.takesText = AS_TEXT in callbacks;
+    this.takesText = ACTOR_HOOKS in callbacks;
     this.copies = copies;
     this.#lease = lease;
     this.#presence = presence;
@@ -91,12 +95,14 @@ export class ShardHost {
     });
     context.hosts.onChange = () => this.#wake();
     const warmUpMs = Math.ceil(minUptimeMs);
-    context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs });
+    const hooks = callbacks[ACTOR_HOOKS];
+    const storage = hooks && { storage: hooks.hasStore ? STORAGE.store : STORAGE.memory };
+    context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs, ...storage });
     if (warmUpMs > 0) context.after(warmUpMs, () => context.announce({ warmUpMs: 0 }));
   }
 
   get isMismatched(): boolean {
-    return this.#context.hosts.view.count !== this.#context.record.count;
+    return !this.#context.hosts.view.matches(this.#context.record);
   }
 
   get hasQuorum(): boolean {
@@ -140,6 +146,7 @@ export class ShardHost {
   async control(from: string, sender: HostRecord, control: Control, state: Uint8Array): Promise<object> {
     if (control.what === 'survey') return this.claims.report(control);
     if (control.what === 'status') return this.#status(control);
+    this.#inferStorage(sender, control);
     return { verdict: await this.#offers.take(from, sender, control, state), generation: this.#presence.generation };
   }
 
@@ -158,6 +165,22 @@ export class ShardHost {
     this.#context.counters.dropped += this.copies.size;
     this.copies.stop();
     this.#drain?.end();
+  }
+
+  /** A host of an earlier release names no storage. Only without a store does it hand shards over with a state. */
+  #inferStorage(sender: HostRecord, { hasState, isDoubt }: Offer): void {
+    const { record } = this.#context;
+    if (!sender.storage && !isDoubt && sender.since < record.since)
+      this.#excludeUnless(hasState ? STORAGE.memory : STORAGE.store);
+  }
+
+  /** It is for good: otherwise this host would be the oldest after a rolling restart of the others. */
+  #excludeUnless(agreed: number | undefined): void {
+    const { record, hosts } = this.#context;
+    if (record.excluded || record.count !== hosts.view.count || isSameStorage(record.storage, agreed)) return;
+    this.#exclusion = storageDifference(record.storage, agreed);
+    this.#context.announce({ stage: STAGE.draining, excluded: 1 });
+    void this.drain(0);
   }
 
   #status({ digest, isBrief }: StatusRequest): StatusReply {
@@ -234,6 +257,7 @@ export class ShardHost {
   #updateRecord(): void {
     const context = this.#context;
     const { copies } = this;
+    this.#excludeUnless(context.hosts.view.storage);
     // A host that has got shards because no other could take them keeps them.
     if (copies.size > 0 && this.isWarming) context.announce({ warmUpMs: 0 });
     if (copies.isFailing && context.record.count === SINGLETON) {
@@ -245,6 +269,7 @@ export class ShardHost {
   /** Why no other host will take the copies of this one. */
   #whyDiscard(): ShardLoss['reason'] | undefined {
     if (this.#drain?.isOverdue) return 'timeout';
+    if (this.#exclusion) return 'lastHost';
     if (!this.#drain || (!this.isLast && !this.isMismatched)) return undefined;
     return this.#waitsUntil(this.claims.takeover.untilMs) ? undefined : 'lastHost';
   }
@@ -334,6 +359,8 @@ export class ShardHost {
   /** Says why a host that is mismatched takes no part. */
   get mismatch(): string {
     const { hosts, record } = this.#context;
+    if (this.#exclusion || record.count === hosts.view.count)
+      return `${this.#exclusion ?? storageDifference(record.storage, hosts.view.storage)}; it takes no part until it restarts`;
     const text = (count: number | undefined): string => (count === SINGLETON ? 'a singleton' : `count ${count}`);
     const oldest = JSON.stringify(hosts.view.all[0]?.name);
     return `this host has ${text(record.count)}, and the oldest host ${oldest} has ${text(hosts.view.count)}; it takes no part`;

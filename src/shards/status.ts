@@ -19,7 +19,7 @@ export async function surveyStatus(context: Context): Promise<ShardsStatus> {
   const open = hosts.flatMap((host) => host.open);
   const unavailable = hosts.length > 0 || last?.stage === STAGE.host ? size - new Set(open).size : 0;
   const losses = context.hosts.losses.filter(({ at }) => context.clock.wallMs() - at < LOSS_SHOWN_MS);
-  const isAgreed = view.all.every((host, i) => host.count !== view.count || replies[i]?.digest === view.digest);
+  const isAgreed = view.all.every((host, i) => !view.matches(host) || replies[i]?.digest === view.digest);
   const isAtRest =
     open.length === size && hosts.every(({ state, moving }) => state !== 'noQuorum' && moving.length === 0);
   return {
@@ -39,8 +39,8 @@ function hostStatus(
   reply: StatusReply | undefined,
   failing: ReadonlySet<string>,
 ): ShardHostStatus {
-  const { name, count, stage } = host;
-  if (count !== view.count) return { name, state: 'mismatched', open: [], moving: [] };
+  const { name, stage } = host;
+  if (!view.matches(host)) return { name, state: 'mismatched', open: [], moving: [] };
   if (!reply) return { name, state: 'silent', open: [], moving: [] };
   const copies = reply.copies
     .filter(([id]) => id < view.size)

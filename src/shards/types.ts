@@ -133,7 +133,7 @@ export interface MovingShard {
 export interface ShardHostStatus {
   /** Name of the member. */
   readonly name: string;
-  /** 'mismatched': its `count` differs from that of the oldest host. 'silent': it did not answer. */
+  /** 'mismatched': its `count` or `store` differs from the oldest host's. 'silent': it did not answer. */
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
   /** Why it lacks its shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` keeps failing. */
   readonly standby?: 'warming' | 'failing';

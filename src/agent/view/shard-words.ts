@@ -23,7 +23,7 @@ const HOST_STATES = {
   serving: 'serving',
   draining: 'draining',
   noQuorum: 'no quorum',
-  mismatched: 'other count',
+  mismatched: 'other count or store',
   silent: 'no answer',
   warming: 'warming up',
   failing: 'gain fails',

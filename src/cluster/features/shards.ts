@@ -10,7 +10,7 @@ import {
 } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
-import { AS_TEXT } from '../../util/as-text.ts';
+import { ACTOR_HOOKS } from '../../util/actor-hooks.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { invalidArgument } from '../../util/error-helpers.ts';
@@ -60,8 +60,8 @@ abstract class Owned {
 
   /**
    * Resolves when all hosts see the same hosts, and each shard is open only at its target. Below the quorum
-   * it waits. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose `count` differs from that
-   * of the oldest host.
+   * it waits. Rejects with ERR_ABORTED, and with ERR_CONFIG_INVALID on a host whose `count` or `store` differs
+   * from that of the oldest host.
    */
   settled(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {
     return this.#until('settled', options);
@@ -180,7 +180,7 @@ function settingsArgument(options: unknown): CallSettings {
     timeoutMs: msArgument('timeoutMs', given.timeoutMs, CALL_TIMEOUT_MS),
     signal: signalArgument('signal', given.signal),
     headers: headersArgument(given.headers),
-    asText: AS_TEXT in given,
+    asText: ACTOR_HOOKS in given,
   };
   if (Object.isFrozen(options) && Object.isFrozen(given.headers)) frozenSettings.set(options as object, settings);
   return settings;

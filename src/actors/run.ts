@@ -1,0 +1,65 @@
+import type { ShardClock } from '../index.ts';
+import { HearsayError } from '../util/errors.ts';
+import type { Session } from './states.ts';
+import type { Frame, Refusal } from './wire.ts';
+
+/** A failed confirmation rejects after this pause, so that a method which retries cannot block the event loop, ms. */
+const REJECTION_PAUSE_MS = 10;
+
+/** One run of a method. */
+export class Run {
+  /** No other run in the cluster has it. */
+  readonly id: string;
+  /** The methods that wait for it, and itself last. */
+  readonly chain: readonly Frame[];
+  /** Set once the state was read. */
+  session: Session | undefined;
+  /** It has given up its turn. */
+  isOver = false;
+  deletes = false;
+  readonly #clock: ShardClock;
+  /** The call without an answer, and the method while its promise is pending, even after its timeout. */
+  #holds = 1;
+  #confirmation: Promise<void> | undefined;
+  #abort: AbortController | undefined;
+
+  constructor(callers: readonly Frame[], frame: Frame, clock: ShardClock) {
+    this.id = frame[2];
+    this.chain = [...callers, frame];
+    this.#clock = clock;
+  }
+
+  get signal(): AbortSignal {
+    this.#abort ??= new AbortController();
+    return this.#abort.signal;
+  }
+
+  /** False once nothing is left to confirm. Timers and sockets that the method has opened still see the run. */
+  get isHeld(): boolean {
+    return this.#holds > 0;
+  }
+
+  hold(): void {
+    this.#holds++;
+  }
+
+  release(): void {
+    this.#holds--;
+  }
+
+  abort(reason: Error): void {
+    this.#abort ??= new AbortController();
+    this.#abort.abort(reason);
+  }
+
+  /** Resolves when the state that the method has read is current and durable. undefined without a store. */
+  confirmed(): Promise<void> | undefined {
+    this.#confirmation ??= this.session?.confirm();
+    return this.#confirmation?.catch(async ({ message }: Refusal) => {
+      const error = new HearsayError('ERR_ABORTED', `the state of the method was not confirmed: ${message}`);
+      this.abort(error);
+      await new Promise<void>((resolve) => this.#clock.after(REJECTION_PAUSE_MS, resolve));
+      throw error;
+    });
+  }
+}

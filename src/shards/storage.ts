@@ -1,0 +1,21 @@
+// Where a host of actors keeps their state. Hosts that disagree would each serve a part of the actors as new.
+
+/** Values of `storage` in a record. A higher value is a store too, and is its identity. */
+export const STORAGE = { memory: 1, store: 2 } as const;
+
+/** False when two hosts are known to keep state in different places. */
+export function isSameStorage(a: number | undefined, b: number | undefined): boolean {
+  return !a || !b || a === b || Math.min(a, b) === STORAGE.store;
+}
+
+/** The storage of the oldest host that names one, with the first identity that is known. */
+export function agreedStorage(oldestFirst: readonly { readonly storage?: number }[]): number | undefined {
+  const named = oldestFirst.flatMap(({ storage }) => storage || []);
+  return named[0] === STORAGE.store ? (named.find((storage) => storage > STORAGE.store) ?? named[0]) : named[0];
+}
+
+export function storageDifference(own: number | undefined, agreed: number | undefined): string {
+  if (own === STORAGE.memory) return 'this host has no `store`, and an older host has one';
+  if (agreed === STORAGE.memory) return 'this host has a `store`, and an older host has none';
+  return 'the `store` of this host is another database than that of an older host';
+}
