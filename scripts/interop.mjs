@@ -70,7 +70,10 @@ const SUITES = {
   postgres: {
     prepare() {
       findProgram('pg_ctlcluster', 'postgresql');
-      return { POSTGRES: installPackages('postgres') };
+      return {
+        POSTGRES: installPackages('postgres'),
+        FIRST_ACTORS: optional('actors beside their first release', () => buildVersion('d7fbcc63')),
+      };
     },
   },
   ecosystem: {

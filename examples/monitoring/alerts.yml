@@ -56,3 +56,24 @@ groups:
         annotations:
           summary: A host of {{ $labels.name }} has discarded state.
           description: Its warning HEARSAY_SHARD_LOST says why.
+
+      - alert: HearsayActorStoreFailing
+        expr: |
+          max by (job, name) (hearsay_shard_hosts_without_store) > 0
+            or sum by (job, name) (hearsay_shard_store_failing) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Hosts of {{ $labels.name }} that cannot use their store: {{ $value }}.'
+          description: '`hearsay shards NAME` shows the error of the store.'
+
+      # From the members that call. A call that a method has refused is an ordinary result.
+      - alert: HearsayShardCallsFailing
+        expr: |
+          sum by (job, name) (rate(hearsay_shard_call_errors_total{code!="ERR_CALL_REFUSED"}[5m]))
+            / sum by (job, name) (rate(hearsay_shard_calls_total[5m])) > 0.05
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5 % of the calls of {{ $labels.name }} fail.
+          description: hearsay_shard_call_errors_total has their codes.

@@ -1,10 +1,12 @@
 import type { ShardClock } from '../index.ts';
+import { REDIRECT } from '../util/actor-hooks.ts';
+import { isCallRefused } from './call-refused.ts';
 import type { Deadline } from './deadline.ts';
 import type { Definition } from './definition.ts';
 import { invoke } from './invoke.ts';
 import { Run } from './run.ts';
 import type { States } from './states.ts';
-import { encodeRefusal, Refusal, type Request } from './wire.ts';
+import { encodeCallRefused, encodeRefusal, MOVED, Refusal, type Request } from './wire.ts';
 
 /** What the shards of one host share. */
 export interface ActorHost {
@@ -16,13 +18,16 @@ export interface ActorHost {
   nextRun(): string;
 }
 
+/** The encoded result or refusal. */
+export type Answer = string | typeof REDIRECT;
+
 /** The unanswered calls of one key. */
 interface Mailbox {
   size: number;
   /** The run of the method that has the turn. */
   run: Run | undefined;
-  /** The calls that wait for the turn, the oldest first. */
-  readonly waiting: { readonly run: Run; readonly start: () => void }[];
+  /** The calls that wait for the turn, the oldest first. One that gets a refusal ends without it. */
+  readonly waiting: { readonly run: Run; readonly wake: (refusal?: Refusal) => void }[];
   /** Of the latest call that has succeeded. */
   answer: string | undefined;
 }
@@ -32,18 +37,19 @@ export class ActorShard<S extends States = States> {
   readonly states: S;
   readonly #host: ActorHost;
   readonly #mailboxes = new Map<string, Mailbox>();
+  #isClosed = false;
 
   constructor(host: ActorHost, statesOf: (isBusy: (key: string) => boolean) => S) {
     this.#host = host;
     this.states = statesOf((key) => this.#mailboxes.has(key));
   }
 
-  /** The encoded result or refusal, or a promise of it. An exception of the program is a rejection. */
-  answer(key: string, request: Request): string | Promise<string> {
+  /** A fault of the program is a rejection. */
+  answer(key: string, request: Request): Answer | Promise<Answer> {
     const known = this.#mailboxes.size > 0 ? this.#mailboxes.get(key) : undefined;
     const mailbox = known ?? { size: 0, run: undefined, waiting: [], answer: undefined };
     const refusal = this.#refusalOf(mailbox, key, request);
-    if (refusal) return encodeRefusal(refusal);
+    if (refusal) return answerOf(refusal);
     const running = this.#run(mailbox, key, request);
     // Most calls without a store have ended by now, and no other call has to find their mailbox.
     if (mailbox.size === 0) return mailbox.answer ?? running;
@@ -51,13 +57,21 @@ export class ActorShard<S extends States = States> {
     return running;
   }
 
+  /** Sends the waiting calls back, so that a handoff waits for one method of each key and not for its backlog. */
+  release(): void {
+    for (const mailbox of this.#mailboxes.values()) refuseWaiting(mailbox, MOVED);
+  }
+
   close(): void {
+    this.#isClosed = true;
+    this.release();
     this.states.close();
     for (const { run } of this.#mailboxes.values()) run?.abort(new Error('the shard of the actor has closed'));
   }
 
   #refusalOf({ size, run }: Mailbox, key: string, { method, chain }: Request): Refusal | undefined {
     const { name, methods, mailbox } = this.#host.definition;
+    if (this.#isClosed) return MOVED;
     if (!methods.has(method))
       return new Refusal('ERR_METHOD_UNKNOWN', 'the call did not run: its owner has no such method');
     if (size >= mailbox) return new Refusal('ERR_MAILBOX_FULL', `the call did not run: ${size} calls of its key wait`);
@@ -71,25 +85,30 @@ export class ActorShard<S extends States = States> {
   }
 
   /** Awaits only promises: with a synchronous method and state in memory, a call ends in its own turn. */
-  async #run(mailbox: Mailbox, key: string, request: Request): Promise<string> {
+  async #run(mailbox: Mailbox, key: string, request: Request): Promise<Answer> {
     const { definition, deadline, clock } = this.#host;
     const run = new Run(request.chain, [definition.name, key, this.#host.nextRun()], clock);
-    let waitedMs = 0;
     mailbox.size++;
-    if (mailbox.run !== undefined) {
+    if (mailbox.run) {
       const beganMs = clock.now();
-      await new Promise<void>((start) => mailbox.waiting.push({ run, start }));
-      waitedMs = clock.now() - beganMs;
+      let refusal = await new Promise<Refusal | undefined>((wake) => mailbox.waiting.push({ run, wake }));
+      if (!refusal && request.timeoutMs > 0 && clock.now() - beganMs >= request.timeoutMs) {
+        refusal = new Refusal('ERR_MAILBOX_FULL', 'the call did not run: it waited in the mailbox until its timeout');
+        passTurn(mailbox);
+      }
+      if (refusal) {
+        this.#leave(mailbox, key);
+        return answerOf(refusal);
+      }
     }
     mailbox.run = run;
     let outcome: string | { readonly error: unknown };
     try {
-      if (request.timeoutMs > 0 && waitedMs >= request.timeoutMs)
-        throw new Refusal('ERR_MAILBOX_FULL', 'the call did not run: it waited in the mailbox until its timeout');
       const opening = this.states.session();
       const session = opening instanceof Promise ? await opening : opening;
       const reading = session.read(key);
       const stored = reading instanceof Promise ? await reading : reading;
+      if (this.#isClosed) throw MOVED;
       run.session = session;
       const running = invoke({ definition, deadline, key, request, run }, stored);
       const { answer, state } = running instanceof Promise ? await running : running;
@@ -97,6 +116,8 @@ export class ActorShard<S extends States = States> {
       outcome = answer;
     } catch (error) {
       outcome = { error };
+      // The state cannot be read. Each waiting call would take a timeout of its own to find that out.
+      if (!run.session && error instanceof Refusal) refuseWaiting(mailbox, error);
     }
     run.isOver = true;
     passTurn(mailbox);
@@ -108,18 +129,30 @@ export class ActorShard<S extends States = States> {
       outcome = { error };
     }
     run.release();
-    if (--mailbox.size === 0 && this.#mailboxes.size > 0) this.#mailboxes.delete(key);
-    if (typeof outcome !== 'string') {
-      if (outcome.error instanceof Refusal) return encodeRefusal(outcome.error);
-      throw outcome.error;
-    }
+    this.#leave(mailbox, key);
+    if (typeof outcome !== 'string') return answerOf(outcome.error);
     mailbox.answer = outcome;
     return outcome;
   }
+
+  #leave(mailbox: Mailbox, key: string): void {
+    if (--mailbox.size === 0 && this.#mailboxes.size > 0) this.#mailboxes.delete(key);
+  }
+}
+
+/** Throws a fault of the program. */
+function answerOf(error: unknown): Answer {
+  if (error instanceof Refusal) return error === MOVED ? REDIRECT : encodeRefusal(error);
+  if (isCallRefused(error)) return encodeCallRefused(error);
+  throw error;
 }
 
 function passTurn(mailbox: Mailbox): void {
   const next = mailbox.waiting.shift();
   mailbox.run = next?.run;
-  next?.start();
+  next?.wake();
+}
+
+function refuseWaiting({ waiting }: Mailbox, refusal: Refusal): void {
+  for (const { wake } of waiting.splice(0)) wake(refusal);
 }

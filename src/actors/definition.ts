@@ -2,11 +2,9 @@ import { invalidArgument } from '../util/error-helpers.ts';
 import { unknownKeys } from '../util/misspelling.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import { AS_IS, converted, MS, NUMBER } from '../util/options.ts';
-import type { ActorStore } from './store.ts';
+import { type ActorStore, TIMEOUT_MS } from './store.ts';
 import type { ActorContext, ActorsOptions } from './types.ts';
 
-/** Below the 5 s that a handoff waits for a running call. */
-const TIMEOUT_MS = 4000;
 const MAILBOX = 1024;
 const COUNT = 256;
 const STORED_IDLE_MS = 300_000;

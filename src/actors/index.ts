@@ -1,26 +1,18 @@
 /** hearsay/actors: an object for each key, with typed methods and state that can survive a crash. */
 
-import type { ShardCallOptions, Shards } from '../index.ts';
-import { ACTOR_HOOKS } from '../util/actor-hooks.ts';
-import { BoundedMap } from '../util/bounded-map.ts';
+import type { Shards } from '../index.ts';
 import { invalidArgument } from '../util/error-helpers.ts';
-import { errorMessage } from '../util/error-message.ts';
-import { HearsayError } from '../util/errors.ts';
-import { unknownKeys } from '../util/misspelling.ts';
-import { converted, MS } from '../util/options.ts';
-import { currentChain, outputGate } from './chain.ts';
-import { definitionOf, RESERVED_METHODS } from './definition.ts';
+import { definitionOf } from './definition.ts';
 import { type ActorsCluster, hostActors } from './host.ts';
+import { Stubs } from './stub.ts';
 import type { ActorCallOptions, ActorStub, ActorsOptions } from './types.ts';
-import { decodeAnswer, encodeRequest, Refusal } from './wire.ts';
 
+export { CallRefused } from './call-refused.ts';
 export { type MemoryStoreOptions, memoryStore } from './memory-store.ts';
-export { type PostgresPool, postgresStore } from './postgres-store.ts';
+export type { PostgresPool } from './postgres/pool.ts';
+export { postgresStore } from './postgres/store.ts';
 export type { ActorStore, StateChanges, StoredState } from './store.ts';
 export type { ActorCallOptions, ActorContext, ActorMethods, ActorStub, ActorsOptions } from './types.ts';
-
-/** Above the limit of a method and that of a commit together, so the caller hears which one has hung. */
-const CALL_TIMEOUT_MS = 10_000;
 
 /** The actors of one name. */
 export interface Actors<Methods> {
@@ -50,70 +42,8 @@ export function actors<State extends object, Methods>(
 export function actors<Methods>(cluster: ActorsCluster, name: string): Actors<Methods>;
 export function actors(cluster: ActorsCluster, name: string, options?: unknown): Actors<unknown> {
   if (typeof cluster?.shards !== 'function') throw invalidArgument('cluster: expected a started Cluster');
-  const shards =
-    options === undefined
-      ? cluster.shards(name)
-      : hostActors(cluster, definitionOf(name, options as ActorsOptions<unknown, unknown>));
-  return { shards, get: (key, given) => new Proxy({ shards, key, limits: limitsOf(given) }, STUB) };
-}
-
-interface Limits {
-  readonly timeoutMs: number;
-  readonly signal?: AbortSignal | undefined;
-}
-
-interface Target {
-  readonly shards: Shards;
-  readonly key: string;
-  readonly limits: Limits;
-}
-
-const STUB: ProxyHandler<Target> = {
-  get: (target, method) =>
-    typeof method === 'string' && !RESERVED_METHODS.includes(method)
-      ? (...args: unknown[]) => call(target, method, args)
-      : undefined,
-};
-
-const DEFAULT_LIMITS: Limits = { timeoutMs: CALL_TIMEOUT_MS };
-/** By method. ask() checks frozen options only once. */
-const defaultOptions = new BoundedMap<string, ShardCallOptions>(1024);
-
-function limitsOf(options: ActorCallOptions | undefined): Limits {
-  if (options === undefined) return DEFAULT_LIMITS;
-  if (typeof options !== 'object' || options === null) throw invalidArgument('options: expected an object');
-  const problems = unknownKeys('', { ...options }, ['timeoutMs', 'signal']);
-  if (problems.length > 0) throw invalidArgument(problems.join('; '));
-  const { timeoutMs = CALL_TIMEOUT_MS, signal } = converted(options, { timeoutMs: MS });
-  return { timeoutMs, signal };
-}
-
-function askOptions(limits: Limits, method: string): ShardCallOptions {
-  const known = limits === DEFAULT_LIMITS && defaultOptions.get(method);
-  if (known) return known;
-  const options = { ...limits, headers: Object.freeze({ method }), [ACTOR_HOOKS]: true };
-  if (limits === DEFAULT_LIMITS) defaultOptions.set(method, Object.freeze(options));
-  return options;
-}
-
-function call({ shards, key, limits }: Target, method: string, args: unknown[]): Promise<unknown> {
-  // Optional parameters at the end may be passed as undefined.
-  while (args.length > 0 && args.at(-1) === undefined) args.pop();
-  let request: string;
-  try {
-    request = encodeRequest({ method, args, timeoutMs: limits.timeoutMs, chain: currentChain() });
-  } catch (error) {
-    return Promise.reject(invalidArgument(`${shards.name}.${method}(): the call did not run: ${errorMessage(error)}`));
-  }
-  const options = askOptions(limits, method);
-  const asking =
-    outputGate()?.then(
-      () => shards.ask(key, request, options),
-      (reason) => shards.ask(key, request, { ...options, signal: AbortSignal.abort(reason) }),
-    ) ?? shards.ask(key, request, options);
-  return asking.then((text: unknown) => {
-    const answer = decodeAnswer(text as string);
-    if (answer instanceof Refusal) throw new HearsayError(answer.code, `${shards.name}.${method}(): ${answer.message}`);
-    return answer[0];
-  });
+  const definition = options === undefined ? undefined : definitionOf(name, options as ActorsOptions<unknown, unknown>);
+  const shards = definition ? hostActors(cluster, definition) : cluster.shards(name);
+  const stubs = new Stubs(shards, definition?.methods);
+  return { shards, get: (key, given) => stubs.get(key, given) };
 }

@@ -10,6 +10,7 @@ import { Refusal } from './wire.ts';
 export const ACTOR_SHARD_BYTES_MAX = 16 * 1024 * 1024;
 /** A packed shard is this line, then `key as JSON, tab, version, tab, state` for each actor. */
 const HEADER = 'hearsay actors 1\n';
+const NEWLINE = 10;
 
 /** The states of a shard without a store. They move with it. */
 export class MemoryStates implements States, Session {
@@ -78,6 +79,10 @@ export function mergeShards(winner: Uint8Array, loser: Uint8Array, conflict: Sha
   }
   if (lost.size > 0) conflict.discard(pack(lost));
   return pack(kept);
+}
+
+export function countActors(packed: Uint8Array): number {
+  return packed.reduce((lines, byte) => lines + Number(byte === NEWLINE), 0) - 1;
 }
 
 export function unpack(packed: Uint8Array): Map<string, StoredState> {

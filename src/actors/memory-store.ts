@@ -18,7 +18,13 @@ interface Table {
 /** A store in the memory of this process, for tests and for `hearsay/sim`. Give the same one to all hosts. */
 export function memoryStore({ around = (_, run) => run() }: MemoryStoreOptions = {}): ActorStore {
   const tables = new Map<string, Table>();
+  const identities = new Map<string, number>();
   return {
+    identify: async (name, proposal) =>
+      around('identify', () => {
+        if (!identities.has(name)) identities.set(name, proposal);
+        return identities.get(name) as number;
+      }),
     acquire: async (name, shard, count) =>
       around('acquire', () => {
         const table = tables.get(name) ?? { count, tokens: new Map(), states: new Map() };

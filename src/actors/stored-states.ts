@@ -1,61 +1,68 @@
 import type { ShardClock } from '../index.ts';
 import { errorMessage } from '../util/error-message.ts';
-import type { Deadline } from './deadline.ts';
 import { StateCache } from './state-cache.ts';
 import type { Session, States } from './states.ts';
-import type { ActorStore, StoredState } from './store.ts';
-import { Refusal } from './wire.ts';
+import { isUnchanged, type StateChanges, type StoredState } from './store.ts';
+import type { StoreClient } from './store-client.ts';
+import { MOVED, Refusal } from './wire.ts';
+
+/**
+ * After this long without a commit, the token is checked before a method runs, ms. Another host may have taken it
+ * unnoticed, and a method whose commit is refused cannot run again.
+ */
+const TRUSTED_MS = 1000;
+/** A token that was taken is acquired at most this often, so that one side of a partition makes progress, ms. */
+const CONTENDED_MS = 1000;
 
 export interface StoredShard {
-  readonly store: ActorStore;
-  readonly name: string;
+  readonly store: StoreClient;
   readonly id: number;
-  readonly count: number;
   readonly clock: ShardClock;
   readonly idleMs: number;
-  readonly deadline: Deadline;
+  /** Aborts when the shard closes. It must not take the token back from its new owner then. */
+  readonly signal: AbortSignal;
   /** True while a call of this key has no answer, so its state may be uncommitted. */
   isBusy(key: string): boolean;
-  /** Another host has the token. */
-  abandon(): void;
 }
 
-/** The states of a shard in a store. After an error of the store, the next call acquires and loads anew. */
+/** The states of a shard in a store. Its first call acquires the token, and so does the first after a failure. */
 export class StoredStates implements States {
   readonly #shard: StoredShard;
-  #current: FencedSession | Promise<FencedSession> | undefined;
-  #isClosed = false;
+  #current: FencedSession | undefined;
+  #opening: Promise<Session> | undefined;
 
   constructor(shard: StoredShard) {
     this.#shard = shard;
   }
 
   session(): Session | Promise<Session> {
-    if (this.#current instanceof FencedSession && !this.#current.isValid) this.#current = undefined;
-    // A closed shard must not take the token back from its new owner.
-    if (this.#isClosed) throw new Refusal('ERR_SHARD_UNAVAILABLE', 'the call did not run: its shard has moved');
-    this.#current ??= this.acquire().catch((error) => {
-      this.#current = undefined;
-      throw notRun(error);
+    if (this.#current?.isTrusted) return this.#current;
+    this.#opening ??= this.#open().finally(() => {
+      this.#opening = undefined;
     });
-    return this.#current;
-  }
-
-  /** Rejects with the error of the store. */
-  async acquire(): Promise<FencedSession> {
-    const { store, name, id, count, deadline } = this.#shard;
-    // Not before the promise is stored, or a failure could not remove it.
-    await undefined;
-    if (deadline.isSaturated) throw new Error('too many of its operations have not ended');
-    const session = new FencedSession(this.#shard, await deadline.within('acquire', store.acquire(name, id, count)));
-    this.#current = session;
-    if (this.#isClosed) session.close();
-    return session;
+    return this.#opening;
   }
 
   close(): void {
-    this.#isClosed = true;
-    if (this.#current instanceof FencedSession) this.#current.close();
+    this.#current?.close();
+  }
+
+  async #open(): Promise<Session> {
+    const { store, id, clock, signal } = this.#shard;
+    const last = this.#current;
+    if (last && !last.failure) {
+      await last.confirm().catch(() => undefined);
+      const { failure } = last as FencedSession;
+      if (!failure) return last;
+      if (!failure.isTaken) throw notRun(failure.why);
+    }
+    const waitMs = last?.failure?.isTaken ? Math.ceil(last.acquiredMs + CONTENDED_MS - clock.now()) : 0;
+    if (waitMs > 0) await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    if (signal.aborted) throw MOVED;
+    const token = await store.acquire(id).catch((error) => Promise.reject(notRun(storeFailed(error))));
+    if (signal.aborted) throw MOVED;
+    this.#current = new FencedSession(this.#shard, token);
+    return this.#current;
   }
 }
 
@@ -70,13 +77,23 @@ class Batch {
   });
 }
 
-/** What is known under one fencing token. One commit runs at a time, and the calls meanwhile share the next. */
+interface Failure {
+  readonly why: string;
+  /** Another host has the token. */
+  readonly isTaken?: boolean;
+  /** The commit may have been applied. */
+  readonly isUnknown?: boolean;
+}
+
+/** What is known while no other host acquires the shard. One commit runs at a time, and later calls share the next. */
 class FencedSession implements Session {
-  readonly #shard: StoredShard;
-  readonly #token: number;
-  readonly #cache: StateCache;
+  readonly acquiredMs: number;
   /** Why nothing that this session has read can be trusted any more. */
-  #failure: Refusal | undefined;
+  failure: Failure | undefined;
+  readonly #shard: StoredShard;
+  readonly #cache: StateCache;
+  #token: number;
+  #confirmedMs: number;
   #next: Batch | undefined;
   #isCommitting = false;
 
@@ -84,10 +101,12 @@ class FencedSession implements Session {
     this.#shard = shard;
     this.#token = token;
     this.#cache = new StateCache(shard.clock, shard.idleMs, (key) => !shard.isBusy(key));
+    this.acquiredMs = shard.clock.now();
+    this.#confirmedMs = this.acquiredMs;
   }
 
-  get isValid(): boolean {
-    return this.#failure === undefined;
+  get isTrusted(): boolean {
+    return !this.failure && this.#shard.clock.now() - this.#confirmedMs < TRUSTED_MS;
   }
 
   read(key: string): StoredState | undefined | Promise<StoredState | undefined> {
@@ -96,14 +115,14 @@ class FencedSession implements Session {
   }
 
   write(key: string, state: StoredState | undefined): void {
-    if (this.#failure) throw this.#failure;
+    if (this.failure) throw changedNothing(this.failure);
     this.#cache.set(key, state);
     this.#next ??= new Batch();
     this.#next.changes.set(key, state);
   }
 
   confirm(): Promise<void> {
-    if (this.#failure) return Promise.reject(this.#failure);
+    if (this.failure) return Promise.reject(changedNothing(this.failure));
     this.#next ??= new Batch();
     if (!this.#isCommitting) void this.#commitAll();
     return this.#next.done;
@@ -114,50 +133,69 @@ class FencedSession implements Session {
   }
 
   async #load(key: string): Promise<StoredState | undefined> {
-    const { store, name, deadline } = this.#shard;
-    try {
-      if (deadline.isSaturated) throw new Error('too many of its operations have not ended');
-      const state = await deadline.within('load', store.load(name, key));
-      this.#cache.set(key, state);
-      return state;
-    } catch (error) {
-      throw notRun(error);
-    }
+    const state = await this.#shard.store.load(key).catch((error) => Promise.reject(notRun(storeFailed(error))));
+    if (this.failure) throw notRun(this.failure.why);
+    this.#cache.set(key, state);
+    return state;
   }
 
   async #commitAll(): Promise<void> {
-    const { store, name, id, deadline, abandon } = this.#shard;
     this.#isCommitting = true;
     // Calls that have arrived together join the first batch.
     await undefined;
     for (let batch = this.#next; batch; batch = this.#next) {
       this.#next = undefined;
-      try {
-        if (await deadline.within('commit', store.commit(name, id, this.#token, batch.changes))) batch.resolve();
-        else {
-          batch.reject(this.#fail('another host has acquired its shard'));
-          abandon();
-        }
-      } catch (error) {
-        const why = `the store failed: ${errorMessage(error)}`;
-        const unchanged = this.#fail(why);
-        const unknown = new Refusal('ERR_OUTCOME_UNKNOWN', `the method ran, and may or may not be committed: ${why}`);
-        batch.reject(batch.changes.size > 0 ? unknown : unchanged);
+      const failure = await this.#commit(batch.changes);
+      if (failure) this.#fail(batch, failure);
+      else {
+        this.#confirmedMs = this.#shard.clock.now();
+        batch.resolve();
       }
     }
     this.#isCommitting = false;
   }
 
+  async #commit(changes: StateChanges): Promise<Failure | undefined> {
+    const { store, id } = this.#shard;
+    try {
+      if (await store.commit(id, this.#token, changes)) return undefined;
+      return { why: 'another host has acquired its shard', isTaken: true };
+    } catch (error) {
+      const why = storeFailed(error);
+      if (changes.size === 0 || isUnchanged(error)) return { why };
+      return (await this.#commitAgain(changes).catch(() => false)) ? undefined : { why, isUnknown: true };
+    }
+  }
+
+  /**
+   * Settles an unknown outcome. A new token keeps the first attempt from arriving late. If it is the next one, no
+   * other host has written since, and the same states can be written again.
+   */
+  async #commitAgain(changes: StateChanges): Promise<boolean> {
+    const { store, id, signal } = this.#shard;
+    if (signal.aborted || (await store.acquire(id)) !== this.#token + 1) return false;
+    return store.commit(id, ++this.#token, changes);
+  }
+
   /** Ends the session, and with it the calls that were not sent to the store. */
-  #fail(why: string): Refusal {
-    this.#failure = new Refusal('ERR_STORE_FAILED', `the method ran and changed nothing: ${why}`);
-    this.#next?.reject(this.#failure);
+  #fail(batch: Batch, failure: Failure): void {
+    const unknown = `the method ran, and may or may not be committed: ${failure.why}`;
+    this.failure = failure;
+    batch.reject(failure.isUnknown ? new Refusal('ERR_OUTCOME_UNKNOWN', unknown) : changedNothing(failure));
+    this.#next?.reject(changedNothing(failure));
     this.#next = undefined;
     this.close();
-    return this.#failure;
   }
 }
 
-function notRun(error: unknown): Refusal {
-  return new Refusal('ERR_STORE_FAILED', `the call did not run: the store failed: ${errorMessage(error)}`);
+function storeFailed(error: unknown): string {
+  return `the store failed: ${errorMessage(error)}`;
+}
+
+function notRun(why: string): Refusal {
+  return new Refusal('ERR_STORE_FAILED', `the call did not run: ${why}`);
+}
+
+function changedNothing({ why }: Failure): Refusal {
+  return new Refusal('ERR_STORE_FAILED', `the method ran and changed nothing: ${why}`);
 }

@@ -1,9 +1,12 @@
 // The data of an actor's call and of its answer, both JSON (docs/internals/wire.md, "Actors").
 import { ERROR_CODES, type ErrorCode } from '../util/errors.ts';
+import { CallRefused } from './call-refused.ts';
 import { toJson } from './json.ts';
 
 /** Most bytes of a state, of a call and of a result, as JSON. The last two are the limits of a shard's call. */
 export const ACTOR_BYTES_MAX = 1024 * 1024;
+/** Most characters of a key in a message. */
+const KEY_CHARACTERS = 100;
 
 /** A running method that waits for a call: its actor, and an id of that run. */
 export type Frame = readonly [name: string, key: string, run: string];
@@ -25,6 +28,21 @@ export class Refusal {
   constructor(code: ErrorCode, message: string) {
     this.code = code;
     this.message = message;
+  }
+}
+
+/** The shard has closed before the call began. The caller tries the next owner. */
+export const MOVED = new Refusal('ERR_SHARD_UNAVAILABLE', 'the call did not run: its shard has moved');
+
+export function describeCall(method: string, key: string): string {
+  return `${method}() of ${JSON.stringify(key.slice(0, KEY_CHARACTERS))}`;
+}
+
+export function describeRequest(key: string, text: string): string {
+  try {
+    return describeCall(decodeRequest(text).method, key);
+  } catch {
+    return 'answer';
   }
 }
 
@@ -57,15 +75,21 @@ export function encodeRefusal(refusal: Refusal): string {
   return JSON.stringify(refusal);
 }
 
-/** A list with the result, or a Refusal. */
+/** `{ code, message, fields }`, with a code that callers of earlier releases know. Throws for fields that are not JSON. */
+export function encodeCallRefused({ message, fields = {} }: CallRefused): string {
+  return `{"code":"ERR_ANSWER_FAILED","message":${toJson(message, 'message')},"fields":${toJson(fields, 'fields')}}`;
+}
+
+/** A list with the result, or a Refusal. Throws the CallRefused of a method. */
 export function decodeAnswer(text: string): readonly unknown[] | Refusal {
-  let answer: { code?: ErrorCode; message?: unknown } | undefined;
+  let answer: { code?: ErrorCode; message?: unknown; fields?: CallRefused['fields'] } | undefined;
   try {
     answer = JSON.parse(text);
   } catch {
     answer = undefined;
   }
   if (Array.isArray(answer)) return answer;
+  if (answer?.fields !== undefined) throw new CallRefused(String(answer.message), answer.fields);
   if (answer?.code && ERROR_CODES.includes(answer.code)) return new Refusal(answer.code, String(answer.message));
   return new Refusal('ERR_OUTCOME_UNKNOWN', 'the owner has not answered as an actor does; the call may have run');
 }

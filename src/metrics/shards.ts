@@ -23,6 +23,9 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
         callback_fault: callbackFaults,
       }).map(([event, value]) => ({ labels: { name, event }, value })),
   );
+  const errors = shards.flatMap(({ name, failedByCode }) =>
+    Object.entries(failedByCode).map(([code, value]) => ({ labels: { name, code }, value })),
+  );
   return [
     gauge('hearsay_links', 'Persistent streams between this node and other members.', [
       'direction',
@@ -73,6 +76,17 @@ export function shardMetrics({ links, shards = [] }: Pick<ClusterStats, 'links' 
       'hearsay_shard_calls_failed_total',
       'Calls of this node that were rejected.',
       byName(({ callsFailed }) => callsFailed),
+    ),
+    {
+      name: 'hearsay_shard_call_errors_total',
+      type: 'counter',
+      help: 'Calls of this node that were rejected, by the code of the error.',
+      samples: errors,
+    },
+    gauge(
+      'hearsay_shard_store_failing',
+      'Whether this host of actors cannot use its store: 1 or 0.',
+      byName(({ storeError }) => Number(storeError !== undefined), hosted),
     ),
     latencies(
       'hearsay_shard_call_seconds',

@@ -1,4 +1,5 @@
 import { type Outcome, type Request, SERVICE } from '../calls/request.ts';
+import type { CallHooks } from '../util/actor-hooks.ts';
 import { textOf } from '../util/bytes.ts';
 import { type ErrorCode, HearsayError } from '../util/errors.ts';
 import { LatencyRecorder } from '../util/latency.ts';
@@ -23,8 +24,7 @@ export interface CallSettings {
   /** As JSON. */
   readonly headers: Uint8Array | undefined;
   readonly signal: AbortSignal | undefined;
-  /** See ACTOR_HOOKS. */
-  readonly asText: boolean;
+  readonly hooks: CallHooks | undefined;
 }
 
 interface Call {
@@ -34,7 +34,7 @@ interface Call {
   readonly body: Uint8Array;
   /** Set for a call from an `answer` that a handoff waits for. */
   readonly priority: number | undefined;
-  readonly resolve: (answer: Uint8Array | string) => void;
+  readonly resolve: (answer: unknown) => void;
   readonly reject: (error: Error) => void;
   id: number;
   tries: number;
@@ -50,6 +50,7 @@ interface Call {
 /** Finds the owner of a key. It repeats only calls that certainly did not run. */
 export class Caller {
   readonly latency = new LatencyRecorder();
+  readonly failedByCode: Partial<Record<ErrorCode, number>> = {};
   readonly #context: Context;
   /** The host that answered last, by shard. */
   readonly #owners = new Map<number, string>();
@@ -62,7 +63,7 @@ export class Caller {
     this.#context = context;
   }
 
-  ask(key: string, data: Uint8Array, settings: CallSettings): Promise<Uint8Array | string> {
+  ask(key: string, data: Uint8Array, settings: CallSettings): Promise<unknown> {
     const { timeoutMs, signal } = settings;
     const { clock, counters, encodedName, port } = this.#context;
     return new Promise((resolve, reject) => {
@@ -142,7 +143,12 @@ export class Caller {
     if (outcome instanceof Uint8Array && outcome[0] === RESULT.answer) {
       this.#owners.set(call.id, call.host);
       this.#end(call);
-      call.resolve(call.settings.asText ? textOf(outcome.subarray(1)) : outcome.slice(1));
+      const { hooks } = call.settings;
+      try {
+        call.resolve(hooks ? hooks.decode(textOf(outcome.subarray(1)), call.key) : outcome.slice(1));
+      } catch (error) {
+        this.#reject(call, error as HearsayError);
+      }
       return;
     }
     const host = JSON.stringify(call.host);
@@ -205,10 +211,14 @@ export class Caller {
 
   #fail(call: Call, code: ErrorCode, message: string, cause?: unknown): void {
     this.#end(call);
+    const subject = call.settings.hooks?.describe(call.key) ?? this.#context.name;
+    this.#reject(call, new HearsayError(code, `${subject}: ${message}`, cause === undefined ? undefined : { cause }));
+  }
+
+  #reject(call: Call, error: HearsayError): void {
     this.#context.counters.callsFailed++;
-    call.reject(
-      new HearsayError(code, `${this.#context.name}: ${message}`, cause === undefined ? undefined : { cause }),
-    );
+    this.failedByCode[error.code] = (this.failedByCode[error.code] ?? 0) + 1;
+    call.reject(error);
   }
 
   #end(call: Call): void {

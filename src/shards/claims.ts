@@ -62,7 +62,7 @@ export class Claims {
   get dueMs(): number {
     if (this.#isRunning) return Number.POSITIVE_INFINITY;
     const retryMs = this.#retry?.view === this.#context.hosts.view ? this.#retry.atMs : 0;
-    return Math.max(this.#stableAtMs, this.#copies.claimAfterMs, retryMs);
+    return Math.max(this.#stableAtMs, retryMs);
   }
 
   get takeover(): Takeover {

@@ -1,4 +1,4 @@
-import { ACTOR_HOOKS, type HostHooks } from '../util/actor-hooks.ts';
+import { ACTOR_HOOKS, type HostHooks, REDIRECT } from '../util/actor-hooks.ts';
 import { bytesOf } from '../util/bytes.ts';
 import type { Resolved } from '../util/options.ts';
 import type { Context } from './context.ts';
@@ -94,8 +94,8 @@ export class Copy {
 
 /** The copies of a host. Only this class calls the callbacks of the program. */
 export class Copies {
-  /** No claim begins before this time. */
-  claimAfterMs = 0;
+  /** The shards that this host does not claim yet. */
+  readonly abandoned = new Set<number>();
   /** Failures of `gain` or of the job in a row. */
   failures = 0;
   /** Calls of `onLoss` that have not ended. A drain waits for them, because the process may exit after it. */
@@ -176,8 +176,10 @@ export class Copies {
 
   reportLoss(loss: ShardLoss): void {
     const { onLoss } = this.#callbacks;
+    const actors = loss.state && this.#callbacks[ACTOR_HOOKS]?.countActors(loss.state);
     this.#context.counters.dropped++;
-    this.losses.add(loss);
+    if (actors === 0) return;
+    this.losses.add(loss, actors);
     if (!onLoss) return;
     this.pendingLosses++;
     void this.#within(CALLBACK_MS, new Promise((resolve) => resolve(onLoss(loss))))
@@ -223,7 +225,11 @@ export class Copies {
     const tenure: Tenure = { abort, value: undefined, batch: new Batch(), hasAnswered: false, priority: undefined };
     const abandon = (): void => {
       if (copy.tenure !== tenure || !this.has(copy)) return;
-      this.claimAfterMs = this.#context.clock.now() + RETRY_MS;
+      this.abandoned.add(copy.id);
+      this.#context.after(RETRY_MS, () => {
+        this.abandoned.delete(copy.id);
+        this.onChange(copy.id);
+      });
       this.#context.counters.dropped++;
       this.remove(copy);
     };
@@ -311,15 +317,16 @@ export class Copies {
     const { batch } = tenure;
     const priority = inherited === undefined ? tenure.priority : Math.min(inherited, tenure.priority ?? inherited);
     const end = (result: Uint8Array): void => {
-      reply(batch.isCutOff ? encodeResult(RESULT.cutOff, '') : result);
+      const hasRun = result[0] !== RESULT.moved;
+      if (hasRun) this.#context.counters.answered++;
+      reply(hasRun && batch.isCutOff ? encodeResult(RESULT.cutOff, '') : result);
       if (--batch.running === 0) batch.onIdle?.();
     };
     batch.running++;
     if (!tenure.hasAnswered) copy.lineage = extend(copy.lineage, [copy.epoch]);
     tenure.hasAnswered = true;
-    this.#context.counters.answered++;
     const fail = (error: unknown): void => {
-      this.#fault(copy, 'answer', error);
+      this.#fault(copy, 'answer', error, this.#callbacks[ACTOR_HOOKS]?.describe(call.key, call.data as string));
       if (call.acceptsThrown) end(encodeResult(RESULT.thrown, encodeThrown(error)));
       else end(encodeResult(RESULT.failed, textOfThrown(error)));
     };
@@ -357,6 +364,7 @@ export class Copies {
 
   async #idle(copy: Copy, batch: Batch): Promise<void> {
     if (batch.running === 0 || batch.isCutOff) return;
+    this.#callbacks[ACTOR_HOOKS]?.release(copy.tenure?.value);
     const idle = new Promise<void>((resolve) => {
       batch.onIdle = resolve;
     });
@@ -402,11 +410,11 @@ export class Copies {
     });
   }
 
-  #fault({ id }: { readonly id: number }, callback: string, error: unknown): void {
+  #fault({ id }: { readonly id: number }, callback: string, error: unknown, subject = callback): void {
     const context = this.#context;
     if (context.isStopped) return;
     context.counters.callbackFaults++;
-    const message = `${callback} failed for shard ${id}: ${textOfThrown(error)}`;
+    const message = `${subject} failed for shard ${id}: ${textOfThrown(error)}`;
     context.warn('HEARSAY_SHARD_FAULT', callback, message, { id, err: error });
   }
 
@@ -431,6 +439,7 @@ function bytesIn(value: unknown): Uint8Array | undefined {
 
 /** Throws for an answer that cannot be sent. */
 function resultOf(answer: unknown): Uint8Array {
+  if (answer === REDIRECT) return encodeResult(RESULT.moved, '');
   const data = answer instanceof Uint8Array ? answer : textIn(answer);
   if (data === undefined)
     throw new TypeError(`answer: expected bytes, a text or a number, got ${answer === null ? 'null' : typeof answer}`);

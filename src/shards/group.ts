@@ -29,6 +29,7 @@ export class Group {
     const copies = this.host?.copies.all() ?? [];
     const open = copies.filter(({ phase }) => phase === 'open').length;
     const quorum = this.host && { hasQuorum: this.host.hasQuorum };
+    const storeError = this.host?.standby.storeError;
     return {
       name,
       count: hosts.view.size,
@@ -36,7 +37,9 @@ export class Group {
       open,
       moving: copies.length - open,
       latency: this.caller.latency.snapshot,
+      failedByCode: { ...this.caller.failedByCode },
       ...quorum,
+      ...(storeError !== undefined && { storeError }),
       ...counters,
     };
   }

@@ -23,7 +23,7 @@ export interface HostRecord {
   readonly version?: number;
   /** Counts the records of this process. */
   readonly revision?: number;
-  /** Its `minUptimeMs` until that is over, then 0. */
+  /** Not 0 while it leaves the shards to others (see Standby). */
   readonly warmUpMs?: number;
   /**
    * When it gave up a singleton that kept failing. It then queues as if it had become a host at that time.
@@ -90,7 +90,7 @@ export class View {
   readonly storage: number | undefined;
   /** Equal at members that see the same hosts in the same stages. */
   readonly digest: number;
-  /** Hosts that are no targets yet, because of `minUptimeMs`. */
+  /** Hosts that are no targets, because of `minUptimeMs` or their store. */
   readonly warming: readonly Host[];
   readonly #byName: ReadonlyMap<string, Host>;
   readonly #takers: readonly Host[];

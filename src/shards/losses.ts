@@ -15,29 +15,31 @@ const EXPLANATIONS: Readonly<Record<ShardLoss['reason'], string>> = {
 /** Reports discarded state: in a counter, in a warning, and in the host's record, which outlives the host. */
 export class Losses {
   readonly #context: Context;
-  readonly #unreported = new Map<ShardLoss['reason'], number[]>();
+  readonly #unreported = new Map<ShardLoss['reason'], { readonly ids: number[]; actors: number }>();
 
   constructor(context: Context) {
     this.#context = context;
   }
 
-  add({ id, reason }: ShardLoss): void {
+  add({ id, reason }: ShardLoss, actors = 0): void {
     const context = this.#context;
     context.counters.statesLost++;
     // A drain reports once, at its end.
     if (this.#unreported.size === 0)
       context.after(COLLECT_MS, () => context.record.stage !== STAGE.draining && this.report());
-    const ids = this.#unreported.get(reason) ?? [];
-    ids.push(id);
-    this.#unreported.set(reason, ids);
+    const lost = this.#unreported.get(reason) ?? { ids: [], actors: 0 };
+    lost.ids.push(id);
+    lost.actors += actors;
+    this.#unreported.set(reason, lost);
   }
 
   report(): void {
     const context = this.#context;
     const { name, port, clock, counters } = context;
     if (this.#unreported.size === 0) return;
-    for (const [reason, ids] of this.#unreported) {
-      const which = ids.length === 1 ? `shard ${ids[0]}` : `${ids.length} shards`;
+    for (const [reason, { ids, actors }] of this.#unreported) {
+      const shards = ids.length === 1 ? `shard ${ids[0]}` : `${ids.length} shards`;
+      const which = actors > 0 ? `${actors} ${actors === 1 ? 'actor' : 'actors'} in ${shards}` : shards;
       const fields = { shards: name, id: ids[0], count: ids.length, reason };
       port.warn('HEARSAY_SHARD_LOST', fields, `${name}: discarded the state of ${which}: ${EXPLANATIONS[reason]}`);
     }

@@ -22,6 +22,7 @@ export const SHARD_STATE_BYTES_MAX = 16 * 1024 * 1024;
 export const KEY_LENGTH_MAX = 1024;
 /** Most bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
+export const STORE_ERROR_CHARACTERS = 200;
 /** Twice the findings of a survey of all shards. */
 const JSON_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -109,6 +110,9 @@ export interface StatusReply {
   /** False also while it checks whether it was declared dead. */
   readonly isServing?: boolean;
   readonly isFailing?: boolean;
+  readonly storeError?: string | undefined;
+  /** Its store has not just worked, so it should get no shards yet. */
+  readonly isProbing?: boolean;
   /** How long its list of hosts has not changed, ms. */
   readonly stableMs?: number;
   readonly generation?: number;
@@ -331,11 +335,15 @@ export function isStatusReply(fields: Fields): fields is Fields & StatusReply {
     stableMs = 0,
     isServing = false,
     isFailing = false,
+    isProbing = false,
+    storeError = '',
   } = fields;
   const isCopy = (copy: unknown): boolean => Array.isArray(copy) && isId(copy[0]) && PHASES.includes(copy[1]);
   return (
     [digest, generation, stableMs].every(isCounter) &&
-    [hasQuorum, isServing, isFailing].every(isFlag) &&
+    [hasQuorum, isServing, isFailing, isProbing].every(isFlag) &&
+    typeof storeError === 'string' &&
+    storeError.length <= STORE_ERROR_CHARACTERS &&
     isListOf(hosts, isHost) &&
     isListOf(copies, isCopy)
   );

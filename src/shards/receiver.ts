@@ -4,7 +4,7 @@ import type { Host, View } from './hosts.ts';
 
 /** A shard is closed only for a receiver that has replied within this time, ms. */
 const FRESH_MS = 250;
-/** A receiver that does not reply, or lacks its quorum, for this long is skipped, ms. */
+/** A receiver that does not reply, or lacks its quorum or its store, for this long is skipped, ms. */
 const STUCK_MS = 2000;
 /** Pause between pings to a receiver that is not ready, and to one that is skipped, ms. */
 const PING_MS = 50;
@@ -81,7 +81,7 @@ export class Receiver {
       const isStuck = clock.now() - beganMs >= STUCK_MS;
       // While a partition heals, a host that only the receiver knows yet may be the real target.
       const isBehind = !isStuck && reply?.hosts.some(({ name }) => !hosts.view.host(name));
-      if (reply && !isBehind && (reply.isServing ?? reply.hasQuorum)) {
+      if (reply && !isBehind && !reply.isProbing && (reply.isServing ?? reply.hasQuorum)) {
         this.#readyMs = this.repliedMs;
         this.#set(reply.isFailing ? CONDITION.failing : CONDITION.good);
         break;

@@ -1,4 +1,4 @@
-import { ACTOR_HOOKS } from '../util/actor-hooks.ts';
+import { ACTOR_HOOKS, type HostHooks } from '../util/actor-hooks.ts';
 import { Claims } from './claims.ts';
 import type { Context } from './context.ts';
 import { type Callbacks, Copies, type Copy, RETRY_MS } from './copies.ts';
@@ -18,6 +18,7 @@ import {
 } from './messages.ts';
 import { Offers } from './offers.ts';
 import { Presence } from './presence.ts';
+import { Standby } from './standby.ts';
 import { isSameStorage, STORAGE, storageDifference } from './storage.ts';
 import type { Drained, ShardLoss } from './types.ts';
 
@@ -46,9 +47,11 @@ export interface SharedByHosts {
 export class ShardHost {
   readonly copies: Copies;
   readonly claims: Claims;
+  readonly standby: Standby;
   readonly takesText: boolean;
   readonly quorum: number;
   readonly #context: Context;
+  readonly #store: HostHooks['store'];
   readonly #handoffs: Handoffs;
   readonly #offers: Offers;
   readonly #lease: Lease;
@@ -68,6 +71,7 @@ export class ShardHost {
 
   constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
     const { count, quorum, takeoverMs, minUptimeMs, callbacks } = settings;
+    const hooks = callbacks[ACTOR_HOOKS];
     const mayServe = (): boolean => this.#mayServe;
     const copies = new Copies(context, callbacks, (id) => {
       this.#changed.add(id);
@@ -80,12 +84,14 @@ export class ShardHost {
     });
     this.#context = context;
     this.quorum = quorum;
-    this.takesText = ACTOR_HOOKS in callbacks;
+    this.takesText = hooks !== undefined;
+    this.standby = new Standby(context, minUptimeMs);
+    this.#store = hooks?.store;
     this.copies = copies;
     this.#lease = lease;
     this.#presence = presence;
     this.claims = new Claims(context, copies, { takeoverMs, lease, presence, discovery, mayServe });
-    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, mayServe });
+    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, hasStore: !!this.#store, mayServe });
     this.#handoffs = new Handoffs(context, copies, presence, {
       wake: (isForAll) => this.#wake(isForAll),
       onHandedOver: (id, receiver) => {
@@ -94,11 +100,12 @@ export class ShardHost {
       },
     });
     context.hosts.onChange = () => this.#wake();
-    const warmUpMs = Math.ceil(minUptimeMs);
-    const hooks = callbacks[ACTOR_HOOKS];
-    const storage = hooks && { storage: hooks.hasStore ? STORAGE.store : STORAGE.memory };
+    const { warmUpMs } = this.standby;
+    const storage = hooks && { storage: hooks.store ? STORAGE.store : STORAGE.memory };
     context.announce({ version: VERSION, stage: STAGE.host, since: this.#endOfQueue, count, warmUpMs, ...storage });
-    if (warmUpMs > 0) context.after(warmUpMs, () => context.announce({ warmUpMs: 0 }));
+    this.#store?.attach(this.standby);
+    // The other hosts should know the identity of the store before the first claim.
+    if (this.#store) context.after(0, () => this.#store?.check());
   }
 
   get isMismatched(): boolean {
@@ -115,7 +122,7 @@ export class ShardHost {
     return !hosts.view.hosts.some(({ name, stage }) => name !== port.node && stage === STAGE.host);
   }
 
-  /** It waits for its `minUptimeMs`, while other hosts have the shards. */
+  /** It waits for its `minUptimeMs` or its store, while other hosts have the shards. */
   get isWarming(): boolean {
     const { hosts, port } = this.#context;
     return hosts.view.warming.some(({ name }) => name === port.node);
@@ -190,6 +197,9 @@ export class ShardHost {
       hasQuorum: this.hasQuorum,
       isServing: this.#mayServe,
       isFailing: this.copies.isFailing,
+      storeError: this.standby.storeError,
+      // A brief request precedes each handoff.
+      ...(isBrief && this.#store?.check() === false && { isProbing: true }),
       stableMs: Math.max(0, Math.floor(clock.now() - hosts.changedMs)),
       generation: this.#presence.generation,
       hosts: hosts.differingFrom(digest),
@@ -259,7 +269,7 @@ export class ShardHost {
     const { copies } = this;
     this.#excludeUnless(context.hosts.view.storage);
     // A host that has got shards because no other could take them keeps them.
-    if (copies.size > 0 && this.isWarming) context.announce({ warmUpMs: 0 });
+    if (copies.size > 0 && this.isWarming) this.standby.endWarmUp();
     if (copies.isFailing && context.record.count === SINGLETON) {
       copies.failures = 0;
       context.announce({ failedAt: this.#endOfQueue });
@@ -304,7 +314,7 @@ export class ShardHost {
     const copy = copies.get(id);
     wanted.delete(id);
     if (!copy) {
-      if (hosts.view.target(id)?.name === port.node) wanted.add(id);
+      if (hosts.view.target(id)?.name === port.node && !copies.abandoned.has(id)) wanted.add(id);
       return;
     }
     if (!hasQuorum) copies.suspend(copy);

@@ -51,6 +51,7 @@ function hostStatus(
     state: stage === STAGE.draining ? 'draining' : reply.hasQuorum ? 'serving' : 'noQuorum',
     ...(view.warming.includes(host) && { standby: 'warming' }),
     ...(failing.has(name) && { standby: 'failing' }),
+    ...(reply.storeError !== undefined && { standby: 'failing', storeError: reply.storeError }),
     open: copies.filter(({ phase }) => phase === 'open').map(({ id }) => id),
     moving: copies.filter(({ phase, target }) => phase !== 'open' || (target !== name && !failing.has(target))),
   };

@@ -1,3 +1,4 @@
+import type { ErrorCode } from '../util/errors.ts';
 import type { Latency } from '../util/latency.ts';
 
 type Awaitable<T> = T | PromiseLike<T>;
@@ -135,8 +136,10 @@ export interface ShardHostStatus {
   readonly name: string;
   /** 'mismatched': its `count` or `store` differs from the oldest host's. 'silent': it did not answer. */
   readonly state: 'serving' | 'draining' | 'noQuorum' | 'mismatched' | 'silent';
-  /** Why it lacks its shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` keeps failing. */
+  /** Why it lacks its shards. 'warming': it waits for `minUptimeMs`. 'failing': its `gain` or its store does. */
   readonly standby?: 'warming' | 'failing';
+  /** Present while this host of actors cannot use its store: the store's error. */
+  readonly storeError?: string;
   /** Ids of its open shards. */
   readonly open: readonly number[];
   /** Its shards in any phase but open. */
@@ -211,6 +214,10 @@ export interface ShardStats extends Readonly<ShardCounters> {
   readonly moving: number;
   /** Durations of this member's calls of ask(), the rejected ones included. */
   readonly latency: Latency;
+  /** `callsFailed` by the code of the error. */
+  readonly failedByCode: Readonly<Partial<Record<ErrorCode, number>>>;
+  /** Present while this host of actors cannot use its store: the store's error. */
+  readonly storeError?: string;
   /** Absent for a member that only calls. */
   readonly hasQuorum?: boolean;
 }

@@ -6,8 +6,41 @@
  * into a new buffer, the largest cost of a small call.
  */
 export const ACTOR_HOOKS: unique symbol = Symbol.for('hearsay.shards.actorHooks');
+/** An answer that says: the call did not run, and its caller should look for the owner again. */
+export const REDIRECT: unique symbol = Symbol.for('hearsay.shards.redirect');
 
-/** The option of a host. */
-export interface HostHooks {
-  readonly hasStore: boolean;
+/** The option of a call. */
+export interface CallHooks {
+  /** Names the call in errors. */
+  describe(key: string): string;
+  /** The result in an answer. Throws the HearsayError with which the call rejects. */
+  decode(answer: string, key: string): unknown;
+}
+
+/** The option of a host. `Shard` is the result of `gain`. */
+export interface HostHooks<Shard = unknown> {
+  /** Absent without a store. */
+  readonly store?: {
+    /** Called once, while the host is created. */
+    attach(port: StorePort): void;
+    /** True when the store has just worked. Otherwise it is probed. */
+    check(): boolean;
+  };
+  /** Names a call in warnings. */
+  describe(key: string, data: string): string;
+  /** The shard is about to close, so the calls that have not begun should be redirected. */
+  release(shard: Shard): void;
+  /** The number of actors in what `lose` has returned. */
+  countActors(state: Uint8Array): number;
+}
+
+/** How the store of a host reports to its shards. */
+export interface StorePort {
+  /** Never resolves once the cluster has stopped. */
+  pause(ms: number): Promise<void>;
+  warn(kind: string, message: string, error?: unknown): void;
+  /** Returns false when the other hosts use another store. */
+  setIdentity(identity: number): boolean;
+  /** Why the host cannot use its store; undefined when it can. */
+  setError(message: string | undefined): void;
 }

@@ -1,7 +1,10 @@
 // @module-tag slow
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { OVERDUE_MAX } from '../../src/actors/deadline.ts';
-import { actors, memoryStore } from '../../src/actors/index.ts';
+import { actors, CallRefused, memoryStore } from '../../src/actors/index.ts';
+import { LOADS_MAX } from '../../src/actors/load-queue.ts';
+import { textOf } from '../../src/util/bytes.ts';
 import { startActors } from './world.ts';
 
 const COUNTERS = {
@@ -80,6 +83,60 @@ describe.each([
     expect(await actor.get()).toBe(5);
   });
 
+  test('a refusal rolls back, has its fields and is no fault, also through another actor', async () => {
+    const bid = (state, fields) => {
+      state.n = -1;
+      throw new CallRefused('too low', fields);
+    };
+    const forward = async (_, fields) => world.opened.get('h0').get('k').bid(fields);
+    const world = await start(1, withMethods({ bid, forward }));
+    const fields = { code: 'TOO_LOW', min: 5 };
+    for (const call of [world.caller.get('k').bid(fields), world.caller.get('other').forward(fields)].map(failure)) {
+      expect(await call).toBeInstanceOf(CallRefused);
+      expect(await call).toMatchObject({ code: 'ERR_CALL_REFUSED', message: 'too low', fields });
+    }
+    expect(await world.caller.get('k').get()).toBe(0);
+    expect(world.logs.filter(({ shards }) => shards)).toEqual([]);
+  });
+
+  test('a fault names the method and the key, at the caller and at the owner', async () => {
+    const bid = () => Promise.reject(new CallRefused('late', { at: new Date(0) }));
+    const { caller, logs } = await start(1, { ...withMethods({ bid }), count: 1 });
+    expect((await failure(caller.get('lot').fail())).message).toBe(
+      'a.fail() of "lot": the answer of "h0" failed: too high',
+    );
+    expect(logs.at(-1).message).toContain('a: fail() of "lot" failed for shard 0: too high');
+    expect((await failure(caller.get('lot').bid())).message).toContain('fields.at: expected a JSON value, got Date');
+  });
+
+  test('the signal of a method aborts at its timeout, before the next method begins', async () => {
+    const signals = [];
+    function wait() {
+      signals.push(this.signal);
+      return signals.length === 1 ? new Promise(() => {}) : signals.map(({ aborted }) => aborted);
+    }
+    const actor = (await start(1, { ...withMethods({ wait }), timeoutMs: 300 })).caller.get('k');
+    expect((await Promise.all([failure(actor.wait()), actor.wait()]))[1]).toEqual([true, false]);
+    expect(signals[0].reason.message).toBe('wait() has not ended within 300 ms');
+  });
+
+  test('a drain moves the backlog of a key, whose methods still run one at a time', async () => {
+    let [running, most] = [0, 0];
+    const slow = async (state) => {
+      most = Math.max(most, ++running);
+      await world.sim.runAsync(200);
+      running--;
+      return ++state.n;
+    };
+    const world = await start(2, withMethods({ slow }));
+    const owner = world.opened.get(await world.ownerOf('k'));
+    const calls = Array.from({ length: 45 }, () => world.caller.get('k').slow());
+    await calls[0];
+    await owner.shards.drain();
+    expect((await Promise.all(calls)).sort((a, b) => a - b)).toEqual(calls.map((_, i) => i + 1));
+    expect(most).toBe(1);
+  });
+
   test('a method learns its key and deletes its actor', async () => {
     const actor = (await start(1)).caller.get('k');
     expect([await actor.add(), await actor.remove(), await actor.get()]).toEqual([1, 'k', 0]);
@@ -105,10 +162,23 @@ describe.each([
 
 describe('a call that is refused does not run', () => {
   test('only own properties of methods can be called', async () => {
-    const actor = (await startActors(1, COUNTERS)).caller.get('k');
-    for (const method of ['missing', 'constructor', '__proto__', 'toString'])
-      expect((await failure(actor[method]())).code).toBe('ERR_METHOD_UNKNOWN');
+    const { caller } = await startActors(1, COUNTERS);
+    const actor = caller.get('k');
+    expect((await failure(actor.missing())).code).toBe('ERR_METHOD_UNKNOWN');
+    for (const method of ['constructor', '__proto__', 'toString'])
+      expect(JSON.parse(textOf(await caller.shards.ask('k', `["${method}",[],0,[]]`))).code).toBe('ERR_METHOD_UNKNOWN');
     expect(await Promise.resolve(actor).then(({ add }) => add(undefined))).toBe(1);
+  });
+
+  test('a stub is printed, inspected and compared without a call', async () => {
+    const { sim, caller, opened } = await startActors(1, withMethods({ valueOf: () => 7 }));
+    const stub = caller.get('k');
+    expect([''.concat(stub), `${stub}`, stub.toString(), inspect(stub)]).toEqual(Array(4).fill('a("k")'));
+    expect(['k', 'other'].map((key) => isDeepStrictEqual(stub, caller.get(key)))).toEqual([true, false]);
+    expect(stub).toEqual(caller.get('k'));
+    expect(stub.valueOf() === stub).toBe(true);
+    expect((await sim.cluster('c').stats()).shards[0].calls).toBe(0);
+    expect(await opened.get('h0').get('k').valueOf()).toBe(7);
   });
 
   test('arguments that JSON would change are named with their path', async () => {
@@ -203,6 +273,18 @@ describe('without a store', () => {
     expect(world.logs.map(({ code }) => code)).toContain('HEARSAY_SHARD_LOST');
   });
 
+  test('the last host reports the number of its actors, and nothing without any', async () => {
+    for (const [keys, messages] of [
+      [['k'], [expect.stringMatching(/discarded the state of 1 actor in shard \d+: no other host/)]],
+      [[], []],
+    ]) {
+      const { sim, caller, logs } = await startActors(1, COUNTERS);
+      await addAll(caller, keys);
+      await sim.cluster('h0').leave();
+      expect(logs.filter(({ shards }) => shards).map(({ message }) => message)).toEqual(messages);
+    }
+  });
+
   test('idleMs forgets only idle actors', async () => {
     const { sim, caller } = await startActors(1, { ...COUNTERS, idleMs: 1000, count: 1 });
     await addAll(caller, ['idle', 'busy']);
@@ -263,13 +345,45 @@ describe('with a store', () => {
     expect(await actor.get()).toBe(1);
   });
 
+  test.each([
+    ['before', () => Promise.reject(new Error('reset'))],
+    ['after', (run) => Promise.reject(new Error(`reset after ${run()}`))],
+    ['long after', (run, sim) => sim.runAsync(6000).then(run)],
+  ])('a commit whose connection breaks %s the write is applied once, and succeeds', async (_, fault) => {
+    const { sim, actor, faults, store } = await start();
+    faults.commit = (run) => {
+      faults.commit = undefined;
+      return fault(run, sim);
+    };
+    expect([await actor.add(), await actor.add()]).toEqual([1, 2]);
+    await sim.runAsync(3000);
+    expect((await store.load('a', 'k')).json).toBe('{"n":2}');
+  });
+
+  test('a broken commit is not repeated over the writes of another owner', async () => {
+    const { actor, faults, store } = await start();
+    faults.commit = async () => {
+      faults.commit = undefined;
+      await store.commit('a', 0, await store.acquire('a', 0, 1), new Map([['k', { version: 1, json: '{"n":7}' }]]));
+      throw new Error('reset');
+    };
+    expect([(await failure(actor.add())).code, await actor.get()]).toEqual(['ERR_OUTCOME_UNKNOWN', 7]);
+  });
+
+  test('a commit that the store has rolled back has a known outcome', async () => {
+    const { actor, faults } = await start();
+    faults.commit = () => Promise.reject(Object.assign(new Error('disk full'), { isUnchanged: true }));
+    expect((await failure(actor.add())).code).toBe('ERR_STORE_FAILED');
+  });
+
   test('a database that hangs gets a bounded number of operations', async () => {
     const { caller, faults, operations } = await start();
     faults.load = () => new Promise(() => {});
     const callAll = (round) =>
-      Promise.all(Array.from({ length: OVERDUE_MAX }, (_, i) => failure(caller.get(`${round}/${i}`).add())));
-    for (const error of [...(await callAll(1)), ...(await callAll(2))])
-      expect(error.message).toContain('the call did not run: the store failed');
+      Promise.all(Array.from({ length: LOADS_MAX }, (_, i) => failure(caller.get(`${round}/${i}`).add())));
+    for (let round = 0; round <= OVERDUE_MAX / LOADS_MAX; round++)
+      for (const error of await callAll(round))
+        expect(error.message).toContain('the call did not run: the store failed');
     expect(operations.filter((name) => name === 'load')).toHaveLength(OVERDUE_MAX);
   });
 

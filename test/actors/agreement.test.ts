@@ -11,6 +11,7 @@ const addAll = async (caller) => [...new Set(await Promise.all(KEYS.map((key) =>
 // Guarantee actor-4
 test.each([
   ['without a store', memoryStore, () => undefined, 'has no `store`, and an older host has one'],
+  ['with another store', memoryStore, memoryStore, 'another database than that of an older host'],
   ['with a store', () => undefined, memoryStore, 'has a `store`, and an older host has none'],
 ])('the only host %s takes no shards, also when it has become the oldest', async (_, usual, odd, message) => {
   const { sim, caller, host, logs } = await startActors(1, { ...COUNTERS, count: undefined, store: usual() });

@@ -61,12 +61,8 @@ async function trial(seed, wrap = (store) => store) {
 
   const problems = [];
   for (const key of KEYS) {
-    // The actors must be back. A stale token may refuse a first call.
     const last = { key, method: 'read', id: 'last' };
-    for (let tries = 0; tries < 5 && !last.seen; tries++) {
-      last.isRefused = false;
-      await perform(caller, last, () => ++clock, 20_000);
-    }
+    await perform(caller, last, () => ++clock, 20_000);
     if (!last.seen) problems.push(`${key} is still unavailable`);
     const final = JSON.parse((await store.load('a', key))?.json ?? '{"ids":[]}').ids;
     problems.push(...violations([...operations.filter((one) => one.key === key), last], final));

@@ -17,6 +17,24 @@ export function storeContract(open) {
     expect(await open().commit('count', 0, token, changes())).toBe(true);
   });
 
+  test('the first identity of a name stays, and is no token', async () => {
+    expect([await open().identify('id', 2 ** 32), await open().identify('id', 7)]).toEqual([2 ** 32, 2 ** 32]);
+    expect([await open().identify('id2', 7), await open().acquire('id', 0, 1)]).toEqual([7, 1]);
+  });
+
+  test('commits of many shards at once each pass or fail their own fence', async () => {
+    const store = open();
+    const shards = Array.from({ length: 300 }, (_, shard) => shard);
+    await Promise.all(shards.map((shard) => store.acquire('many', shard, 300)));
+    await Promise.all(shards.filter((shard) => shard % 3 === 0).map((shard) => store.acquire('many', shard, 300)));
+    const commit = (shard, token) => store.commit('many', shard, token, changes([`k${shard}`, state(`[${token}]`)]));
+    const results = await Promise.all(shards.map((shard) => Promise.all([commit(shard, 1), commit(shard, 2)])));
+    expect(results).toEqual(shards.map((shard) => [shard % 3 !== 0, shard % 3 === 0]));
+    expect(await Promise.all(shards.map((shard) => store.load('many', `k${shard}`)))).toEqual(
+      shards.map((shard) => state(shard % 3 === 0 ? '[2]' : '[1]')),
+    );
+  });
+
   test('a commit writes and deletes only with the current token', async () => {
     const store = open();
     const old = await store.acquire('fence', 0, 1);
@@ -36,7 +54,21 @@ export function storeContract(open) {
   test('any string is a key, and JSON comes back unchanged', async () => {
     const store = open();
     const long = Array.from({ length: 1024 }, (_, i) => String.fromCharCode(0x4e00 + ((i * 7919) % 20_000))).join('');
-    const keys = ['', '\0', '\\u0000', '\ud800', '\ud801', "'; DROP TABLE x; --", '{a,"b"}', 'NULL', 'é', 'É', long];
+    const keys = [
+      '',
+      '\0',
+      '\\u0000',
+      '\ud800',
+      '\ud801',
+      "'; DROP TABLE x; --",
+      '{a,"b"}',
+      'NULL',
+      'é',
+      'É',
+      '🙂',
+      '\\u00E9',
+      long,
+    ];
     const entries = keys.map((key) => [key, state(JSON.stringify({ z: key, a: 1e21 }))]);
     expect(await store.commit('keys', 0, await store.acquire('keys', 0, 1), changes(...entries))).toBe(true);
     for (const [key, value] of entries) expect(await store.load('keys', key)).toEqual(value);

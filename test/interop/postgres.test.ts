@@ -38,7 +38,7 @@ describe('postgresStore', { timeout: 120_000 }, () => {
     onTestFinished(() => client.release());
     await client.query('BEGIN');
     await postgresStore(client).acquire('lock', 0, 1);
-    const commit = store.commit('lock', 0, token, new Map([['k', { version: 1, json: '[]' }]]));
+    const commit = store.commit('lock', 0, token, new Map([['k', { version: 1, json: '[]' }]]), POLL.timeout);
     await vi.waitUntil(async () => (await pool.query('SELECT 1 FROM pg_locks WHERE NOT granted')).rowCount > 0, POLL);
     await client.query('COMMIT');
     expect([await commit, await store.load('lock', 'k')]).toEqual([false, undefined]);

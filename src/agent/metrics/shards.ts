@@ -1,12 +1,17 @@
 import type { ShardsStatus } from '../../index.ts';
 import { gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
+import { storeErrorsOf } from '../view/shard-words.ts';
 
 export function shardHealthMetrics(all: readonly ShardsStatus[]): Metric[] {
   return [
     gauge('hearsay_shards_unavailable', 'Shards that are open on no host. 1 for a singleton without an owner.', [
       'name',
       Object.fromEntries(all.map(({ name, unavailable }) => [name, unavailable])),
+    ]),
+    gauge('hearsay_shard_hosts_without_store', 'Hosts of actors that cannot use their store.', [
+      'name',
+      Object.fromEntries(all.map((status) => [status.name, storeErrorsOf(status).length])),
     ]),
     gauge('hearsay_shard_state_lost', 'Whether a host has discarded state in the last ten minutes: 1 or 0.', [
       'name',

@@ -15,6 +15,7 @@ export interface ShardHostSummary {
   readonly name: string;
   readonly state: keyof typeof HOST_STATES;
   readonly standby?: keyof typeof HOST_STATES;
+  readonly storeError?: string;
   readonly open: readonly number[];
   readonly moving: readonly { readonly id: number; readonly phase: string; readonly target: string }[];
 }
@@ -30,6 +31,7 @@ const HOST_STATES = {
 } as const;
 
 const HANDOFF_PHASES = ['closing', 'packed', 'offered'];
+const WAITING: Readonly<Record<string, string>> = { packed: 'not open' };
 /** Most groups of moving shards that are named for one host. */
 const MOVES_SHOWN = 3;
 
@@ -41,13 +43,16 @@ export function kindOf({ isSingleton, count }: ShardsSummary): string {
   return isSingleton ? 'singleton' : shardCount(count);
 }
 
-export function conditionOf({ isSettled, unavailable, hosts }: ShardsSummary): string {
+export function conditionOf(summary: ShardsSummary): string {
+  const { isSettled, unavailable, hosts } = summary;
+  if (unavailable === 0 && storeErrorsOf(summary).length > 0) return 'store fails';
   if (isSettled) return 'settled';
   if (unavailable > 0) return `${unavailable} unavailable`;
   return hosts.length > 0 ? 'not settled' : 'no host';
 }
 
-export function stateOf({ state, standby }: ShardHostSummary): string {
+export function stateOf({ state, standby, storeError }: ShardHostSummary): string {
+  if (state === 'serving' && storeError !== undefined) return 'store fails';
   return HOST_STATES[state === 'serving' ? (standby ?? state) : state];
 }
 
@@ -83,18 +88,33 @@ export function problemsOf(summary: ShardsSummary): string[] {
   const { name, isSingleton, losses } = summary;
   const unavailable = ownerless(summary);
   const lack = isSingleton ? 'no owner' : `${shardCount(unavailable)} unavailable`;
-  return [...(unavailable > 0 ? [`${name} has ${lack}`] : []), ...(losses ? [`${name} has lost state`] : [])];
+  const { length } = storeErrorsOf(summary);
+  return [
+    ...(length > 0 ? [`${name} has a failing store on ${length} ${length === 1 ? 'host' : 'hosts'}`] : []),
+    ...(unavailable > 0 ? [`${name} has ${lack}`] : []),
+    ...(losses ? [`${name} has lost state`] : []),
+  ];
 }
 
-export function lossesOf({ losses = [] }: ShardsSummary): string[] {
-  return losses.map(({ host, count }) => `${host} has discarded the state of ${shardCount(count)}`);
+export function storeErrorsOf({ hosts }: Pick<ShardsSummary, 'hosts'>): string[] {
+  return hosts.flatMap(({ name, storeError }) =>
+    storeError === undefined ? [] : `${name} cannot use its store: ${storeError}`,
+  );
+}
+
+/** The details of failing stores and of lost state. */
+export function faultsOf(summary: ShardsSummary): string[] {
+  const { losses = [] } = summary;
+  const lost = losses.map(({ host, count }) => `${host} has discarded the state of ${shardCount(count)}`);
+  return [...storeErrorsOf(summary), ...lost];
 }
 
 /** `12 to web-2, 1 opening`. */
 export function movesOf({ name, moving }: ShardHostSummary): string {
   const counts = new Map<string, number>();
   for (const { phase, target } of moving) {
-    const text = phase === 'doubt' ? 'in doubt' : target === name || target === '' ? phase : `to ${target}`;
+    const text =
+      phase === 'doubt' ? 'in doubt' : target === name || target === '' ? (WAITING[phase] ?? phase) : `to ${target}`;
     counts.set(text, (counts.get(text) ?? 0) + 1);
   }
   const groups = [...counts].sort((a, b) => b[1] - a[1]);

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { conditionOf, kindOf, lossesOf, movesOf, problemsOf, stateOf } from '../../agent/view/shard-words.ts';
+import { conditionOf, faultsOf, kindOf, movesOf, problemsOf, stateOf } from '../../agent/view/shard-words.ts';
 import type { ShardsStatus } from '../../index.ts';
 import { shardOfKey } from '../../shards/hosts.ts';
 import { printable } from '../../util/printable.ts';
@@ -13,7 +13,7 @@ type ShardsFlags = ClientFlags & { readonly key?: string };
 export function shardsCommand(): Command {
   return clientCommand(
     'shards',
-    'Lists shards and singletons. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, or when state was discarded in the last ten minutes.',
+    'Lists shards and singletons. For each host: its state, how many shards it has open, and what is moving. The JSON has the ids of the shards.\nExits with 1 when a shard or a singleton has no owner, when a host cannot use its store, or when state was discarded in the last ten minutes.',
     'hearsay shards\nhearsay shards carts\nhearsay shards carts --key user-17',
   )
     .argument('[name]', 'only these shards, or this singleton')
@@ -47,6 +47,6 @@ function show(all: readonly ShardsStatus[], name: string | undefined, { key, for
 
 export function shardsText(status: ShardsStatus): string {
   const rows = status.hosts.map((host) => [`  ${host.name}`, stateOf(host), `${host.open.length} open`, movesOf(host)]);
-  const losses = lossesOf(status).map((text) => `  ${printable(text)}\n`);
-  return `${printable(status.name)}: ${kindOf(status)}, ${conditionOf(status)}\n${alignedRows(rows)}${losses.join('')}`;
+  const faults = faultsOf(status).map((text) => `  ${printable(text)}\n`);
+  return `${printable(status.name)}: ${kindOf(status)}, ${conditionOf(status)}\n${alignedRows(rows)}${faults.join('')}`;
 }

@@ -10,7 +10,7 @@ import {
 } from '../../shards/messages.ts';
 import { surveyStatus } from '../../shards/status.ts';
 import type { CallHeaders, Drained, ShardsStatus } from '../../shards/types.ts';
-import { ACTOR_HOOKS } from '../../util/actor-hooks.ts';
+import { ACTOR_HOOKS, type CallHooks } from '../../util/actor-hooks.ts';
 import { bytesOf } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { invalidArgument } from '../../util/error-helpers.ts';
@@ -27,7 +27,7 @@ const DEFAULT_SETTINGS: CallSettings = {
   timeoutMs: CALL_TIMEOUT_MS,
   signal: undefined,
   headers: undefined,
-  asText: false,
+  hooks: undefined,
 };
 const frozenSettings = new WeakMap<object, CallSettings>();
 
@@ -147,7 +147,7 @@ export class Singleton extends Owned {
 }
 
 /** Not an async function, which would cost two more promises per call. */
-function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<Uint8Array | string> {
+function ask(group: Group, key: unknown, data: unknown, options: unknown): Promise<unknown> {
   try {
     const settings = options === undefined ? DEFAULT_SETTINGS : settingsArgument(options);
     const bytes = typeof data === 'string' ? temporaryBytesOf(data) : dataArgument('data', data);
@@ -163,7 +163,7 @@ function ask(group: Group, key: unknown, data: unknown, options: unknown): Promi
     const call = { side: 'caller', name, key: keyArgument(key), from: port.node, headers: own } as const;
     // An interceptor may wait before next(), while the program reuses its buffer.
     const copy = new Uint8Array(bytes);
-    const send = (): Promise<Uint8Array | string> =>
+    const send = (): Promise<unknown> =>
       running(group).caller.ask(call.key, copy, { ...settings, headers: headersArgument(own) });
     return clock.during(port.interceptors.around(call, send));
   } catch (error) {
@@ -180,7 +180,7 @@ function settingsArgument(options: unknown): CallSettings {
     timeoutMs: msArgument('timeoutMs', given.timeoutMs, CALL_TIMEOUT_MS),
     signal: signalArgument('signal', given.signal),
     headers: headersArgument(given.headers),
-    asText: ACTOR_HOOKS in given,
+    hooks: (given as { readonly [ACTOR_HOOKS]?: CallHooks })[ACTOR_HOOKS],
   };
   if (Object.isFrozen(options) && Object.isFrozen(given.headers)) frozenSettings.set(options as object, settings);
   return settings;

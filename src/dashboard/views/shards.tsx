@@ -1,4 +1,12 @@
-import { conditionOf, kindOf, lossesOf, movesOf, type ShardsSummary, stateOf } from '../../agent/view/shard-words.ts';
+import {
+  conditionOf,
+  faultsOf,
+  kindOf,
+  movesOf,
+  type ShardsSummary,
+  stateOf,
+  storeErrorsOf,
+} from '../../agent/view/shard-words.ts';
 import { Part, useAnswer } from '../parts/answer.tsx';
 import { formatRoute } from '../state/route.ts';
 import { num } from '../text.ts';
@@ -32,14 +40,15 @@ function Empty() {
 
 function Hosts({ shards }: { readonly shards: ShardsSummary }) {
   const most = Math.max(1, ...shards.hosts.map(({ open }) => open.length));
+  const isBad = shards.unavailable > 0 || storeErrorsOf(shards).length > 0;
   return (
     <section class="shards">
       <div class="bar">
         <h2>{shards.name}</h2>
         <span class="soft">{kindOf(shards)}</span>
-        <span class={shards.isSettled ? 'good' : shards.unavailable > 0 ? 'bad' : 'warn'}>{conditionOf(shards)}</span>
+        <span class={isBad ? 'bad' : shards.isSettled ? 'good' : 'warn'}>{conditionOf(shards)}</span>
       </div>
-      {lossesOf(shards).map((text) => (
+      {faultsOf(shards).map((text) => (
         <p key={text} class="bad">
           {text}.
         </p>

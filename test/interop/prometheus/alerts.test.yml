@@ -82,3 +82,31 @@ tests:
             exp_annotations:
               summary: 'A host of carts has discarded state.'
               description: 'Its warning HEARSAY_SHARD_LOST says why.'
+  - interval: 1m
+    input_series:
+      - { series: 'hearsay_shard_hosts_without_store{job="agents",name="carts"}', values: '0 0 2x5' }
+      - { series: 'hearsay_shard_store_failing{job="web",instance="a",name="carts"}', values: '0 0 1x5' }
+      - { series: 'hearsay_shard_calls_total{job="web",name="carts"}', values: '0+100x7' }
+      - { series: 'hearsay_shard_call_errors_total{job="web",name="carts",code="ERR_STORE_FAILED"}', values: '0+30x7' }
+      - { series: 'hearsay_shard_calls_total{job="web",name="lots"}', values: '0+100x7' }
+      - { series: 'hearsay_shard_call_errors_total{job="web",name="lots",code="ERR_CALL_REFUSED"}', values: '0+90x7' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: HearsayActorStoreFailing }
+      - eval_time: 4m
+        alertname: HearsayActorStoreFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, job: agents, name: carts }
+            exp_annotations:
+              summary: 'Hosts of carts that cannot use their store: 2.'
+              description: '`hearsay shards NAME` shows the error of the store.'
+          - exp_labels: { severity: critical, job: web, name: carts }
+            exp_annotations:
+              summary: 'Hosts of carts that cannot use their store: 1.'
+              description: '`hearsay shards NAME` shows the error of the store.'
+      - eval_time: 6m
+        alertname: HearsayShardCallsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: web, name: carts }
+            exp_annotations:
+              summary: More than 5 % of the calls of carts fail.
+              description: hearsay_shard_call_errors_total has their codes.

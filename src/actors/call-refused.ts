@@ -1,0 +1,26 @@
+import { HearsayError } from '../util/errors.ts';
+
+/**
+ * A method throws it to refuse a call as an ordinary result: the state is unchanged, nothing is logged, and the call
+ * rejects with an equal error. Its `code` is ERR_CALL_REFUSED.
+ *
+ * ```ts
+ * if (cents < lot.min) throw new CallRefused('too low', { min: lot.min });
+ * ```
+ */
+export class CallRefused extends HearsayError {
+  /** JSON for the caller. */
+  readonly fields: Readonly<Record<string, unknown>>;
+
+  /** `fields` must be JSON. */
+  constructor(message: string, fields: Readonly<Record<string, unknown>> = {}) {
+    super('ERR_CALL_REFUSED', message);
+    this.name = 'CallRefused';
+    this.fields = fields;
+  }
+}
+
+/** Not `instanceof`, because a process may load both the ES module and the CommonJS one. */
+export function isCallRefused(error: unknown): error is CallRefused {
+  return (error as CallRefused | undefined)?.code === 'ERR_CALL_REFUSED';
+}

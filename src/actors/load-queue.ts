@@ -1,0 +1,50 @@
+import type { ShardClock } from '../index.ts';
+
+/** Most loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
+export const LOADS_MAX = 128;
+/**
+ * New loads are refused while one has waited this share of the limit. Otherwise further calls would queue at their
+ * callers, and be sent just in time to have an unknown outcome.
+ */
+const OVERLOAD_SHARE = 0.25;
+
+/** Gives the loads of one host their turns. */
+export class LoadQueue {
+  readonly #clock: ShardClock;
+  readonly #limitMs: number;
+  /** The oldest first. */
+  readonly #waiting = new Set<{ readonly sinceMs: number; end(hasTurn: boolean): void }>();
+  #running = 0;
+
+  constructor(clock: ShardClock, limitMs: number) {
+    this.#clock = clock;
+    this.#limitMs = limitMs;
+  }
+
+  /** False when the load is refused. Otherwise leave() must follow. */
+  enter(): boolean | Promise<boolean> {
+    if (this.#running < LOADS_MAX) {
+      this.#running++;
+      return true;
+    }
+    const sinceMs = this.#clock.now();
+    const [oldest] = this.#waiting;
+    if (oldest && sinceMs - oldest.sinceMs > OVERLOAD_SHARE * this.#limitMs) return false;
+    return new Promise((resolve) => {
+      const end = (hasTurn: boolean): void => {
+        this.#waiting.delete(waiter);
+        cancel();
+        resolve(hasTurn);
+      };
+      const waiter = { sinceMs, end };
+      const cancel = this.#clock.after(this.#limitMs, () => end(false));
+      this.#waiting.add(waiter);
+    });
+  }
+
+  leave(): void {
+    const [next] = this.#waiting;
+    if (next) next.end(true);
+    else this.#running--;
+  }
+}

@@ -1,0 +1,200 @@
+import { errorMessage } from '../../util/error-message.ts';
+import { unchanged } from '../store.ts';
+import { type Connection, connect, connectionsMax, isUnsent, type PostgresPool, rollbackCode } from './pool.ts';
+
+/** Most operations of one statement, and the length of their states from which it takes no more. */
+export const BATCH_OPERATIONS_MAX = 256;
+const BATCH_CHARACTERS = 4 * 1024 * 1024;
+/** The share of its time after which an operation is no longer sent, so that it fails with a known outcome. */
+const SEND_WITHIN = 0.75;
+/** How often waiting operations are checked, ms. */
+const TICK_MS = 50;
+/** A conflict is retried at once this often, and then after a pause that doubles up to the limit, ms. */
+const QUICK_TRIES = 3;
+const PAUSE_MAX_MS = 400;
+/** Most tries on connections that turn out to be dead. Each failure removes one from the pool. */
+const CONNECTION_TRIES = 32;
+const LOCK_NOT_AVAILABLE = '55P03';
+/** A serialization failure and a deadlock. */
+const CONFLICTS: readonly unknown[] = ['40001', '40P01'];
+
+export type Row = Readonly<Record<string, unknown>>;
+
+/** SQL for many operations. A row belongs to the operation that its column `i` counts from 1, or else to all. */
+export interface Statement<Item> {
+  readonly text: string;
+  /** It may run again when its outcome is unknown. */
+  readonly isIdempotent: boolean;
+  values(name: string, items: readonly Item[]): unknown[];
+  characters?(item: Item): number;
+}
+
+/** The times of one operation of the store, which may take several statements. */
+export interface Due {
+  readonly sendMs: number;
+  readonly endMs: number;
+}
+
+interface Operation {
+  readonly item: unknown;
+  readonly due: Due;
+  resolve(row: Row | undefined): void;
+  reject(error: unknown): void;
+}
+
+interface Batch {
+  readonly statement: Statement<unknown>;
+  readonly name: string;
+  operations: Operation[];
+  characters: number;
+  /** The failed tries, and the error of the last. */
+  readonly tries: number;
+  readonly error?: unknown;
+  readonly notBeforeMs: number;
+  isConnecting: boolean;
+}
+
+export function dueIn(timeoutMs: number): Due {
+  const nowMs = performance.now();
+  return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs };
+}
+
+/** Sends the operations of all stores of one pool, those of one kind and name in one statement. */
+export class Batcher {
+  static readonly #byPool = new WeakMap<PostgresPool, Batcher>();
+  readonly #pool: PostgresPool;
+  /** The oldest first. */
+  readonly #unsent = new Set<Batch>();
+  /** The batches that take more operations. */
+  #open: Batch[] = [];
+  #connections = 0;
+  #isPlanned = false;
+  #tick: ReturnType<typeof setTimeout> | undefined;
+
+  private constructor(pool: PostgresPool) {
+    this.#pool = pool;
+  }
+
+  static of(pool: PostgresPool): Batcher {
+    const batcher = Batcher.#byPool.get(pool) ?? new Batcher(pool);
+    Batcher.#byPool.set(pool, batcher);
+    return batcher;
+  }
+
+  /** Resolves with the row of this operation. */
+  run<Item>(statement: Statement<Item>, name: string, item: Item, due: Due): Promise<Row | undefined> {
+    let batch = this.#open.find((open) => open.statement === statement && open.name === name);
+    if (!batch) {
+      batch = { statement, name, operations: [], characters: 0, tries: 0, notBeforeMs: 0, isConnecting: false };
+      this.#open.push(batch);
+      this.#unsent.add(batch);
+      this.#plan();
+    }
+    const { operations } = batch;
+    batch.characters += statement.characters?.(item) ?? 0;
+    if (operations.length + 1 >= BATCH_OPERATIONS_MAX || batch.characters >= BATCH_CHARACTERS) this.#close(batch);
+    return new Promise((resolve, reject) => operations.push({ item, due, resolve, reject }));
+  }
+
+  #close(batch: Batch): void {
+    this.#open = this.#open.filter((open) => open !== batch);
+  }
+
+  /** The calls of this turn of the event loop share a statement. */
+  #plan(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    setImmediate(() => {
+      this.#isPlanned = false;
+      this.#dispatch();
+    });
+  }
+
+  #dispatch(): void {
+    const nowMs = performance.now();
+    for (const batch of this.#unsent) {
+      if (!this.#expire(batch, nowMs) || batch.isConnecting || batch.notBeforeMs > nowMs) continue;
+      if (this.#connections < connectionsMax(this.#pool)) void this.#send(batch);
+    }
+    if (this.#unsent.size === 0) return;
+    this.#tick ??= setTimeout(() => {
+      this.#tick = undefined;
+      this.#dispatch();
+    }, TICK_MS);
+  }
+
+  /** Rejects the operations that are too late to be sent. Returns false when none is left. */
+  #expire(batch: Batch, nowMs: number): boolean {
+    const isLate = ({ due }: Operation): boolean => due.sendMs <= nowMs;
+    if (batch.operations.some(isLate)) {
+      this.#close(batch);
+      rejectUnchanged(batch.operations.filter(isLate), batch.error ?? new Error('no connection was free in time'));
+      batch.operations = batch.operations.filter((operation) => !isLate(operation));
+    }
+    if (batch.operations.length === 0) this.#unsent.delete(batch);
+    return batch.operations.length > 0;
+  }
+
+  async #send(batch: Batch): Promise<void> {
+    const endMs = Math.max(...batch.operations.map(({ due }) => due.endMs));
+    this.#close(batch);
+    this.#connections++;
+    batch.isConnecting = true;
+    const connecting = connect(this.#pool);
+    const connection = await until(endMs, connecting).catch((error) => {
+      rejectUnchanged(batch.operations, error);
+      connecting.then((late) => late.release(false)).catch(() => undefined);
+    });
+    this.#unsent.delete(batch);
+    if (connection) connection.release(!(await this.#query(batch, connection, endMs)));
+    this.#connections--;
+    if (this.#unsent.size > 0) this.#plan();
+  }
+
+  /** Resolves with false when the connection must be closed. */
+  async #query(batch: Batch, connection: Connection, endMs: number): Promise<boolean> {
+    if (!this.#expire(batch, performance.now())) return true;
+    const { statement, name, operations } = batch;
+    try {
+      const items = operations.map(({ item }) => item);
+      const { rows } = await until(endMs, connection.query(statement.text, statement.values(name, items)));
+      const byNumber = new Map((rows as Row[]).map((row) => [Number(row['i'] ?? 0), row]));
+      for (const [i, { resolve }] of operations.entries()) resolve(byNumber.get(i + 1) ?? byNumber.get(0));
+      return true;
+    } catch (error) {
+      this.#onError(batch, error);
+      return rollbackCode(error) !== undefined;
+    }
+  }
+
+  #onError(batch: Batch, error: unknown): void {
+    const { statement, operations, tries } = batch;
+    const code = rollbackCode(error);
+    const retry = (some: Operation[], pauseMs: number): void => {
+      const notBeforeMs = performance.now() + pauseMs;
+      this.#unsent.add({ ...batch, operations: some, tries: tries + 1, error, notBeforeMs, isConnecting: false });
+    };
+    const pauseMs = tries < QUICK_TRIES ? 0 : Math.min(PAUSE_MAX_MS, TICK_MS * 2 ** (tries - QUICK_TRIES));
+    if (CONFLICTS.includes(code)) retry(operations, Math.random() * pauseMs);
+    // One locked row or one bad value must fail only its own operation.
+    else if (code && operations.length > 1) for (const operation of operations) retry([operation], 0);
+    else if (code === LOCK_NOT_AVAILABLE) retry(operations, pauseMs);
+    else if (code || isUnsent(error)) rejectUnchanged(operations, error);
+    else if (statement.isIdempotent && tries < CONNECTION_TRIES) retry(operations, 0);
+    else for (const { reject } of operations) reject(error);
+  }
+}
+
+function rejectUnchanged(operations: readonly Operation[], cause: unknown): void {
+  // A connection that all addresses of a name have refused fails without a message.
+  const error = unchanged(errorMessage(cause) || String(Object(cause).code), cause);
+  for (const { reject } of operations) reject(error);
+}
+
+function until<T>(endMs: number, promise: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(new Error('the database has not replied in time'));
+    const timer = setTimeout(giveUp, Math.max(0, endMs - performance.now()));
+    void promise.then(resolve, reject).then(() => clearTimeout(timer));
+  });
+}

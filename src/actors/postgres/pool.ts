@@ -1,0 +1,62 @@
+// The program's pool, and what its errors say about a statement.
+
+/** The part of a `pg` Pool that the store needs. A PGlite instance has it too. */
+export interface PostgresPool {
+  /** Runs one statement, in a transaction of its own. */
+  query(text: string, values?: unknown[]): Promise<{ readonly rows: unknown[] }>;
+}
+
+export interface Connection extends PostgresPool {
+  /** With `isBroken` the connection is closed. */
+  release(isBroken: boolean): void;
+}
+
+/** A Pool of `pg`. Its Client has `connect` too, and no `totalCount`. */
+interface LendingPool extends PostgresPool {
+  readonly totalCount: number;
+  readonly options?: { readonly max?: number };
+  connect(): Promise<Connection & Record<'on' | 'off', (event: 'error', listener: () => void) => unknown>>;
+}
+
+/** The size of a pool that names none; it is the default of `pg`. */
+const POOL_SIZE = 10;
+/** SQLSTATE classes of errors that may follow a commit: connection, shutdown, I/O, internal, completion unknown. */
+const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
+
+/** The store leaves half of the pool to the program. */
+export function connectionsMax(pool: PostgresPool): number {
+  return Math.max(1, Math.floor(((pool as LendingPool).options?.max ?? POOL_SIZE) / 2));
+}
+
+/** A pool that has only query() keeps the connection of a statement that hangs. */
+export async function connect(pool: PostgresPool): Promise<Connection> {
+  if (!isLending(pool)) return { query: (text, values) => pool.query(text, values), release() {} };
+  const client = await pool.connect();
+  // The query rejects too. Without a listener the event would end the process.
+  const ignore = (): void => {};
+  client.on('error', ignore);
+  return {
+    query: (text, values) => client.query(text, values),
+    release(isBroken) {
+      client.release(isBroken);
+      client.off('error', ignore);
+    },
+  };
+}
+
+/** The SQLSTATE of an error with which the server has rolled the statement back. */
+export function rollbackCode(error: unknown): string | undefined {
+  const { code, severity } = Object(error);
+  if (typeof code !== 'string' || typeof severity !== 'string') return undefined;
+  return severity === 'FATAL' || severity === 'PANIC' || INCONCLUSIVE.test(code) ? undefined : code;
+}
+
+/** True when query() has found no server to send the statement to. */
+export function isUnsent(error: unknown): boolean {
+  const { code, syscall } = Object(error);
+  return code === 'ECONNREFUSED' || syscall === 'connect' || syscall === 'getaddrinfo';
+}
+
+function isLending(pool: PostgresPool): pool is LendingPool {
+  return 'totalCount' in pool && typeof (pool as LendingPool).connect === 'function';
+}

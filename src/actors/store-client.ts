@@ -1,0 +1,105 @@
+import type { ShardClock } from '../index.ts';
+import type { StorePort } from '../util/actor-hooks.ts';
+import { errorMessage } from '../util/error-message.ts';
+import { hashOf } from '../util/rendezvous.ts';
+import { Deadline } from './deadline.ts';
+import type { Definition } from './definition.ts';
+import { LoadQueue } from './load-queue.ts';
+import { type ActorStore, type StateChanges, type StoredState, unchanged } from './store.ts';
+import { StoreHealth } from './store-health.ts';
+
+/** The operations of one host on its store, each within `timeoutMs`. A failure gives a warning and starts a probe. */
+export class StoreClient {
+  readonly health: StoreHealth;
+  readonly #store: ActorStore;
+  readonly #definition: Definition;
+  readonly #port: StorePort;
+  readonly #deadline: Deadline;
+  readonly #loads: LoadQueue;
+  #identity: number;
+  #verification: Promise<void> | undefined;
+  #hasAcquired = false;
+
+  /** `process` differs between hosts. */
+  constructor(store: ActorStore, definition: Definition, port: StorePort, clock: ShardClock, process: string) {
+    this.#store = store;
+    this.#definition = definition;
+    this.#port = port;
+    this.#loads = new LoadQueue(clock, definition.timeoutMs);
+    this.#deadline = new Deadline(clock, definition.timeoutMs);
+    this.#identity = hashOf(process) + 1;
+    this.health = new StoreHealth(port, clock, () => this.#probe());
+  }
+
+  /** Rejects unless this host has the store of the others, with their `count`. `shard` must be its own. */
+  verify(shard: number): Promise<void> {
+    this.#verification ??= this.#verify(shard).catch((error) => {
+      this.#verification = undefined;
+      throw error;
+    });
+    return this.#verification;
+  }
+
+  async acquire(shard: number): Promise<number> {
+    const { name, placement, timeoutMs } = this.#definition;
+    const token = await this.#watched('acquire', () => this.#store.acquire(name, shard, placement.count, timeoutMs));
+    this.#hasAcquired = true;
+    return token;
+  }
+
+  async load(key: string): Promise<StoredState | undefined> {
+    const { name, timeoutMs } = this.#definition;
+    if (!(await this.#loads.enter())) {
+      this.#port.warn('overload', 'calls are refused, because the store loads actors too slowly');
+      throw new Error('too many actors wait to be loaded');
+    }
+    try {
+      return await this.#watched('load', () => this.#store.load(name, key, timeoutMs));
+    } finally {
+      this.#loads.leave();
+    }
+  }
+
+  async commit(shard: number, token: number, changes: StateChanges): Promise<boolean> {
+    const { name, timeoutMs } = this.#definition;
+    if (await this.#watched('commit', () => this.#store.commit(name, shard, token, changes, timeoutMs))) return true;
+    this.#port.warn('token', `another host has acquired shard ${shard}, as happens in a partition`);
+    return false;
+  }
+
+  async #verify(shard: number): Promise<void> {
+    if (!(await this.#identify())) throw new Error('the other hosts have another store');
+    await this.acquire(shard);
+  }
+
+  /** Resolves with false when the other hosts have another store. */
+  async #identify(): Promise<boolean> {
+    const { name, timeoutMs } = this.#definition;
+    const identify = this.#store.identify?.bind(this.#store);
+    if (!identify) return true;
+    this.#identity = await this.#limited('identify', () => identify(name, this.#identity, timeoutMs));
+    return this.#port.setIdentity(this.#identity);
+  }
+
+  async #probe(): Promise<void> {
+    const { name, timeoutMs } = this.#definition;
+    if (this.#store.identify) await this.#identify();
+    // A store may create its tables in the first acquire().
+    else if (this.#hasAcquired) await this.#limited('load', () => this.#store.load(name, '', timeoutMs));
+  }
+
+  async #watched<T>(what: keyof ActorStore, operation: () => Promise<T>): Promise<T> {
+    try {
+      return await this.#limited(what, operation);
+    } catch (error) {
+      this.#port.warn('operation', `the store's ${what}() failed: ${errorMessage(error)}`, error);
+      this.health.probe();
+      throw error;
+    }
+  }
+
+  #limited<T>(what: keyof ActorStore, operation: () => Promise<T>): Promise<T> {
+    if (this.#deadline.isSaturated) throw unchanged('too many of its operations have not ended');
+    return this.#deadline.within(what, operation());
+  }
+}

@@ -1,0 +1,130 @@
+// The caller's side: an object whose methods make calls.
+import type { ShardCallOptions, Shards } from '../index.ts';
+import { ACTOR_HOOKS, type CallHooks } from '../util/actor-hooks.ts';
+import { BoundedMap } from '../util/bounded-map.ts';
+import { invalidArgument } from '../util/error-helpers.ts';
+import { errorMessage } from '../util/error-message.ts';
+import { HearsayError } from '../util/errors.ts';
+import { unknownKeys } from '../util/misspelling.ts';
+import { converted, MS } from '../util/options.ts';
+import { currentChain, outputGate } from './chain.ts';
+import { RESERVED_METHODS } from './definition.ts';
+import type { ActorCallOptions } from './types.ts';
+import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
+
+/** Above the limit of a method and that of a commit together, so the caller hears which one has hung. */
+const CALL_TIMEOUT_MS = 10_000;
+/** Most methods whose options are kept. */
+const METHODS_MAX = 1024;
+
+interface Limits {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const DEFAULT_LIMITS: Limits = { timeoutMs: CALL_TIMEOUT_MS };
+const NAME = Symbol('name');
+const KEY = Symbol('key');
+
+/** Makes the calls of one name. */
+export class Stubs {
+  readonly #shards: Shards;
+  /** The methods, if this member is a host. */
+  readonly #methods: ReadonlyMap<string, unknown> | undefined;
+  /** By method. ask() checks frozen options only once. */
+  readonly #defaultOptions = new BoundedMap<string, ShardCallOptions>(METHODS_MAX);
+
+  constructor(shards: Shards, methods: ReadonlyMap<string, unknown> | undefined) {
+    this.#shards = shards;
+    this.#methods = methods;
+  }
+
+  get(key: string, options: ActorCallOptions | undefined): object {
+    return new Proxy(new ActorStub(this, this.#shards.name, key, limitsOf(options)), ActorStub.handler);
+  }
+
+  /** False for what JavaScript and its tools look up on any object, such as `toString`. */
+  isMethod(property: string): boolean {
+    if (property in Object.prototype) return this.#methods?.has(property) === true;
+    return !RESERVED_METHODS.includes(property);
+  }
+
+  call(key: string, limits: Limits, method: string, args: unknown[]): Promise<unknown> {
+    const shards = this.#shards;
+    // Optional parameters at the end may be passed as undefined.
+    while (args.length > 0 && args.at(-1) === undefined) args.pop();
+    let request: string;
+    try {
+      request = encodeRequest({ method, args, timeoutMs: limits.timeoutMs, chain: currentChain() });
+    } catch (error) {
+      const problem = `${shards.name}.${method}(): the call did not run: ${errorMessage(error)}`;
+      return Promise.reject(invalidArgument(problem));
+    }
+    const options = this.#optionsOf(limits, method);
+    return (
+      outputGate()?.then(
+        () => shards.ask(key, request, options),
+        (reason) => shards.ask(key, request, { ...options, signal: AbortSignal.abort(reason) }),
+      ) ?? shards.ask(key, request, options)
+    );
+  }
+
+  #optionsOf(limits: Limits, method: string): ShardCallOptions {
+    const known = limits === DEFAULT_LIMITS && this.#defaultOptions.get(method);
+    if (known) return known;
+    const hooks: CallHooks = {
+      describe: (key) => `${this.#shards.name}.${describeCall(method, key)}`,
+      decode(text, key) {
+        const answer = decodeAnswer(text);
+        if (answer instanceof Refusal) throw new HearsayError(answer.code, `${hooks.describe(key)}: ${answer.message}`);
+        return answer[0];
+      },
+    };
+    const options = { ...limits, headers: Object.freeze({ method }), [ACTOR_HOOKS]: hooks };
+    if (limits === DEFAULT_LIMITS) this.#defaultOptions.set(method, Object.freeze(options));
+    return options;
+  }
+}
+
+/** The target of a stub. What inspection and comparison see has symbols as keys, because names are methods. */
+class ActorStub {
+  static readonly handler: ProxyHandler<ActorStub> = {
+    get: (stub, property) =>
+      typeof property === 'string' && stub.#stubs.isMethod(property)
+        ? (...args: unknown[]) => stub.#stubs.call(stub[KEY], stub.#limits, property, args)
+        : Reflect.get(stub, property),
+  };
+
+  readonly [NAME]: string;
+  readonly [KEY]: string;
+  readonly #stubs: Stubs;
+  readonly #limits: Limits;
+
+  constructor(stubs: Stubs, name: string, key: string, limits: Limits) {
+    this[NAME] = name;
+    this[KEY] = key;
+    this.#stubs = stubs;
+    this.#limits = limits;
+  }
+
+  toString(): string {
+    return this[Symbol.toPrimitive]();
+  }
+
+  [Symbol.toPrimitive](): string {
+    return `${this[NAME]}(${JSON.stringify(this[KEY])})`;
+  }
+
+  [Symbol.for('nodejs.util.inspect.custom')](): string {
+    return this[Symbol.toPrimitive]();
+  }
+}
+
+function limitsOf(options: ActorCallOptions | undefined): Limits {
+  if (options === undefined) return DEFAULT_LIMITS;
+  if (typeof options !== 'object' || options === null) throw invalidArgument('options: expected an object');
+  const problems = unknownKeys('', { ...options }, ['timeoutMs', 'signal']);
+  if (problems.length > 0) throw invalidArgument(problems.join('; '));
+  const { timeoutMs = CALL_TIMEOUT_MS, signal } = converted(options, { timeoutMs: MS });
+  return { timeoutMs, signal };
+}

@@ -1,0 +1,55 @@
+import type { StorePort } from '../util/actor-hooks.ts';
+import type { Context } from './context.ts';
+import { STORE_ERROR_CHARACTERS } from './messages.ts';
+import { STORAGE } from './storage.ts';
+
+/**
+ * Why a host leaves the shards to others while there are any: it has just started, or its store fails. Both are
+ * announced as `warmUpMs`, so that hosts of earlier releases choose the same targets.
+ */
+export class Standby implements StorePort {
+  storeError: string | undefined;
+  /** Its `minUptimeMs` until that is over, then 0. */
+  warmUpMs: number;
+  readonly #context: Context;
+
+  constructor(context: Context, minUptimeMs: number) {
+    this.#context = context;
+    this.warmUpMs = Math.ceil(minUptimeMs);
+    if (this.warmUpMs > 0) context.after(this.warmUpMs, () => this.endWarmUp());
+  }
+
+  endWarmUp(): void {
+    this.warmUpMs = 0;
+    this.#announce();
+  }
+
+  setError(message: string | undefined): void {
+    if (message !== undefined)
+      this.warn('lost', `this host cannot use its store, and leaves its shards to hosts that can: ${message}`);
+    this.storeError = message?.slice(0, STORE_ERROR_CHARACTERS);
+    this.#announce();
+  }
+
+  setIdentity(identity: number): boolean {
+    const context = this.#context;
+    const storage = STORAGE.store + identity;
+    if (storage !== context.record.storage && !context.isStopped) context.announce({ storage });
+    return context.hosts.view.matches(context.record);
+  }
+
+  warn(kind: string, message: string, error?: unknown): void {
+    const fields = error === undefined ? {} : { err: error };
+    if (!this.#context.isStopped) this.#context.warn('HEARSAY_STORE_FAILED', `store ${kind}`, message, fields);
+  }
+
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#context.after(ms, resolve));
+  }
+
+  #announce(): void {
+    const context = this.#context;
+    const warmUpMs = this.warmUpMs || Number(this.storeError !== undefined);
+    if (warmUpMs !== context.record.warmUpMs && !context.isStopped) context.announce({ warmUpMs });
+  }
+}

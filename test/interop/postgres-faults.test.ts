@@ -1,0 +1,173 @@
+// postgresStore() with unusual databases and clients, and with a database that fails.
+import { once } from 'node:events';
+import { createRequire } from 'node:module';
+import { connect, createServer } from 'node:net';
+import { Cluster } from 'hearsay';
+import { actors, postgresStore } from 'hearsay/actors';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
+import { storeContract } from '../actors/store-contract.ts';
+import { readText } from '../helpers/files.ts';
+
+const require = createRequire(`${process.env['INTEROP_POSTGRES']}/`);
+const { Pool } = require('pg');
+/** Only ends a hang, ms. */
+const LONG_MS = 60_000;
+const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n }, timeoutMs: LONG_MS };
+const QUIET = { debug() {}, info() {}, warn() {}, error() {} };
+const range = (length) => Array.from({ length }, (_, i) => i);
+const change = (key, json = '[1]', version = 1) => new Map([[key, { version, json }]]);
+
+let server: PostgresServer;
+let admin: InstanceType<typeof Pool>;
+const pools = [];
+
+function poolOf(database = 'postgres', options = {}) {
+  const port = Number(new URL(server.url).port);
+  pools.push(new Pool({ host: '127.0.0.1', port, user: 'test', database, ...options }).on('error', () => {}));
+  return pools.at(-1);
+}
+
+async function counters(name, store) {
+  const cluster = await Cluster.start({ bind: '127.0.0.1:0', logger: QUIET });
+  onTestFinished(() => cluster.stop());
+  const set = actors(cluster, name, { ...COUNTERS, store });
+  await set.shards.ready();
+  return (key) => set.get(`k${key}`, { timeoutMs: LONG_MS }).add();
+}
+
+beforeAll(async () => {
+  server = await startPostgres();
+  admin = poolOf();
+  await admin.query(`CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0`);
+  for (const name of ['serial', 'texts', 'granted']) await admin.query(`CREATE DATABASE ${name}`);
+  await admin.query('ALTER DATABASE serial SET default_transaction_isolation = serializable');
+  await admin.query('CREATE ROLE app LOGIN');
+  await poolOf('granted').query(/```sql\n([^`]*)```/.exec(readText('docs/actors.md'))[1]);
+});
+
+afterAll(async () => {
+  await Promise.all(pools.map((pool) => pool.end()));
+  await server?.remove();
+});
+
+describe.each([
+  ['a LATIN1 database', () => poolOf('latin')],
+  ['SERIALIZABLE', () => poolOf('serial')],
+  ['parsers that return text', () => poolOf('texts', { types: { getTypeParser: () => String } })],
+  ['the documented tables, a role without CREATE and one connection', () => poolOf('granted', { user: 'app', max: 1 })],
+  ['PGlite', () => new (require('@electric-sql/pglite').PGlite)()],
+])('%s', { timeout: 120_000 }, (_, open) => {
+  let pool: InstanceType<typeof Pool>;
+  beforeAll(async () => {
+    pool = open();
+    await pool.query('SELECT 1');
+    return () => pool.close?.();
+  });
+  storeContract(() => postgresStore(pool));
+
+  test('concurrent calls all succeed', async () => {
+    const add = await counters('calls', postgresStore(pool));
+    await Promise.all(range(64).map((i) => Promise.all(range(10).map((n) => add(10 * i + n).then(() => add(i % 8))))));
+    expect(await Promise.all(range(8).map(add))).toEqual(Array(8).fill(82));
+  });
+});
+
+describe('one statement for many shards', { timeout: 120_000 }, () => {
+  /** A store with the tokens of 64 shards, and a row in each. */
+  async function filled(name, pool) {
+    const store = postgresStore(pool);
+    const commit = (shard, changes = change(`k${shard}`), ms = LONG_MS) => store.commit(name, shard, 1, changes, ms);
+    await Promise.all(range(64).map((shard) => store.acquire(name, shard, 64, LONG_MS).then(() => commit(shard))));
+    return { store, commit };
+  }
+
+  test('64 commits take one statement, and a burst of 2,000 cold keys few', async () => {
+    const query = vi.fn((...args) => admin.query(...args));
+    const { store, commit } = await filled('together', { query });
+    query.mockClear();
+    await Promise.all(range(64).map((shard) => commit(shard)));
+    expect(query).toHaveBeenCalledTimes(1);
+    expect(new Set(await Promise.all(range(2000).map(await counters('cold', store))))).toEqual(new Set([1]));
+    expect(query.mock.calls.length).toBeLessThan(500);
+  });
+
+  test('a value that the server refuses fails only its own commit, which is known to be rolled back', async () => {
+    const { commit } = await filled('value', admin);
+    const bad = commit(0, change('k0', '[1]', 2 ** 40)).catch((error) => error);
+    expect(await Promise.all([commit(1), commit(2)])).toEqual([true, true]);
+    expect(await bad).toMatchObject({ isUnchanged: true, cause: { code: '22003' } });
+  });
+
+  test('locked rows hold up only their own commits, and leave half of the pool free', async () => {
+    const pool = poolOf();
+    const { store, commit } = await filled('locked', pool);
+    const blocker = await admin.connect();
+    onTestFinished(() => blocker.release(true));
+    await blocker.query(
+      `BEGIN; SELECT FROM hearsay_actor_states_v1 WHERE name = 'locked' AND key ~ 'k1.\\"' FOR UPDATE`,
+    );
+    const isLocked = (shard) => shard >= 10 && shard < 20;
+    const commits = range(64).map((shard) => commit(shard));
+    expect(await Promise.all(commits.filter((_, shard) => !isLocked(shard)))).not.toContain(false);
+    await expect(commit(10, undefined, 1000)).rejects.toMatchObject({ isUnchanged: true });
+    expect(await store.acquire('locked', 10, 64, LONG_MS)).toBe(2);
+    expect(pool.totalCount).toBeLessThanOrEqual(5);
+    await blocker.query('ROLLBACK');
+    expect(await Promise.all(commits)).toEqual(range(64).map((shard) => shard !== 10));
+  });
+});
+
+describe('dead connections', { timeout: 120_000 }, () => {
+  /** A pool behind a proxy. After kill() its connections are silent, or reset when they are used. */
+  async function proxied() {
+    const links = new Set();
+
+    const proxy = createServer((client) => {
+      const upstream = connect(Number(new URL(server.url).port), '127.0.0.1');
+      const link = { death: undefined };
+      links.add(link);
+      client.on('data', (data) =>
+        link.death === 'reset' ? client.resetAndDestroy() : link.death || upstream.write(data),
+      );
+      upstream.pipe(client);
+      for (const socket of [client, upstream])
+        socket.on('error', () => {}).on('close', () => [client, upstream].map((one) => one.destroy()));
+    }).listen(0, '127.0.0.1');
+    await once(proxy, 'listening');
+    onTestFinished(() => void proxy.close());
+    const pool = poolOf('postgres', { port: proxy.address().port, idleTimeoutMillis: 0 });
+    await Promise.all(range(10).map(() => pool.query('SELECT 1')));
+    const kill = (death) => {
+      for (const link of links) link.death = death;
+    };
+    return { pool, kill };
+  }
+
+  test('that hang are closed at the deadline, also that of the first query', async () => {
+    const { pool, kill } = await proxied();
+    const store = postgresStore(pool);
+    kill('silent');
+    await vi.waitUntil(() => store.acquire('silent', 0, 1, 300).catch(() => false), { timeout: LONG_MS });
+    expect(pool.totalCount).toBeLessThanOrEqual(5);
+    expect((await pool.query('SELECT 1 AS one')).rows).toEqual([{ one: 1 }]);
+  });
+
+  test('that are reset fail no call', async () => {
+    const { pool, kill } = await proxied();
+    const add = await counters('reset', postgresStore(pool));
+    expect(await add(0)).toBe(1);
+    kill('reset');
+    expect([await add(0), await add(0)]).toEqual([2, 3]);
+  });
+
+  test('a commit that finds no server is known not to be applied', async () => {
+    const store = postgresStore(poolOf());
+    const token = await store.acquire('down', 0, 1, LONG_MS);
+    const pool = pools.at(-1);
+    await server.crash();
+    onTestFinished(() => server.start());
+    await vi.waitUntil(() => pool.totalCount === 0, { timeout: LONG_MS });
+    await expect(store.commit('down', 0, token, change('k'))).rejects.toMatchObject({ isUnchanged: true });
+  });
+});
