@@ -57,6 +57,7 @@ import {
   tagsArgument,
   targetArgument,
 } from './input/arguments.ts';
+import { assertStarted } from './input/mistakes.ts';
 import { nameArgument } from './input/name-argument.ts';
 import { type ResolvedOptions, resolveOptions } from './input/resolve-options.ts';
 import { Leaf } from './leaf/leaf.ts';
@@ -114,6 +115,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
 
   private constructor(settings: ClusterSettings, logger: Logger, clock: Clock) {
     super();
+    assertStarted('Cluster', clock);
     this.#settings = settings;
     this.#snapshot = new MemberSnapshot(settings.name);
     this.#logger = logger;
@@ -468,10 +470,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
     return this.#lastStats ?? this.#withOwnStats(this.#call('stats'));
   }
 
-  /**
-   * Diagnostics for operators: whether all members agree, which members answer, why a member was declared dead, and how
-   * far an update has spread.
-   */
+  /** Diagnostics for operators: whether members agree and answer, why one was declared dead, how far an update is. */
   readonly admin: ClusterAdmin;
 
   /** The keys of this node. rotate() changes those of all members. */

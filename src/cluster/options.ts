@@ -6,6 +6,7 @@ import type { Tags } from '../wire/tags.ts';
 import type { Logger } from './events/logger.ts';
 import type { LayerModule } from './input/layer-modules.ts';
 import type { HostPort } from './input/resolve.ts';
+import type { SeedFunction, SeedLookup } from './seeds/lookup.ts';
 
 export type { ProfileName };
 
@@ -29,16 +30,17 @@ export interface ClusterOptions {
    */
   readonly bind?: string | { readonly host?: string | undefined; readonly port?: number | undefined } | undefined;
   /**
-   * Address that others should use, "ip:port" or "ip", when it differs from `bind` (NAT, containers).
-   * Default: the bound address, or the one from which this machine sends to its seeds.
+   * Address that others should use, "host:port" or "host", when it differs from `bind` (NAT, containers). A name
+   * is resolved once, at the start. Default: the bound address, or the one from which this machine sends to its seeds.
    */
   readonly advertise?: string | undefined;
   /**
    * Members through which to join, "host:port" each. Without a port, 7946 and this node's own port are tried.
    * Names are resolved to all their addresses, anew whenever a seed is no living member. Our own address
-   * among them is ignored.
+   * among them is ignored. A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`, and a
+   * function may return the list (docs/production.md#seeds).
    */
-  readonly seeds?: readonly string[] | undefined;
+  readonly seeds?: readonly string[] | SeedFunction | undefined;
   /**
    * True: resolve only when a seed lists this node, and reject with ERR_JOIN_FAILED when none does. Needs
    * `seeds`. A node that is its own only seed starts alone. Default false: keep trying in the background.
@@ -195,8 +197,9 @@ export interface RuntimeSettings {
   readonly probeEvents: boolean;
 }
 
-/** Options that only an inline cluster can have, because they cannot be sent to another thread. */
+/** What cannot be sent to another thread. Only an inline cluster can have more than `lookUp`. */
 export interface RuntimeHooks {
+  readonly lookUp?: SeedLookup;
   readonly transport?: Transport;
   readonly aliveFilter?: AliveFilter;
   readonly mergeFilter?: MergeFilter;

@@ -86,6 +86,7 @@ export const WARNING_CODES = [
   'HEARSAY_SOCKET_IO',
   'HEARSAY_NATIVE_UNUSABLE',
   'HEARSAY_UNKNOWN_OPTION',
+  'HEARSAY_UNKNOWN_EVENT',
 ] as const;
 
 export type WarningCode = (typeof WARNING_CODES)[number];

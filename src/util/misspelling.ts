@@ -5,6 +5,17 @@ const KEY_CHARACTERS_MAX = 60;
 /** Keys with at least this many equal characters at the beginning count as a misspelling of each other. */
 const PREFIX_CHARACTERS = 3;
 const DISTANCE_MAX = 2;
+/** What the agent, Serf, Consul and memberlist call our options and events, without case and separators. */
+const SYNONYMS: Readonly<Record<string, RegExp>> = {
+  seeds: /^((retry|start)?join|peers|seednodes)$/,
+  name: /^node(name)?$/,
+  keys: /^(encrypt(key)?|secretkey)$/,
+  dead: /^(member)?(fail(ed|ure)?|down|crash(ed)?)$/,
+  leave: /^(left|memberleave)$/,
+  join: /^memberjoin$/,
+  update: /^memberupdate$/,
+  change: /^(update|set|delete)$/,
+};
 
 /**
  * Describes unknown keys, each with the key that was probably intended. `elsewhere` are keys of another
@@ -27,6 +38,9 @@ export function unknownKeys(
 
 export function closest(key: string, known: readonly string[]): string | undefined {
   if (key.length > KEY_CHARACTERS_MAX) return undefined;
+  const plain = key.toLowerCase().replace(/[-_]/g, '');
+  const synonym = known.find((candidate) => Object.hasOwn(SYNONYMS, candidate) && SYNONYMS[candidate]?.test(plain));
+  if (synonym !== undefined) return synonym;
   const ranked = known
     .map((candidate) => {
       const last = candidate.slice(candidate.lastIndexOf('.') + 1);

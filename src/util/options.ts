@@ -16,7 +16,6 @@ export type Overrides<T> = { [K in keyof T]?: T[K] | undefined };
 /** Options after their defaults were filled in. */
 export type Resolved<T> = { [K in keyof T]-?: Exclude<T[K], undefined> };
 
-const WARNING: WarningCode = 'HEARSAY_UNKNOWN_OPTION';
 /** Keys may come from data, so the memory of warnings is bounded. */
 const WARNED_MAX = 256;
 const warned = new Set<string>();
@@ -60,8 +59,8 @@ export function converted<T>(options: T, forms: Readonly<Record<string, Form>>):
 export function readOptions<T>(method: string, options: T, forms: Readonly<Record<string, Form>>): T {
   if (typeof options === 'object') {
     for (const key in options)
-      if (!Object.hasOwn(forms, key) && options[key] !== undefined) warnOnce(method, forms, key);
-  } else if (options !== undefined) warnOnce(method, forms, undefined);
+      if (!Object.hasOwn(forms, key) && options[key] !== undefined) warnOfOption(method, forms, key);
+  } else if (options !== undefined) warnOfOption(method, forms, undefined);
   return converted(options, forms);
 }
 
@@ -80,12 +79,18 @@ function fromText(parse: (text: string) => unknown): Form {
 }
 
 /** `key` is undefined when the options are no object. */
-function warnOnce(method: string, forms: object, key: string | undefined): void {
-  const id = `${method} ${key}`;
+function warnOfOption(method: string, forms: object, key: string | undefined): void {
+  warnOnce('HEARSAY_UNKNOWN_OPTION', `${method} ${key}`, () => {
+    const known = Object.keys(forms);
+    const [problem] =
+      key === undefined ? ['its options, which are not an object'] : unknownKeys('', { [key]: 0 }, known);
+    return `${method} ignores ${problem}${known.length > 8 ? '' : ` (it has ${known.join(', ')})`}`;
+  });
+}
+
+/** Emits a warning of the process about a mistake in the program, once for each `id`. */
+export function warnOnce(code: WarningCode, id: string, message: () => string): void {
   if (warned.has(id) || warned.size >= WARNED_MAX) return;
   warned.add(id);
-  const known = Object.keys(forms);
-  const [problem] = key === undefined ? ['its options, which are not an object'] : unknownKeys('', { [key]: 0 }, known);
-  const list = known.length > 8 ? '' : ` (it has ${known.join(', ')})`;
-  emitWarning(`${method} ignores ${problem}${list}`, { type: 'HearsayWarning', code: WARNING });
+  emitWarning(message(), { type: 'HearsayWarning', code });
 }

@@ -99,19 +99,19 @@ describe('options that are refused', () => {
     ['a network that is none', { allowedCidrs: ['10.0.0.0/8', '10.0.0.0'] }, 'allowedCidrs[1]: expected a network'],
     ['networks that are no list', { allowedCidrs: 8 }, 'allowedCidrs: expected an array of networks'],
     [
-      'a name to advertise',
-      { advertise: 'web-1:7946' },
-      'advertise: expected "ip:port" or "ip" that others can reach, got "web-1:7946"',
+      'a mistyped IP to advertise',
+      { advertise: '10.0.1:7946' },
+      'advertise: expected "host:port" or "host" that others can reach, got "10.0.1:7946"',
     ],
     [
       'a wildcard to advertise',
       { advertise: '0.0.0.0' },
-      'advertise: expected "ip:port" or "ip" that others can reach',
+      'advertise: expected "host:port" or "host" that others can reach',
     ],
     [
       'a number to advertise',
       { advertise: 7946 },
-      'advertise: expected "ip:port" or "ip" that others can reach, got 7946',
+      'advertise: expected "host:port" or "host" that others can reach, got 7946',
     ],
 
     ['a logger without its methods', { logger: { info() {}, error() {} } }, `${NO_LOGGER} one without debug, warn`],
@@ -123,11 +123,11 @@ describe('options that are refused', () => {
     ['a short key in hex', { keys: ['A1'.repeat(16)] }, "got 32 hex characters; pass Buffer.from(hex, 'hex')"],
     ['base64 of another length', { keys: ['AAAA'] }, `keys[0]: expected ${KEY_FORMS}, got base64 of 3 bytes`],
     ['a key with a space within', { keys: [`A ${Buffer.from(KEY).toString('base64')}`] }, 'a text that is not base64'],
-    ['seeds that are no list', { seeds: 7946 }, 'seeds: expected an array of "host:port", got 7946'],
+    ['seeds that are no list', { seeds: 7946 }, 'seeds: expected an array of "host:port", or a function that returns one, got 7946'],
     [
       'a Promise of seeds',
       { seeds: Promise.resolve([]) },
-      'seeds: expected an array of "host:port", got a Promise (await it)',
+      'seeds: expected an array of "host:port", or a function that returns one, got a Promise (await it)',
     ],
     ['a number as a seed', { seeds: ['a:1', 7946] }, 'seeds[1]: expected "host:port", got 7946'],
     ['a port as a seed', { seeds: ['7946'] }, `seeds[0]: expected ${HOST_PORT}, got "7946"`],
@@ -215,7 +215,7 @@ describe('options that are refused', () => {
       requireJoin: true,
       tuning: { probeIntervalMs: -1, gosipNodes: 3 },
       delegateVersions: { min: 3, max: 2, current: 2 },
-      advertise: 'x',
+      advertise: 'x y',
     });
     expect(
       message

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { runScript } from '../handlers/run-script.ts';
+import { runScript } from '../../cluster/seeds/run-script.ts';
 import type { CheckWay } from '../services/definition.ts';
 import { checkGrpc } from './grpc.ts';
 import { checkHttp } from './http.ts';

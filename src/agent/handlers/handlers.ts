@@ -1,10 +1,10 @@
+import { runScript } from '../../cluster/seeds/run-script.ts';
 import type { Cluster, Member } from '../../index.ts';
 import { counter, gauge } from '../../metrics/metric.ts';
 import type { Metric } from '../../metrics/text.ts';
 import { environment, input } from './contract.ts';
 import type { Handler, MemberEvent } from './handler.ts';
 import { Lane, type Trigger } from './lane.ts';
-import { runScript } from './run-script.ts';
 import { toUserEvent } from './user-event.ts';
 
 /** A script that runs longer is killed. */

@@ -1,8 +1,8 @@
+import { parseSource } from '../../cluster/seeds/sources.ts';
 import { formatHostPort } from '../../util/address.ts';
 import { AgentClient } from '../client.ts';
 import type { Settings } from '../settings/table.ts';
 import { findAgents } from '../system/places.ts';
-import { parseSource } from './sources.ts';
 
 /** Whom the agent joins. */
 export interface FirstMembers {

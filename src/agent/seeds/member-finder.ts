@@ -1,5 +1,5 @@
+import type { Source } from '../../cluster/seeds/sources.ts';
 import type { Cluster } from '../../index.ts';
-import type { Source } from './sources.ts';
 
 /**
  * Pauses between attempts, ms: the first, doubled until somebody was found, and the usual one from then on.

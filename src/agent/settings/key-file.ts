@@ -1,9 +1,10 @@
 import { writeAtomically } from '../../cluster/features/atomic-file.ts';
+import { parseSource } from '../../cluster/seeds/sources.ts';
 import type { Cluster, ClusterOptions, HearsayError } from '../../index.ts';
 import type { AgentLog } from '../log.ts';
-import { parseSource } from '../seeds/sources.ts';
 import type { SavedFiles } from '../system/saved-files.ts';
 import { historyPath, recordKeys, unseenKeys } from './key-history.ts';
+import type { AgentClusterOptions } from './options.ts';
 import type { Settings } from './table.ts';
 
 /** With these errors the file is the operator's to change, as a mounted secret is. */
@@ -15,7 +16,7 @@ const READ_ONLY = ['EROFS', 'EACCES', 'EPERM', 'EBUSY'];
  */
 export async function joinWithNewKeys(
   { keysFile, keys: configured = [], join = [] }: Settings,
-  options: ClusterOptions,
+  options: AgentClusterOptions,
   start: (options: ClusterOptions) => Promise<Cluster>,
   log: AgentLog,
 ): Promise<Cluster | undefined> {
@@ -34,7 +35,7 @@ export async function joinWithNewKeys(
           .catch(() => []) ?? [],
     ),
   );
-  const seeds = [...(options.seeds ?? []), ...found.flat()];
+  const seeds = [...options.seeds, ...found.flat()];
   try {
     const cluster = seeds.length > 0 ? await start({ ...options, keys, seeds, requireJoin: true }) : undefined;
     if (cluster && cluster.members().length > 1) return cluster;

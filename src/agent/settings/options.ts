@@ -7,14 +7,13 @@ import type { Settings } from './table.ts';
 const KEEP_GONE_MS = 24 * 3600 * 1000;
 
 /** The options of the Cluster that these settings mean. */
-export function clusterOptions(settings: Settings, seeds: readonly string[], logger: Logger): ClusterOptions {
+export function clusterOptions(settings: Settings, seeds: readonly string[], logger: Logger): AgentClusterOptions {
   const { name, bind, advertise, profile, tags, zone, label, allowedCidrs, tuning, serfPool } = settings;
   const keys = readKeys(settings);
-  return withoutUndefined({
+  const options = withoutUndefined({
     name,
     bind,
     advertise,
-    seeds,
     profile,
     tags,
     zone,
@@ -28,6 +27,7 @@ export function clusterOptions(settings: Settings, seeds: readonly string[], log
     rejoinIntervalMs: settings.rejoinInterval,
     logger,
   });
+  return { ...options, seeds };
 }
 
 /**
@@ -54,3 +54,5 @@ type Possible<T> = { readonly [K in keyof T]: T[K] | undefined };
 function withoutUndefined(options: Possible<ClusterOptions>): ClusterOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as ClusterOptions;
 }
+
+export type AgentClusterOptions = ClusterOptions & { readonly seeds: readonly string[] };

@@ -1,3 +1,4 @@
+import { parseSource } from '../../cluster/seeds/sources.ts';
 import { HearsayError } from '../../index.ts';
 import { healthRoutes } from '../api/health.ts';
 import type { AgentContext } from '../context.ts';
@@ -9,7 +10,6 @@ import { listen } from '../http/listen.ts';
 import type { HttpServer } from '../http/port.ts';
 import { metricsRoutes } from '../metrics/routes.ts';
 import { MemberFinder } from '../seeds/member-finder.ts';
-import { parseSource } from '../seeds/sources.ts';
 import { ServiceSources } from '../services/sources.ts';
 import { addressesOf } from '../settings/http-settings.ts';
 import type { Settings } from '../settings/table.ts';

@@ -4,6 +4,7 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import type { ErrorCode, WarningCode } from '../../util/errors.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
+import type { SourceResult } from '../seeds/lookup.ts';
 import type { RuntimeEvent } from './change-log.ts';
 import type { BroadcastMode, Delivery } from './delivery.ts';
 import type { KeyRotation, KeySurvey } from './key-rotation.ts';
@@ -118,6 +119,7 @@ export type ToWorker =
   | Uint8Array
   | { readonly kind: 'call'; readonly id: number; readonly name: RuntimeCommandName; readonly args: readonly unknown[] }
   | { readonly kind: 'peerLinks'; readonly commands: readonly LinkCommand[] }
+  | { readonly kind: 'found'; readonly id: number; readonly result: SourceResult }
   | { readonly kind: 'taken' }
   | { readonly kind: 'recovered' };
 
@@ -132,6 +134,8 @@ export type FromWorker =
   | { readonly kind: 'failed'; readonly error: WireError }
   | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'refused'; readonly id: number; readonly error: WireError }
+  /** Asks for the addresses behind a source of seeds. The answer is 'found'. */
+  | { readonly kind: 'lookUp'; readonly id: number; readonly source: string }
   /** Does the application's event loop run? The answer is in shared memory (stall-watch.ts). */
   | { readonly kind: 'ask' }
   | { readonly kind: 'events'; readonly events: readonly RuntimeEvent[] }

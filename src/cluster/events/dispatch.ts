@@ -5,9 +5,10 @@ import type { GossipEvent, MemberInfo } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
 import { isDeathNotice, type RequestLayer } from '../features/requests.ts';
 import { Subscriptions } from '../features/topics.ts';
+import { checkEventNames } from '../input/mistakes.ts';
 import { toMember } from '../members/member.ts';
 import { EventStreams } from './event-streams.ts';
-import { type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
+import { CLUSTER_EVENTS, type ClusterEventMap, type LayerEvent, messageOf, publishProbe } from './events.ts';
 import { logConflict, logMember, logZone } from './log-lines.ts';
 import { type Logger, silentLogger } from './logger.ts';
 
@@ -42,6 +43,7 @@ export class Dispatch {
     this.#logger = logger;
     this.#now = now;
     this.#receivers = receivers;
+    checkEventNames('a cluster', cluster, CLUSTER_EVENTS);
   }
 
   deliver(event: GossipEvent): void {

@@ -1,6 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import type { GossipEvent, MemberEventName } from '../../protocol/base/types.ts';
 import { formatAddress } from '../../util/address.ts';
+import type { EventNames } from '../input/mistakes.ts';
 import type { Member } from '../members/member.ts';
 import type { MemberHandle } from '../members/member-reader.ts';
 
@@ -100,6 +101,26 @@ export interface ClusterEventMap {
   /** The node has ended, because its thread or socket is gone. The `code` is stable (docs/errors.md). */
   error: [error: Error];
 }
+
+export const CLUSTER_EVENTS: EventNames<ClusterEventMap> = {
+  join: true,
+  update: true,
+  suspect: true,
+  alive: true,
+  dead: true,
+  leave: true,
+  rejoined: true,
+  message: true,
+  layer: true,
+  progress: true,
+  stall: true,
+  resume: true,
+  conflict: true,
+  zoneUnreachable: true,
+  zoneReachable: true,
+  handle: true,
+  error: true,
+};
 
 /** The name of an event of a Cluster. */
 export type ClusterEventName = keyof ClusterEventMap;

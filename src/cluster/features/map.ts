@@ -19,6 +19,7 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
+import { checkEventNames, type EventNames } from '../input/mistakes.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
 
 const BUFFER_DEFAULT = 1024;
@@ -85,6 +86,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   /** @internal Created by Cluster.map(). */
   constructor(map: ReplicatedMap, clock: Clock, forget: () => void) {
     super();
+    checkEventNames('a map', this, { change: true, conflict: true } satisfies EventNames<ClusterMapEvents>);
     this.#map = map;
     this.#clock = clock;
     this.#forget = forget;

@@ -2,6 +2,7 @@ import { isUint8Array } from 'node:util/types';
 import { parseIp } from '../../util/address.ts';
 import { describeText } from '../../util/printable.ts';
 import { encodeTags, type Tags } from '../../wire/tags.ts';
+import { isSource } from '../seeds/prefixes.ts';
 import { describe, invalidValue } from './describe.ts';
 import { parseHostPort } from './resolve.ts';
 
@@ -46,13 +47,16 @@ export function loggerProblems(logger: unknown): string[] {
   return [`logger: expected ${expected}, got one without ${missingMethods(logger, methods).join(', ')}`];
 }
 
-/** The problems of a list of seeds. */
-export function seedProblems(seeds: unknown): string[] {
+/** The problems of a list of seeds. `isAllowed` admits seeds that are no addresses, or throws their problem. */
+export function seedProblems(seeds: unknown, isAllowed = (_seed: string) => false): string[] {
   if (!Array.isArray(seeds)) return [invalidValue('seeds', seeds, 'an array of "host:port"')];
   return seeds.flatMap((seed: unknown, i) => {
     const field = `seeds[${i}]`;
     if (typeof seed !== 'string') return [invalidValue(field, seed, '"host:port"')];
     try {
+      if (isAllowed(seed)) return [];
+      // An address may come from a request, and must not be able to run a command.
+      if (isSource(seed)) return [invalidValue(field, seed, '"host:port" (a prefix works only in the option `seeds`)')];
       if (parseHostPort(seed, 1, field).port === 0) return [invalidValue(field, seed, 'a port from 1 to 65535')];
     } catch (error) {
       return [(error as Error).message];
@@ -112,4 +116,9 @@ export function isWildcard(ip: Uint8Array): boolean {
 /** True for a host without a port: an IP or a name. */
 export function isHost(text: string): boolean {
   return parseIp(text) !== undefined || /^(?!\d+$)[^:/\s]+$/.test(text);
+}
+
+/** True for a DNS name. A mistyped IP is none, although getaddrinfo() reads "10.1" as an address. */
+export function isHostName(text: string): boolean {
+  return /^[\w.-]+$/.test(text) && !/^[\d.]+$/.test(text);
 }

@@ -21,18 +21,19 @@ import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
 import type { ClusterOptions, ProfileName, RuntimeHooks, RuntimeSettings, Tuning } from '../options.ts';
+import { readSeeds } from '../seeds/lookup.ts';
 import {
   dataProblem,
   hasMethods,
   isAbortSignal,
   isHost,
+  isHostName,
   isRecord,
   isWildcard,
   loggerProblems,
   missingMethods,
   parseKey,
   parseTags,
-  seedProblems,
 } from './checks.ts';
 import { describe, invalidValue } from './describe.ts';
 import { engineOptions } from './engine-options.ts';
@@ -47,7 +48,7 @@ const VERSIONS = ['min', 'max', 'current'] as const;
 const VERSION_FIELD = /\bdelegateProtocol(Min|Max|Version)\b/g;
 const VERSION_NAME: Record<string, string> = { Min: 'min', Max: 'max', Version: 'current' };
 const MS_MAX = 2 ** 31 - 1;
-const ADVERTISE = '"ip:port" or "ip" that others can reach';
+const ADVERTISE = '"host:port" or "host" that others can reach';
 const MODULE = "the address of a module: new URL('./my-layer.js', import.meta.url)";
 const BIND = '"host:port", "host", ":port" or { host, port }';
 
@@ -84,7 +85,8 @@ class OptionReader {
     this.#problems.push(...unknownKeys('', this.#given, Object.keys(OPTIONS), inside));
     const name = this.#text('name', hostname(), 1, NAME_BYTES_MAX);
     const { bind, advertise } = this.#addresses();
-    const seeds = this.#seeds();
+    const { seeds, problems, lookUp } = readSeeds(this.#given['seeds'] === undefined ? [] : this.#given['seeds']);
+    this.#problems.push(...problems);
     const requireJoin = this.#boolean('requireJoin', false);
     if (requireJoin && seeds.length === 0 && !this.#hasProblem('seeds')) {
       this.#problems.push('requireJoin: expected seeds to join through, got none');
@@ -92,7 +94,7 @@ class OptionReader {
     const joinTimeoutMs = this.#integer('joinTimeoutMs', 0, 0, MS_MAX);
     if (joinTimeoutMs > 0 && !requireJoin) this.#problems.push('joinTimeoutMs: expected it together with requireJoin');
     const thread = this.#choice('thread', THREADS, 'worker');
-    const hooks = this.#hooks(thread);
+    const hooks = { ...this.#hooks(thread), lookUp };
     const transport = hooks.transport ? 'auto' : this.#namedTransport();
     const profile = this.#choice('profile', Object.keys(PROFILES) as ProfileName[], profileFor(this.#given['tuning']));
     const backend = this.#given['backend'] === undefined ? undefined : this.#choice('backend', BACKENDS, 'auto');
@@ -181,7 +183,7 @@ class OptionReader {
     if (advertise === undefined) return { bind, advertise };
     const parsed = this.#parsed('advertise', advertise, bind?.port ?? 0, ADVERTISE);
     const ip = parsed && parseIp(parsed.host);
-    if (ip && !isWildcard(ip)) return { bind, advertise: parsed };
+    if (ip ? !isWildcard(ip) : parsed && isHostName(parsed.host)) return { bind, advertise: parsed };
     if (parsed) this.#refuse('advertise', advertise, ADVERTISE);
     return { bind, advertise: undefined };
   }
@@ -216,14 +218,6 @@ class OptionReader {
       }
     } else this.#refuse(field, value, expected);
     return undefined;
-  }
-
-  #seeds(): readonly string[] {
-    const seeds = this.#given['seeds'];
-    if (seeds === undefined) return [];
-    const problems = seedProblems(seeds);
-    this.#problems.push(...problems);
-    return problems.length > 0 ? [] : [...(seeds as string[])];
   }
 
   #zone(): string {

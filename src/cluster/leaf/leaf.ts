@@ -17,6 +17,7 @@ import type { Message } from '../events/events.ts';
 import type { LogLevel } from '../events/logger.ts';
 import type { Answers } from '../features/requests.ts';
 import { dataArgument, msArgument, optionsArgument, targetArgument, targetsArgument } from '../input/arguments.ts';
+import { assertStarted, checkEventNames, type EventNames } from '../input/mistakes.ts';
 import { findSeeds } from '../runtime/seeds.ts';
 import { type AskCore, LeafMap } from './map.ts';
 import { LeafOffers } from './offers.ts';
@@ -53,6 +54,8 @@ export interface LeafEventMap {
   error: [error: Error];
 }
 
+const LEAF_EVENTS: EventNames<LeafEventMap> = { message: true, attached: true, detached: true, error: true };
+
 /**
  * A node without a list of members: for phones, functions, and processes behind NAT (docs/leaves.md).
  * `Cluster.start({ role: 'leaf', seeds })` makes one. It costs the same in a cluster of any size.
@@ -81,10 +84,13 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     (core, request) => this.#request(FRAME.ask, [encodeMixed(request)], core),
     () => this.#engine.homes,
   );
-  readonly #resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
+  readonly #resolver: NodeJS.Timeout;
 
   private constructor(settings: LeafSettings, seeds: readonly Address[], Engine: typeof LeafEngine) {
     super();
+    assertStarted('Leaf', Engine);
+    checkEventNames('a leaf', this, LEAF_EVENTS);
+    this.#resolver = setInterval(() => void this.#resolveAgain(), RESOLVE_MS).unref();
     this.name = settings.name;
     this.#settings = settings;
     const isV6 = seeds.some(({ ip }) => ip.length === 16);
@@ -119,7 +125,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);
     const engine = await import('../../leaf/engine.ts');
-    const leaf = new Leaf(settings, await resolved(settings.seeds), engine.LeafEngine);
+    const leaf = new Leaf(settings, await resolved(settings), engine.LeafEngine);
     await leaf.#socket.open();
     if (signal?.aborted) {
       await leaf.stop();
@@ -337,7 +343,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
 
   /** The addresses behind the names may have changed while no core member was there. */
   async #resolveAgain(): Promise<void> {
-    if (this.cores.length === 0) this.#engine.seeds = await resolved(this.#settings.seeds).catch(() => []);
+    if (this.cores.length === 0) this.#engine.seeds = await resolved(this.#settings).catch(() => []);
   }
 
   /** Sets the timer for the engine. */
@@ -404,8 +410,8 @@ function sealOf({ keys, label }: LeafSettings): PacketSeal {
   });
 }
 
-async function resolved(seeds: readonly string[]): Promise<readonly Address[]> {
-  const { others, neighbours, problems } = await findSeeds(seeds, () => false);
+async function resolved({ seeds, lookUp }: LeafSettings): Promise<readonly Address[]> {
+  const { others, neighbours, problems } = await findSeeds(seeds, () => false, undefined, lookUp);
   if (others.length > 0) return [...others, ...neighbours];
   throw new HearsayError('ERR_RESOLVE_FAILED', problems.join('; '));
 }

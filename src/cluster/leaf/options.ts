@@ -6,15 +6,19 @@ import { AS_IS, BOOLEAN, converted, type Forms, LIST, NUMBER } from '../../util/
 import { NAME_BYTES_MAX } from '../../wire/constants.ts';
 import { LABEL_BYTES_MAX } from '../../wire/label.ts';
 import { type Logger, readableLogger } from '../events/logger.ts';
-import { isAbortSignal, isRecord, loggerProblems, parseKey, seedProblems } from '../input/checks.ts';
+import { isAbortSignal, isRecord, loggerProblems, parseKey } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
+import { readSeeds, type SeedFunction, type SeedLookup } from '../seeds/lookup.ts';
 
 /** A leaf is a node without a list of members (docs/leaves.md). */
 export interface LeafOptions {
   /** `Cluster.start()` needs it, `Leaf.start()` does not. */
   readonly role?: 'leaf' | undefined;
-  /** Some core members, or leaves with a `port`, "host:port" each. The default port is 7946. */
-  readonly seeds: readonly string[];
+  /**
+   * Some core members, or leaves with a `port`, "host:port" each. The default port is 7946. Prefixes and a function
+   * work as for a member.
+   */
+  readonly seeds: readonly string[] | SeedFunction;
   /** UDP port, so that other leaves can have this one as a seed. Default 0: any free one. */
   readonly port?: number | undefined;
   /** Name of this leaf, unique in the cluster. Others send to it. Default: `leaf-` and random letters. */
@@ -41,6 +45,7 @@ export function isLeaf(options: object | null): options is LeafOptions {
 export interface LeafSettings {
   readonly name: string;
   readonly seeds: readonly string[];
+  readonly lookUp: SeedLookup;
   readonly port: number;
   readonly keys: readonly Uint8Array[];
   readonly label: string;
@@ -74,7 +79,8 @@ export function leafSettings(options: LeafOptions): LeafSettings {
   };
   const { seeds, port = 0, name, keys = [], label = '', requireJoin = false, signal, unref = false } = given;
   if (role !== 'leaf') refuse('role', "'leaf', or no role for a member (what a member does goes into `tags`)");
-  if (Array.isArray(seeds) && seeds.length > 0) problems.push(...seedProblems(seeds));
+  const read = readSeeds(seeds);
+  if (read.seeds.length > 0 || (Array.isArray(seeds) && seeds.length > 0)) problems.push(...read.problems);
   else refuse('seeds', 'at least one core member, because a leaf attaches to core members');
   if (!isIntegerWithin(port, 0, 65_535)) refuse('port', 'a whole number from 0 to 65535');
   if (name !== undefined && !isText(name, 1, NAME_BYTES_MAX)) refuse('name', `a text of 1 to ${NAME_BYTES_MAX} bytes`);
@@ -89,7 +95,8 @@ export function leafSettings(options: LeafOptions): LeafSettings {
     throw new HearsayError('ERR_CONFIG_INVALID', `Cluster options of a leaf: ${problems.join('; ')}`);
   return {
     name: (name as string | undefined) ?? `leaf-${crypto.randomUUID().slice(0, 8)}`,
-    seeds: [...(seeds as string[])],
+    seeds: read.seeds,
+    lookUp: read.lookUp,
     port: port as number,
     keys: parsed as Uint8Array[],
     label: label as string,

@@ -3,8 +3,17 @@ import { type Address, formatIp, isLoopback, parseIp, sameEndpoint, sameHost } f
 import { HearsayError } from '../../util/errors.ts';
 import { isWildcard } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
-import { ANY_HOST, DEFAULT_PORT, type HostPort, isLinkLocal, LOCAL_PORTS, parseHostPort } from '../input/resolve.ts';
+import {
+  ANY_HOST,
+  DEFAULT_PORT,
+  type HostPort,
+  isLinkLocal,
+  LOCAL_PORTS,
+  parseHostPort,
+  resolveHost,
+} from '../input/resolve.ts';
 import type { RuntimeSettings } from '../options.ts';
+import { isSource } from '../seeds/prefixes.ts';
 
 /** Chooses a node's bind address, advertised address and name, when the program does not. */
 
@@ -29,6 +38,7 @@ export function hasLocalSeeds({ advertise, seeds }: Pick<RuntimeSettings, 'adver
 }
 
 function isLocalSeed(seed: string): boolean {
+  if (isSource(seed)) return false;
   const { host } = parseHostPort(seed, DEFAULT_PORT, 'seeds');
   return host === 'localhost' || host.startsWith('127.');
 }
@@ -43,6 +53,22 @@ export function withName(settings: RuntimeSettings, self: Address): RuntimeSetti
   const address = settings.naming === 'address' ? `-${formatIp(self.ip)}` : '';
   const port = self.port === DEFAULT_PORT ? '' : `-${self.port}`;
   return { ...settings, name: `${settings.name}${address}${port}` };
+}
+
+/**
+ * Replaces a host name in `advertise` by one of its addresses. It prefers the family of `bind`, then an address that
+ * other machines can use, then one of this machine. Rejects with ERR_RESOLVE_FAILED.
+ */
+export async function withAdvertisedIp(settings: RuntimeSettings): Promise<RuntimeSettings> {
+  const { advertise, bind } = settings;
+  if (!advertise || parseIp(advertise.host)) return settings;
+  const length = parseIp(bind?.host ?? '')?.length ?? 4;
+  const rank = (ip: Uint8Array): number =>
+    (ip.length === length ? 0 : 4) + (isLoopback(ip) ? 2 : 0) + (isOwnIp(ip) ? 0 : 1);
+  const ips = (await resolveHost(advertise.host, 'advertise')).filter((ip) => !isWildcard(ip));
+  const [best] = ips.sort((a, b) => rank(a) - rank(b));
+  if (best) return { ...settings, advertise: { ...advertise, host: formatIp(best) } };
+  throw new HearsayError('ERR_RESOLVE_FAILED', `advertise: ${JSON.stringify(advertise.host)} has no usable address`);
 }
 
 /**

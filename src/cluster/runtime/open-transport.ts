@@ -6,6 +6,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { streamTimeoutMs } from '../input/engine-options.ts';
 import { ANY_HOST, type HostPort, resolveHost } from '../input/resolve.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
+import { isSource } from '../seeds/prefixes.ts';
 import { bindCandidates, hasLocalSeeds, hasOnlyV6 } from './advertise.ts';
 import { knowsOtherMachines } from './local-seeds.ts';
 import { routeToSeeds } from './route.ts';
@@ -34,8 +35,10 @@ export async function openTransport(
   const isLocal = !wanted && hasLocalSeeds(settings) && !(await knowsOtherMachines(settings));
   const host = wanted?.host ?? ANY_HOST;
   const isAny = !isLocal && [ANY_HOST, '0.0.0.0', '::'].includes(host);
-  const route = await routeToSeeds(isAny ? seeds : [], host !== '0.0.0.0');
-  const isV6Given = [advertise?.host ?? '', ...seeds].some((text) => /:.*:/.test(text));
+  const route = await routeToSeeds(isAny ? seeds : [], host !== '0.0.0.0', hooks.lookUp);
+  const isV6Given = [advertise?.host ?? '', ...seeds.filter((seed) => !isSource(seed))].some((text) =>
+    /:.*:/.test(text),
+  );
   const usesV6 = isAny && (route.needsV6 || isV6Given || (route.ip === undefined && hasOnlyV6()));
   const candidates = bindCandidates(wanted, isLocal, usesV6);
   for (const [i, bind] of candidates.entries()) {

@@ -1,10 +1,14 @@
 import { createSocket } from 'node:dgram';
 import { isLoopback, parseIp, plainIp, socketHost } from '../../util/address.ts';
 import { DEFAULT_PORT } from '../input/resolve.ts';
-import { resolveSeed } from './seeds.ts';
+import type { SeedLookup } from '../seeds/lookup.ts';
+import { expandSeeds, resolveSeed } from './seeds.ts';
 
 /** How long the start waits for the names of seeds before it chooses its address without them, ms. */
 const RESOLVE_MS = 3000;
+
+/** Addresses of one source that are tried. Each try opens a socket. */
+const TRIED_MAX = 8;
 
 /** What the routing table says about the way to the seeds. */
 export interface Route {
@@ -20,7 +24,7 @@ const NO_ROUTE: Route = { ip: undefined, needsV6: false };
  * Finds the address from which this machine sends to its seeds. The first seed with a route decides, and IPv4
  * comes before IPv6 unless `mayUseV6` is false.
  */
-export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean): Promise<Route> {
+export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean, lookUp?: SeedLookup): Promise<Route> {
   if (seeds.length === 0) return NO_ROUTE;
   let local = NO_ROUTE;
   const routeTo = async (seed: string): Promise<Route> => {
@@ -36,11 +40,13 @@ export async function routeToSeeds(seeds: readonly string[], mayUseV6: boolean):
     }
     throw new Error(`no route to ${seed}`);
   };
+  const routeToAny = async (seed: string) =>
+    Promise.any((await expandSeeds([seed], lookUp)).seeds.slice(0, TRIED_MAX).map(routeTo));
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<undefined>((resolve) => {
     timer = setTimeout(() => resolve(undefined), RESOLVE_MS);
   });
-  const found = await Promise.race([Promise.any(seeds.map(routeTo)).catch(() => undefined), late]);
+  const found = await Promise.race([Promise.any(seeds.map(routeToAny)).catch(() => undefined), late]);
   clearTimeout(timer);
   return found ?? local;
 }

@@ -33,7 +33,7 @@ import { arenasOf, type SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
 import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 import { acquireKernels } from './acquire-kernels.ts';
-import { advertisedAddress, isSelf, withName } from './advertise.ts';
+import { advertisedAddress, isSelf, withAdvertisedIp, withName } from './advertise.ts';
 import { CommandRunner } from './command-runner.ts';
 import { engineConfig } from './engine-config.ts';
 import { openTransport } from './open-transport.ts';
@@ -124,18 +124,19 @@ export class NodeRuntime {
       this.#sink.log('warn', {}, `large messages are compressed and read on this thread: ${why}`);
     }
     const layers = await loadLayers(this.#settings.layers);
+    const given = await withAdvertisedIp(this.#settings);
     // From here on packets arrive. So do not await anything before the engine exists.
-    const { transport, packets, bound, routed } = await openTransport(this.#settings, this.#hooks, handlers);
+    const { transport, packets, bound, routed } = await openTransport(given, this.#hooks, handlers);
     this.#transport = transport;
     this.#isBound = true;
     this.#isBatched = packets === 'batched';
     try {
       this.#assertRunning();
-      const self = advertisedAddress(this.#settings.advertise, bound, routed);
-      const settings = withName(this.#settings, self);
+      const self = advertisedAddress(given.advertise, bound, routed);
+      const settings = withName(given, self);
       this.#operatorWarnings = new OperatorWarnings(this.#sink, settings, self);
       const resolve = (seeds: readonly string[]) =>
-        findSeeds(seeds, (address) => isSelf(address, bound, self), self.port);
+        findSeeds(seeds, (address) => isSelf(address, bound, self), self.port, this.#hooks.lookUp);
       const config = engineConfig(settings, this.#engineHooks(), self, this.#keyring, layers, this.#outbox);
       validateConfig(config);
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);

@@ -1,6 +1,8 @@
 import type { ResolvedSeeds } from '../../driver/seed-watch.ts';
 import { type Address, formatAddress } from '../../util/address.ts';
 import { DEFAULT_PORT, LOCAL_PORTS, parseHostPort, resolveHost } from '../input/resolve.ts';
+import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
+import { isSource } from '../seeds/prefixes.ts';
 import { isOwnIp } from './advertise.ts';
 
 /**
@@ -13,11 +15,13 @@ export async function findSeeds(
   seeds: readonly string[],
   isSelf: (address: Address) => boolean,
   ownPort = DEFAULT_PORT,
+  lookUp?: SeedLookup,
 ): Promise<Required<ResolvedSeeds>> {
   const wanted = new Map<string, Address>();
   const neighbours = new Map<string, Address>();
-  const problems: string[] = [];
-  for (const result of await Promise.allSettled(seeds.map(resolveSeed))) {
+  const listed = await expandSeeds(seeds, lookUp);
+  const problems = [...listed.problems];
+  for (const result of await Promise.allSettled(listed.seeds.map(resolveSeed))) {
     if (result.status === 'rejected') problems.push((result.reason as Error).message);
     for (const { ip, port } of result.status === 'fulfilled' ? result.value : []) {
       const address = { ip, port: port || DEFAULT_PORT };
@@ -40,4 +44,12 @@ export async function findSeeds(
 export async function resolveSeed(seed: string): Promise<Address[]> {
   const { host, port } = parseHostPort(seed, 0, 'seeds');
   return (await resolveHost(host, 'seeds')).map((ip) => ({ ip, port }));
+}
+
+/** The seeds, with each source replaced by what it lists now. */
+export async function expandSeeds(seeds: readonly string[], lookUp: SeedLookup | undefined): Promise<SourceResult> {
+  const results = await Promise.all(
+    seeds.map((seed) => (lookUp && isSource(seed) ? lookUp(seed) : { seeds: [seed], problems: [] })),
+  );
+  return { seeds: results.flatMap((one) => one.seeds), problems: results.flatMap((one) => one.problems) };
 }

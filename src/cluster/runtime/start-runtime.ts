@@ -16,7 +16,7 @@ export async function startRuntime(
   try {
     const bridge =
       thread === 'worker'
-        ? await WorkerBridge.start(settings, requireJoin, sink, signal)
+        ? await WorkerBridge.start(settings, hooks, requireJoin, sink, signal)
         : await (await import('./inline-bridge.ts')).startInline(settings, hooks, requireJoin, sink, signal);
     return new PacedBridge(bridge, clock);
   } catch (error) {

@@ -23,7 +23,7 @@ import { answerStallWatch, STALL_WATCH_BYTES } from '../bridge/stall-watch.ts';
 import { RowCache } from '../members/row-cache.ts';
 import type { SharedArenas } from '../members/shared-arenas.ts';
 import { SharedTableReader } from '../members/shared-table.ts';
-import type { RuntimeSettings } from '../options.ts';
+import type { RuntimeHooks, RuntimeSettings } from '../options.ts';
 
 /** Longest wait for the end of a thread, ms. */
 const TERMINATE_MS = 1000;
@@ -67,6 +67,7 @@ export class WorkerBridge implements Bridge {
    */
   static start(
     settings: RuntimeSettings,
+    { lookUp }: RuntimeHooks,
     requireJoin: boolean,
     sink: RuntimeSink,
     signal: AbortSignal | undefined,
@@ -106,6 +107,9 @@ export class WorkerBridge implements Bridge {
         } else if (message.kind === 'failed') {
           fail(revive(message.error));
           void worker.terminate();
+        } else if (message.kind === 'lookUp') {
+          const { id, source } = message;
+          void lookUp?.(source).then((result) => worker.postMessage({ kind: 'found', id, result } satisfies ToWorker));
         } else if (message.kind === 'ask') {
           if (answerStallWatch(answers)) worker.postMessage({ kind: 'recovered' } satisfies ToWorker);
         } else if (!bridge || !bridge.#receive(message)) report(message);

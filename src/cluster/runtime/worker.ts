@@ -6,10 +6,11 @@ import { Poster } from '../bridge/poster.ts';
 import { Receipts } from '../bridge/receipts.ts';
 import { SharedRuns } from '../bridge/shared-runs.ts';
 import type { StallWatch } from '../bridge/stall-watch.ts';
+import type { SeedLookup, SourceResult } from '../seeds/lookup.ts';
 import { NodeRuntime } from './runtime.ts';
 import type { WorkerInput } from './worker-bridge.ts';
 
-/** The thread of an engine: a ClusterHost whose commands and reports are sent as messages. */
+/** The thread of an engine: a NodeRuntime whose commands and reports are sent as messages. */
 export function runEngineThread(): void {
   const port = parentPort;
   if (!port) throw new Error('hearsay: this file is the inside of a worker thread; import "hearsay" instead');
@@ -21,7 +22,15 @@ export function runEngineThread(): void {
   const receipts = new Receipts(taken);
   const shared = new SharedRuns(runs);
 
-  const runtime = new NodeRuntime(settings, {}, true, {
+  const lookups = new Map<number, (result: SourceResult) => void>();
+  let lookupCount = 0;
+  const lookUp: SeedLookup = (source) =>
+    new Promise((resolve) => {
+      lookups.set(++lookupCount, resolve);
+      post({ kind: 'lookUp', id: lookupCount, source });
+    });
+
+  const runtime = new NodeRuntime(settings, { lookUp }, true, {
     events: (events, done) => {
       const only = events.length === 1 ? events[0] : undefined;
       const at = only?.type === 'changes' ? shared.write(only.words) : undefined;
@@ -43,6 +52,11 @@ export function runEngineThread(): void {
     if (message.kind === 'taken') return;
     if (message.kind === 'peerLinks') {
       runtime.drivePeerLinks(message.commands);
+      return;
+    }
+    if (message.kind === 'found') {
+      lookups.get(message.id)?.(message.result);
+      lookups.delete(message.id);
       return;
     }
     if (message.kind === 'recovered') {

@@ -1,9 +1,11 @@
-import dns from 'node:dns/promises';
-import { DEFAULT_PORT, parseHostPort, resolveHost } from '../../cluster/input/resolve.ts';
+// The library's bundles contain this folder, so Node's modules are loaded at first use, not by an import.
+
 import { formatAddress } from '../../util/address.ts';
 import { parseList } from '../../util/parse.ts';
-import { runScript } from '../handlers/run-script.ts';
+import { DEFAULT_PORT, parseHostPort, resolveHost } from '../input/resolve.ts';
 import { kubernetesMembers } from './kubernetes.ts';
+import { splitSource } from './prefixes.ts';
+import { runScript } from './run-script.ts';
 
 /**
  * Where members may be found, asked anew each time: it answers their addresses. Rejects with an Error for
@@ -25,24 +27,18 @@ const COMMAND_OUTPUT_BYTES = 1024 * 1024;
  * itself.
  */
 export function parseSource(text: string): Source | undefined {
-  const [, kind, rest = ''] = /^(dns\+|dnssrv\+|exec=|k8s=)(.*)$/s.exec(text) ?? [];
-  if (kind === undefined) return undefined;
-  if (rest === '') throw new Error(`"${text}" does not say where to look; expected for example ${EXAMPLES[kind]}`);
-  return { text, find: () => (FINDERS[kind] as Finder)(rest) };
+  const source = splitSource(text);
+  return source && { text, find: () => (FINDERS[source.prefix] as Finder)(source.rest) };
 }
 
 type Finder = (rest: string) => Promise<string[]>;
 
-const EXAMPLES: Readonly<Record<string, string>> = {
-  'dns+': 'dns+gossip.example.com:7946',
-  'dnssrv+': 'dnssrv+_gossip._tcp.example.com',
-  'exec=': 'exec=./list-addresses.sh',
-  'k8s=': 'k8s=default/gossip',
-};
-
 const FINDERS: Readonly<Record<string, Finder>> = {
   'dns+': (place) => addressesOf([place]),
-  'dnssrv+': async (name) => addressesOf((await dns.resolveSrv(name)).map((target) => `${target.name}:${target.port}`)),
+  'dnssrv+': async (name) => {
+    const targets = await process.getBuiltinModule('node:dns/promises').resolveSrv(name);
+    return addressesOf(targets.map((target) => `${target.name}:${target.port}`));
+  },
   'exec=': async (command) => {
     const { problem, stdout, stderr } = await runScript(command, {
       timeoutMs: COMMAND_MS,
@@ -54,11 +50,12 @@ const FINDERS: Readonly<Record<string, Finder>> = {
   'k8s=': kubernetesMembers,
 };
 
-/** All addresses of hosts with or without a port. */
+/** All addresses of hosts with or without a port. One that has just disappeared does not hide the others. */
 async function addressesOf(places: readonly string[]): Promise<string[]> {
-  const found = places.map(async (place) => {
-    const { host, port } = parseHostPort(place, DEFAULT_PORT, 'address of a member');
-    return (await resolveHost(host, 'address of a member')).map((ip) => formatAddress({ ip, port }));
-  });
-  return (await Promise.all(found)).flat();
+  const hosts = places.map((place) => parseHostPort(place, DEFAULT_PORT, 'address of a member'));
+  const found = hosts.map(async ({ host, port }) =>
+    (await resolveHost(host, 'address of a member')).map((ip) => formatAddress({ ip, port })),
+  );
+  const addresses = (await Promise.allSettled(found)).flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+  return addresses.length > 0 ? addresses : (await Promise.all(found)).flat();
 }

@@ -1,5 +1,3 @@
-import { spawn } from 'node:child_process';
-
 /** Output that is kept: the last bytes, as in Serf. */
 const OUTPUT_BYTES = 8 * 1024;
 /** A script may leave a program behind that holds on to its output. Nobody waits longer for that. */
@@ -43,6 +41,7 @@ function run(
     // A group of its own, so that the shell's children can be killed with it.
     const [file, args] = typeof script === 'string' ? [script, []] : [script[0] as string, script.slice(1)];
     const shell = typeof script === 'string';
+    const { spawn } = process.getBuiltinModule('node:child_process');
     const child = spawn(file, args, { shell, env, detached: !isWindows, windowsHide: true });
     // When the system cannot start another process, the error arrives asynchronously, and the child has no streams.
     child.once('error', reject);

@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { get } from 'node:https';
 import { join } from 'node:path';
-import { DEFAULT_PORT } from '../../cluster/input/resolve.ts';
 import { formatAddress, parseIp } from '../../util/address.ts';
+import { DEFAULT_PORT } from '../input/resolve.ts';
 
 /** What Kubernetes puts into each pod. */
 const ACCOUNT_FOLDER = '/var/run/secrets/kubernetes.io/serviceaccount';
@@ -56,6 +55,7 @@ export async function kubernetesMembers(
 
 function getJson(options: object): Promise<unknown> {
   return new Promise((resolve, reject) => {
+    const { get } = process.getBuiltinModule('node:https');
     const request = get({ ...options, signal: AbortSignal.timeout(REQUEST_MS) }, (response) => {
       const pieces: Buffer[] = [];
       let bytes = 0;

@@ -1,0 +1,30 @@
+// Mistakes that TypeScript reports, and that JavaScript would accept in silence.
+import type { EventEmitter } from 'node:events';
+import { invalidArgument } from '../../util/error-helpers.ts';
+import { closest } from '../../util/misspelling.ts';
+import { warnOnce } from '../../util/options.ts';
+import { describeText } from '../../util/printable.ts';
+
+/** The names of an event map. The compiler checks that none is missing. */
+export type EventNames<Events> = Readonly<Record<keyof Events, true>>;
+
+const BUILT_IN = ['newListener', 'removeListener', 'error'];
+
+/** Warns of a listener for an event that is never emitted. It cannot throw: a program may emit its own events. */
+export function checkEventNames(owner: string, emitter: object, names: Readonly<Record<string, true>>): void {
+  (emitter as EventEmitter).on('newListener', (name: unknown) => {
+    if (typeof name !== 'string' || Object.hasOwn(names, name) || BUILT_IN.includes(name)) return;
+    const known = Object.keys(names);
+    warnOnce('HEARSAY_UNKNOWN_EVENT', `${owner} ${name}`, () => {
+      const meant = closest(name, known);
+      const advice = meant === undefined ? `it has ${known.join(', ')}` : `did you mean "${meant}"?`;
+      return `${owner} has no event ${describeText(name)}; ${advice}`;
+    });
+  });
+}
+
+/** For a private constructor. `internal` is an argument that only start() passes. */
+export function assertStarted(className: string, internal: unknown): void {
+  if (internal === undefined)
+    throw invalidArgument(`new ${className}() starts nothing; use \`await ${className}.start(options)\``);
+}

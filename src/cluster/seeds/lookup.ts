@@ -1,0 +1,62 @@
+import { errorMessage } from '../../util/error-message.ts';
+import { printable } from '../../util/printable.ts';
+import { seedProblems } from '../input/checks.ts';
+import { invalidValue } from '../input/describe.ts';
+import { SEED_FUNCTION, splitSource } from './prefixes.ts';
+
+/**
+ * Returns the present seeds, "host:port" each, for example from a cloud's API. It is called at the start and at each
+ * retry. `signal` aborts after 10 s. A call that fails or takes longer counts as a seed that did not answer.
+ */
+export type SeedFunction = (options: {
+  /** Aborts when the result is no longer awaited. */
+  readonly signal: AbortSignal;
+}) => Promise<readonly string[]> | readonly string[];
+
+/** What a source lists now, as plain data that can cross threads. */
+export interface SourceResult {
+  readonly seeds: readonly string[];
+  readonly problems: readonly string[];
+}
+
+/** Asks a source. It runs on the application's thread, so that a command cannot delay the engine. Never rejects. */
+export type SeedLookup = (source: string) => Promise<SourceResult>;
+
+/** Without a limit, one call that hangs would end all retries. ms. */
+const FUNCTION_MS = 10_000;
+
+/** Reads the option `seeds`. */
+export function readSeeds(given: unknown): SourceResult & { readonly lookUp: SeedLookup } {
+  const lookUp: SeedLookup = (source) => ask(source, given as SeedFunction);
+  if (typeof given === 'function') return { seeds: [SEED_FUNCTION], problems: [], lookUp };
+  const problems = Array.isArray(given)
+    ? seedProblems(given, (seed) => splitSource(seed) !== undefined)
+    : [invalidValue('seeds', given, 'an array of "host:port", or a function that returns one')];
+  return { seeds: problems.length > 0 ? [] : [...(given as string[])], problems, lookUp };
+}
+
+async function ask(source: string, find: SeedFunction): Promise<SourceResult> {
+  const problem = (text: string): string => `${source}: ${printable(text)}`;
+  try {
+    const found: unknown =
+      source === SEED_FUNCTION ? await inTime(find) : await (await import('./sources.ts')).parseSource(source)?.find();
+    if (!Array.isArray(found)) throw new Error(invalidValue('result', found, 'an array of "host:port"'));
+    if (found.length === 0) throw new Error('it lists no address');
+    const seeds = found.filter((seed) => seedProblems([seed]).length === 0);
+    return { seeds, problems: seedProblems(found).slice(0, 1).map(problem) };
+  } catch (error) {
+    return { seeds: [], problems: [problem(errorMessage(error))] };
+  }
+}
+
+function inTime(find: SeedFunction): Promise<unknown> {
+  const controller = new AbortController();
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise((resolve, reject) => {
+    timer = setTimeout(() => {
+      controller.abort(new Error(`it took longer than ${FUNCTION_MS / 1000} s`));
+      reject(controller.signal.reason);
+    }, FUNCTION_MS).unref();
+    Promise.resolve(find({ signal: controller.signal })).then(resolve, reject);
+  }).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,64 @@
+// Seeds from a function or a prefix, and a host name as the advertised address.
+import { Cluster } from 'hearsay';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { readSeeds } from '../../src/cluster/seeds/lookup.ts';
+import { startNode, untilMembers } from '../helpers/clusters.ts';
+
+describe.each(['worker', 'inline'] as const)('with thread: %s', (thread) => {
+  test('a function is called again after it has failed and has listed nobody', async () => {
+    const a = await startNode('a', { thread: 'inline' });
+    const seeds = vi.fn(async () => ['no address:x', a.self.address]);
+    seeds.mockRejectedValueOnce(new Error('throttled')).mockResolvedValueOnce([]);
+    const b = await startNode('b', { thread, seeds });
+    await untilMembers(b, (members) => members.length === 2);
+    expect(seeds.mock.calls.length).toBeGreaterThanOrEqual(3);
+  });
+
+  test('a prefix is looked up before start() resolves', async () => {
+    const { address } = (await startNode('a', { thread: 'inline' })).self;
+    for (const seed of [`dns+${address.replace('127.0.0.1', 'localhost')}`, `exec=echo ${address}`]) {
+      const b = await startNode(seed.slice(0, 3), { thread, seeds: [seed], requireJoin: true });
+      expect(b.member('a')?.status).toBe('alive');
+    }
+  });
+});
+
+test('a leaf takes a function', async () => {
+  const { address } = (await startNode('a')).self;
+  const leaf = await Cluster.start({ role: 'leaf', seeds: async () => [address] });
+  onTestFinished(() => leaf.stop());
+  await expect.poll(() => leaf.cores, { timeout: 50_000 }).toEqual([address]);
+});
+
+test.each([
+  [() => Promise.reject(new Error('throttled')), 'seeds(): throttled'],
+  [() => [], 'seeds(): it lists no address'],
+  [() => '10.0.0.1', 'seeds(): result: expected an array of "host:port", got "10.0.0.1"'],
+  [() => ['exec=exit 0'], 'a prefix works only in the option `seeds`'],
+  [['exec=exit 4'], 'exec=exit 4: it exited with code 4'],
+  [['dnssrv+'], 'expected for example dnssrv+_gossip._tcp.example.com'],
+])('a required join names the problem of its source: %#', async (seeds, problem) => {
+  await expect(startNode('a', { thread: 'inline', seeds: seeds as never, requireJoin: true })).rejects.toThrow(problem);
+});
+
+test('a function that hangs is aborted after 10 s', async () => {
+  vi.useFakeTimers();
+  let given: AbortSignal | undefined;
+  const { seeds, lookUp } = readSeeds(({ signal }: { signal: AbortSignal }) => new Promise(() => (given = signal)));
+  const result = lookUp(seeds[0]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect([await result, given?.aborted]).toEqual([
+    { seeds: [], problems: ['seeds(): it took longer than 10 s'] },
+    true,
+  ]);
+});
+
+test('join() runs no command', async () => {
+  const a = await startNode('a', { thread: 'inline' });
+  await expect(a.join(['exec=exit 0'])).rejects.toMatchObject({ code: 'ERR_ARGUMENT_INVALID' });
+});
+
+test('advertise takes a host name, and refuses a mistyped IP', async () => {
+  expect((await startNode('a', { advertise: 'localhost:1234' })).self.address).toBe('127.0.0.1:1234');
+  await expect(startNode('b', { advertise: '10.1' })).rejects.toMatchObject({ code: 'ERR_CONFIG_INVALID' });
+});
