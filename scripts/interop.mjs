@@ -67,6 +67,12 @@ const SUITES = {
       CONSUL_PROMETHEUS: optional('Prometheus with consul_sd_configs', installPrometheusWithConsul),
     }),
   },
+  sockaddr: {
+    prepare() {
+      checkedNamespace(['unshare', '--net', '--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])]);
+      return { SOCKADDR: buildGo('sockaddr') };
+    },
+  },
   postgres: {
     prepare() {
       findProgram('pg_ctlcluster', 'postgresql');

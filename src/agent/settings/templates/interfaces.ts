@@ -1,0 +1,40 @@
+import { readFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+
+/** An address of a network interface that is up. */
+export interface InterfaceAddress {
+  readonly name: string;
+  readonly address: string;
+  readonly prefixLength: number;
+  /** Its interface is a loopback device, which can have any address. */
+  readonly isInternal: boolean;
+  /** Its interface has the default route. */
+  readonly isDefault: boolean;
+}
+
+export type Addresses = readonly InterfaceAddress[];
+
+/** In Go's order, which decides ties: by the index of the interface, and IPv4 first. */
+export function ownAddresses(): Addresses {
+  const routed = /^(\S+)\t00000000\t(?:\S+\t){5}00000000\t/m.exec(linuxFile('/proc/net/route'))?.[1];
+  const all = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) => {
+    // Linux lists an address with the label eth0:1 under that label.
+    const name = process.platform === 'linux' ? label.replace(/:.*/, '') : label;
+    const index = Number(linuxFile(`/sys/class/net/${name}/ifindex`));
+    return entries.map(({ address, cidr, internal: isInternal }) => {
+      const prefixLength = Number(cidr?.split('/')[1]);
+      const one = { name, address, prefixLength, isInternal, isDefault: name === routed };
+      return { one, rank: index === 0 ? 0 : 2 * index + Number(address.includes(':')) };
+    });
+  });
+  return all.sort((a, b) => a.rank - b.rank).map(({ one }) => one);
+}
+
+/** Empty on other systems. */
+function linuxFile(path: string): string {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return '';
+  }
+}

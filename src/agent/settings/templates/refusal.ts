@@ -1,0 +1,11 @@
+import { Refusal } from '../kinds.ts';
+
+export function refusal(why: string): Refusal {
+  return new Refusal(`address template: ${why}`);
+}
+
+/** Refuses a name that the table lacks. */
+export function lookUp<T>(table: Readonly<Record<string, T>>, name: string): T {
+  if (Object.hasOwn(table, name)) return table[name] as T;
+  throw refusal(`${JSON.stringify(name)} is not supported; use ${Object.keys(table).join(', ')}, or a plain address`);
+}
