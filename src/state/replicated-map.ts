@@ -1,4 +1,4 @@
-import { bytesOf, textOf } from '../util/bytes.ts';
+import { bytesOf, jsonIn, textOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, MS, readOptions } from '../util/options.ts';
 import { Counter, MapSet, MultiRegister } from './crdts.ts';
@@ -430,9 +430,7 @@ export class ReplicatedMap {
   }
 
   #nameBytes(name: string): Uint8Array {
-    const bytes = bytesOf(name);
-    checkLength('name', bytes.length, this.#store.limits.keyBytes);
-    return bytes;
+    return keyBytesOf('name', name, this.#store.limits.keyBytes);
   }
 
   #get(space: Space, group: Uint8Array, key: string): Uint8Array | undefined {
@@ -442,8 +440,7 @@ export class ReplicatedMap {
   #set(space: Space, group: Uint8Array, key: string, value: Uint8Array | string, options: SetOptions): void {
     this.#assertOpen();
     const { ttlMs = 0 } = readOptions('map.set()', options, { ttlMs: MS });
-    const keyBytes = bytesOf(key);
-    checkLength('key', keyBytes.length, this.#store.limits.keyBytes);
+    const keyBytes = keyBytesOf('key', key, this.#store.limits.keyBytes);
     if (typeof value !== 'string' && !(value instanceof Uint8Array)) {
       throw new HearsayError('ERR_ARGUMENT_INVALID', `value: expected bytes or a text, got ${typeof value}`);
     }
@@ -497,8 +494,17 @@ function toMapChange({ key, type, payload, previous, node, isLocal }: StoreChang
   };
 }
 
+/** UTF-8 has no form for half of a surrogate pair, so different keys would become the same one. */
+function keyBytesOf(field: string, key: string, bytesMax: number): Uint8Array {
+  const bytes = bytesOf(key);
+  checkLength(field, bytes.length, bytesMax);
+  if (bytes.length === key.length || !/\p{Surrogate}/u.test(key)) return bytes;
+  const problem = `${field}: expected well-formed text, got half of a surrogate pair in ${JSON.stringify(key)}`;
+  throw new HearsayError('ERR_ARGUMENT_INVALID', problem);
+}
+
 function parsed(value: Uint8Array | undefined): unknown {
-  return value && JSON.parse(textOf(value));
+  return value && jsonIn(value);
 }
 
 function jsonOf(value: unknown): string {

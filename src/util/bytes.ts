@@ -1,4 +1,5 @@
-const decoder = new TextDecoder();
+/** By default it would drop U+FEFF at the start, and two different texts would come back as one. */
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new TextEncoder();
 
 /** Decodes UTF-8. Invalid bytes become U+FFFD: names on the wire need not be valid UTF-8. */
@@ -9,6 +10,11 @@ export function textOf(bytes: Uint8Array): string {
   }
   // TextDecoder refuses views of shared memory, so those are copied first.
   return decoder.decode(bytes.buffer instanceof SharedArrayBuffer ? bytes.slice() : bytes);
+}
+
+/** Parses a value that a user has stored, possibly from a file with a byte order mark. Throws a SyntaxError. */
+export function jsonIn(bytes: Uint8Array): unknown {
+  return JSON.parse(textOf(bytes).replace(/^\ufeff/, ''));
 }
 
 /**

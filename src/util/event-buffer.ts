@@ -10,7 +10,6 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   readonly #capacity: number;
   readonly #capacityBytes: number;
   readonly #bytesOf: (item: T) => number;
-  readonly #isWanted: (item: T) => boolean;
   readonly #items: T[] = [];
   #bytes = 0;
   readonly #onClose: () => void;
@@ -19,18 +18,13 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
   /** Entries lost because the consumer was too slow. */
   dropped = 0;
 
-  /**
-   * `bytesOf` says how much of `capacityBytes` an entry takes; a single entry always fits. Entries for which
-   * `isWanted` is false are ignored.
-   */
+  /** `bytesOf` says how much of `capacityBytes` an entry takes; a single entry always fits. */
   constructor(
     capacity: number,
     onClose: () => void,
     bytesOf: (item: T) => number = () => 0,
     capacityBytes = BUFFER_BYTES_MAX,
-    isWanted: (item: T) => boolean = () => true,
   ) {
-    this.#isWanted = isWanted;
     this.#capacity = capacity;
     this.#capacityBytes = capacityBytes;
     this.#bytesOf = bytesOf;
@@ -39,7 +33,7 @@ export class EventBuffer<T> implements AsyncIterableIterator<T> {
 
   /** @internal For the producer. */
   push(item: T): void {
-    if (this.#closed || !this.#isWanted(item)) return;
+    if (this.#closed) return;
     const waiter = this.#waiting.shift();
     if (waiter) {
       waiter({ value: item, done: false });

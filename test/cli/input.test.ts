@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CLI, readText, repoPath } from '../helpers/files.ts';
 import { Machine } from './machine.ts';
@@ -33,6 +34,16 @@ test('kv put - waits for a slow pipe, and kv get returns the same bytes', async 
   expect((await once(put, 'close'))[0]).toBe(0);
   expect(stdoutOf('kv', 'get', 'bytes').equals(value)).toBe(true);
 });
+
+test.each(['kv put k', 'map put m k', 'broadcast'])(
+  '%s - stops reading an endless input at the limit',
+  async (words) => {
+    const command = spawn(process.execPath, [CLI, ...words.split(' '), '-'], { env });
+    command.stdin.on('error', () => undefined).write(Buffer.alloc(65_537));
+    const [message, [code]] = await Promise.all([text(command.stderr), once(command, 'close')]);
+    expect([code, message]).toEqual([2, expect.stringContaining('standard input has more than 65536 bytes')]);
+  },
+);
 
 test('kv get ends one line of text with a line end, unless --raw is given, and adds none to a text file', async () => {
   await run('kv', 'put', 'line', '100');

@@ -71,3 +71,13 @@ test('broadcast --topic reaches the subscribers, and is no message event', async
 test('info names the HTTP server, and why', async () => {
   expect((await run('info')).output).toMatch(/^http +server +node:http\n +reason +the settings ask for it$/m);
 });
+
+test('an agent holds 16 maps beside its own, and still serves them when it refuses a 17th', async () => {
+  await run('kv', 'put', 'a', '1');
+  const open = (name: string) => agent.json('POST', `/v1/hearsay/maps/${name}`);
+  const names: string[] = (await agent.json('GET', '/v1/hearsay/maps')).map(({ name }) => name);
+  const opened = names.filter((name) => !name.startsWith('hearsay.')).length;
+  await Promise.all(Array.from({ length: 16 - opened }, (_, i) => open(program.map(`m${i}`).name)));
+  await expect(open('more')).rejects.toThrow('has 16 maps open');
+  expect(await open('m0')).toMatchObject({ name: 'm0' });
+});

@@ -1,4 +1,5 @@
 import type { Clock } from '../../util/clock.ts';
+import { PrefixIndex } from '../../util/prefix-index.ts';
 import type { Caller } from '../http/caller.ts';
 import type { HttpRequest, HttpResponse } from '../http/port.ts';
 import { durationOf } from '../http/query.ts';
@@ -87,16 +88,18 @@ export class BlockingQueries {
   }
 
   #look(): void {
-    const changed = [...this.#changed];
+    const changed = new Set(this.#changed);
     this.#changed.clear();
-    const isChanged = new Set(changed);
+    const byPrefix = new PrefixIndex<Topic>();
     for (const topic of this.#topics.values()) {
       if (topic.waiting.size === 0) continue;
       const { subjectWhenEmpty, isPrefix } = topic.blockingQuery;
       const subject =
         subjectWhenEmpty !== undefined && isEmptyList(topic) ? subjectWhenEmpty : topic.blockingQuery.subject;
-      if (isPrefix ? changed.some((what) => what.startsWith(subject)) : isChanged.has(subject)) this.#refresh(topic);
+      if (isPrefix) byPrefix.add(subject, topic);
+      else if (changed.has(subject)) this.#refresh(topic);
     }
+    for (const what of changed) byPrefix.match(what, (topic) => this.#refresh(topic));
   }
 
   #topic<T>(blockingQuery: BlockingQuery<T>): Topic {

@@ -93,7 +93,7 @@ class ProgramMaps {
       throw new HttpError(400, `Map ${quoted} is internal, like every name that begins with "hearsay.". ${advice}.`);
     }
     const isNew = !this.#cluster.mapNames().includes(name);
-    if (isNew) checkRoom(this.#cluster);
+    checkRoom(this.#cluster, name);
     const map = this.#cluster.map(name);
     const isSynced = await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).then(
       () => true,

@@ -9,8 +9,9 @@ import { beginningOf } from '../view/text.ts';
 import { refusing } from './actions.ts';
 
 const PAGE = 100;
-/** Maps that viewers can have opened here: each takes memory. */
+/** Maps that viewers can have opened here, beside the agent's own: each takes memory. */
 const OPENED_MAX = 16;
+const OWN_MAPS = [KV_MAP, 'hearsay.services', 'hearsay.shards'];
 const SYNC_MS = 2000;
 /** Members with which a map is compared, and how often. Equal maps exchange some hundred bytes. */
 const COMPARED = 3;
@@ -70,8 +71,9 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
       summary: 'Opens a replicated map, so that this member holds a replica.',
       handle: ({ params }) =>
         refusing(async () => {
-          checkRoom(cluster);
-          const map = cluster.map(params['name'] as string);
+          const name = params['name'] as string;
+          checkRoom(cluster, name);
+          const map = cluster.map(name);
           // It is shown with what it has, when the others are slow.
           await map.synced({ signal: AbortSignal.timeout(SYNC_MS) }).catch(() => undefined);
           return json(await summarize(map, watch(map), clock));
@@ -91,9 +93,10 @@ export function mapRoutes({ cluster }: AgentContext, clock: Clock): readonly Rou
   ];
 }
 
-/** Throws an HttpError when this member may open no more maps. */
-export function checkRoom(cluster: Cluster): void {
-  if (cluster.mapNames().length >= OPENED_MAX)
+/** Throws an HttpError when this map would be one too many. */
+export function checkRoom(cluster: Cluster, name: string): void {
+  const counted = [...new Set([...cluster.mapNames(), name])].filter((one) => !OWN_MAPS.includes(one));
+  if (counted.length > OPENED_MAX)
     throw new HttpError(409, `This member has ${OPENED_MAX} maps open, and opens no more for viewers.`);
 }
 

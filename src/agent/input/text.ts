@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { closeSync, openSync, readSync } from 'node:fs';
+import { HTTP_LIMITS } from '../http/limits.ts';
 
 /** Decoded input. */
 export interface Text {
@@ -67,7 +68,7 @@ function readStart(path: string): Buffer {
 }
 
 /** Reads standard input to its end, be it a file, a slow pipe or a terminal, or beyond `bytesMax`. */
-export async function readStandardInput(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+async function readStandardInput(bytesMax: number): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let length = 0;
   for await (const piece of process.stdin as AsyncIterable<Buffer>) {
@@ -76,6 +77,14 @@ export async function readStandardInput(bytesMax = Number.POSITIVE_INFINITY): Pr
     if (length > bytesMax) break;
   }
   return Buffer.concat(pieces);
+}
+
+/** An argument that becomes the body of a request, or standard input when it is "-". Throws an InputError. */
+export async function readBody(argument: string): Promise<Buffer | string> {
+  if (argument !== '-') return argument;
+  const bytes = await readStandardInput(HTTP_LIMITS.bodyBytes);
+  if (bytes.length <= HTTP_LIMITS.bodyBytes) return bytes;
+  throw new InputError(`standard input has more than ${HTTP_LIMITS.bodyBytes} bytes, which is all that an agent takes`);
 }
 
 /** Reads a text file, or standard input when the path is "-". */

@@ -11,6 +11,7 @@ import {
   parseText,
   plainName,
 } from '../../util/parse.ts';
+import { describeText } from '../../util/printable.ts';
 import { joinedObject } from '../input/syntax.ts';
 import type { Warn } from '../input/text.ts';
 import { withoutUnit } from '../settings/kinds.ts';
@@ -134,10 +135,25 @@ export class Fields {
     // Go writes null for what is not there.
     if (given === undefined || given.value === null) return fallback;
     const value = read(given.value);
-    if (value === undefined && expected !== '')
-      this.#problems.push(`${given.name}: expected ${expected}, got ${describe(given.value)}`);
+    if (value === undefined && expected !== '') {
+      const [place, wrong] = wrongPart(given.value, read);
+      this.#problems.push(
+        `${given.name}: expected ${expected}, got ${describe(wrong)}${place && ` at ${given.name}${place}`}`,
+      );
+    }
     return value ?? fallback;
   }
+}
+
+/** The entry for which `read` refuses a list or an object, and its place: `[2]`, `.rack`. Else the whole value. */
+function wrongPart(value: unknown, read: (value: unknown) => unknown): [place: string, part: unknown] {
+  const object = joinedObject(value);
+  if (isRecord(object) && read({}) !== undefined) {
+    const entry = Object.entries(object).find(([name, one]) => read({ [name]: one }) === undefined);
+    if (entry) return [`.${describeText(entry[0]).slice(1, -1)}`, entry[1]];
+  }
+  const at = Array.isArray(value) && read([]) !== undefined ? value.findIndex((one) => read([one]) === undefined) : -1;
+  return at < 0 ? ['', value] : [`[${at}]`, (value as unknown[])[at]];
 }
 
 /** Go clients send an empty struct for what is not there. */

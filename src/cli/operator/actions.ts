@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type AgentClient, AgentRefused, AgentUnreachable } from '../../agent/client.ts';
-import { readStandardInput } from '../../agent/input/text.ts';
+import { readBody } from '../../agent/input/text.ts';
 import type { Delivery } from '../../index.ts';
 import { parseList } from '../../util/parse.ts';
 import { EXIT_FAILED } from '../options.ts';
@@ -71,7 +71,7 @@ date | hearsay broadcast -`,
     .option('--topic <name>', 'publish to the programs that subscribe to this topic')
     .action(async (text: string, flags: ClientFlags & { readonly topic?: string }) => {
       const agent = await connect(flags);
-      const body = text === '-' ? await readStandardInput() : text;
+      const body = await readBody(text);
       const query = { topic: flags.topic };
       const delivery = await agent.json<Delivery>('POST', '/v1/hearsay/broadcast', { query, body, answerMs: 0 });
       if (delivery.silent > 0) process.exitCode = EXIT_FAILED;

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { AgentRefused } from '../../agent/client.ts';
-import { readStandardInput } from '../../agent/input/text.ts';
+import { readBody } from '../../agent/input/text.ts';
 import { printJson, printLines, printValue } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
 
@@ -32,7 +32,7 @@ export function kvCommand(): Command {
     .argument('<value>', 'the value, or "-" to read it from standard input')
     .action(async (key: string, value: string, flags: ClientFlags) => {
       const agent = await connect(flags);
-      const body = value === '-' ? await readStandardInput() : value;
+      const body = await readBody(value);
       await agent.text('PUT', pathOf(key), { body });
       if (flags.format === 'json') printJson({ written: key });
     });

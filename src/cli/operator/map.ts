@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { Command } from 'commander';
-import { InputError, readStandardInput } from '../../agent/input/text.ts';
+import { InputError, readBody } from '../../agent/input/text.ts';
 import type { MapSummary } from '../../agent/view/messages.ts';
 import { printJson, printLines, printValue } from '../output/output.ts';
 import { type ClientFlags, clientCommand, connect } from './client-command.ts';
@@ -47,7 +47,7 @@ function putCommand(): Command {
     .argument('<value>', 'the value, or "-" to read it from standard input')
     .action(async (map: string, key: string, value: string, flags: ClientFlags) => {
       const agent = await connect(flags);
-      const body = value === '-' ? await readStandardInput() : value;
+      const body = await readBody(value);
       const answer = await agent.json('PUT', pathOf(map, 'value'), { query: { key }, body });
       if (flags.format === 'json') printJson(answer);
     });

@@ -19,6 +19,7 @@ import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
 import { AS_IS, NUMBER, readOptions } from '../../util/options.ts';
+import { PrefixIndex } from '../../util/prefix-index.ts';
 import { checkEventNames, type EventNames } from '../input/mistakes.ts';
 import { readStart, writeAtomically } from './atomic-file.ts';
 
@@ -75,7 +76,7 @@ export interface ClusterMapEvents {
 export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   readonly #map: ReplicatedMap;
   readonly #clock: Clock;
-  readonly #buffers = new Set<EventBuffer<MapChange>>();
+  readonly #buffers = new PrefixIndex<EventBuffer<MapChange>>();
   readonly #forget: () => void;
   #handler: ConflictHandler | undefined;
   /** Ends the waiting calls of synced(). */
@@ -92,7 +93,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     this.#forget = forget;
     map.onChange(
       (change) => this.#emitChange(change),
-      () => this.#buffers.size > 0 || this.listenerCount('change') > 0,
+      () => !this.#buffers.isEmpty || this.listenerCount('change') > 0,
     );
     map.onConflict((conflict) => {
       this.emit('conflict', conflict);
@@ -214,7 +215,8 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
    */
   subscribe(options: SubscribeOptions = {}): EventBuffer<MapChange> {
     const forms = { prefix: AS_IS, signal: AS_IS, capacity: NUMBER };
-    const { prefix = '', signal, capacity = BUFFER_DEFAULT } = readOptions('map.subscribe()', options, forms);
+    const { prefix: given = '', signal, capacity = BUFFER_DEFAULT } = readOptions('map.subscribe()', options, forms);
+    const prefix = String(given);
     if (!Number.isInteger(capacity) || capacity < 1) {
       throw new HearsayError(
         'ERR_ARGUMENT_INVALID',
@@ -225,16 +227,14 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
     const buffer = new EventBuffer<MapChange>(
       capacity,
       () => {
-        this.#buffers.delete(buffer);
+        this.#buffers.delete(prefix, buffer);
         signal?.removeEventListener('abort', close);
       },
       ({ value }) => value?.length ?? 0,
-      undefined,
-      ({ key }) => key.startsWith(prefix),
     );
     if (signal?.aborted || this.#map.isClosed) buffer.close();
     else {
-      this.#buffers.add(buffer);
+      this.#buffers.add(prefix, buffer);
       signal?.addEventListener('abort', close, { once: true });
     }
     return buffer;
@@ -381,7 +381,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
 
   /** @internal The cluster has stopped. */
   end(): void {
-    for (const buffer of this.#buffers) buffer.close();
+    for (const buffer of this.#buffers.all()) buffer.close();
     for (const close of this.#waiting) close();
   }
 
@@ -392,7 +392,7 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   }
 
   #emitChange(change: MapChange): void {
-    for (const buffer of this.#buffers) buffer.push(change);
+    this.#buffers.match(change.key, (buffer) => buffer.push(change));
     this.emit('change', change);
   }
 }

@@ -26,8 +26,7 @@ export type TopicListener = (message: TopicMessage) => void;
 
 /** The listeners of topics, on the application's thread. */
 export class Subscriptions {
-  /** A list is replaced and never changed, so a listener may unsubscribe while it is called. */
-  readonly #byTopic = new Map<string, readonly { readonly listener: TopicListener }[]>();
+  readonly #byTopic = new Map<string, Set<{ readonly listener: TopicListener }>>();
 
   /** Returns a function that ends the subscription. Throws ERR_ARGUMENT_INVALID. */
   add(topic: string, listener: TopicListener): () => void {
@@ -35,11 +34,10 @@ export class Subscriptions {
     if (typeof listener !== 'function')
       throw new HearsayError('ERR_ARGUMENT_INVALID', invalidValue('listener', listener, 'a function'));
     const subscription = { listener };
-    this.#byTopic.set(topic, [...(this.#byTopic.get(topic) ?? []), subscription]);
+    const all = this.#byTopic.get(topic) ?? new Set();
+    this.#byTopic.set(topic, all.add(subscription));
     return () => {
-      const others = this.#byTopic.get(topic)?.filter((one) => one !== subscription) ?? [];
-      if (others.length > 0) this.#byTopic.set(topic, others);
-      else this.#byTopic.delete(topic);
+      if (all.delete(subscription) && all.size === 0) this.#byTopic.delete(topic);
     };
   }
 
@@ -47,6 +45,7 @@ export class Subscriptions {
     const frame = parseFrame(body);
     if (frame === undefined) return;
     const message: TopicMessage = { topic: frame.topic, from, data: frame.data, via };
-    for (const { listener } of this.#byTopic.get(frame.topic) ?? []) listener(message);
+    // A copy, because a listener may subscribe or unsubscribe while it is called.
+    for (const { listener } of [...(this.#byTopic.get(frame.topic) ?? [])]) listener(message);
   }
 }

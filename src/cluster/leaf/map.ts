@@ -1,4 +1,4 @@
-import { bytesOf, textOf } from '../../util/bytes.ts';
+import { bytesOf, jsonIn } from '../../util/bytes.ts';
 import { AS_IS, MS, readOptions } from '../../util/options.ts';
 import { dataArgument, msArgument, optionsArgument } from '../input/arguments.ts';
 import { type LeafRequest, parseMixed, piecesOf } from './request.ts';
@@ -30,7 +30,7 @@ export class LeafMap {
   /** The value parsed as JSON; undefined when there is none. */
   async getJson(key: string): Promise<unknown> {
     const value = await this.get(key);
-    return value && JSON.parse(textOf(value));
+    return value && jsonIn(value);
   }
 
   /** Writes a shared key through a core member. With `ttlMs` the value expires after that time. */

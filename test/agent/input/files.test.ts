@@ -310,3 +310,12 @@ test('the default profile is shown, also when the tuning selects it', () => {
   const tuned = file('tuned.json', '{ "tuning": { "probeIntervalMs": 2000 } }');
   expect([[], [tuned]].map((files) => shownSettings(read({ files }))['profile']?.value)).toEqual(['fast', 'lan']);
 });
+
+test.each([
+  [{ meta: { zone: 'a', rack: null } }, 'meta: expected an object of strings, got null at meta.rack'],
+  [{ tags: ['a', null] }, 'got null at tags[1]'],
+  [{ meta: 7 }, /meta: expected an object of strings, got 7$/],
+])('a service with %j is refused with the place and the value that are wrong', (fields, message) => {
+  const path = file('entry.json', JSON.stringify({ service: { name: 'web', ...fields } }));
+  expect(read({ files: [path] }).problems.join()).toMatch(message);
+});

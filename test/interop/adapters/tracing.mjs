@@ -1,5 +1,5 @@
 // An actor on another member calls a shard. Prints each span of the real OpenTelemetry SDK with its parent.
-import { trace } from '@opentelemetry/api';
+import { context, propagation, trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
 import { Cluster } from 'hearsay';
 import { actors } from 'hearsay/actors';
@@ -25,7 +25,10 @@ const request = (name) =>
       .add()
       .then(() => span.end()),
   );
-await Promise.all([request('first'), request('second')]);
+// W3C allows baggage of 8,192 bytes, which does not fit beside the other headers.
+const baggage = propagation.createBaggage({ a: { value: 'x'.repeat(4088) }, b: { value: 'x'.repeat(4087) } });
+const withBaggage = (run) => context.with(propagation.setBaggage(context.active(), baggage), run);
+await Promise.all([request('first'), withBaggage(() => request('second'))]);
 await Promise.all([a.stop(), b.stop()]);
 
 const spans = new Map(exporter.getFinishedSpans().map((span) => [span.spanContext().spanId, span]));
