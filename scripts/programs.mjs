@@ -98,22 +98,32 @@ class Program {
   }
 }
 
+/** freePort() returns one of these, and claims it by listening on the port that is PORTS higher. */
+const FIRST_PORT = 20_000;
+const PORTS = 6000;
+
 /**
- * A port of 127.0.0.1 that is free for TCP and UDP right now. It lies below the ephemeral range, where any
- * socket of the machine could take it before it is used.
+ * A port of 127.0.0.1 that is free for TCP and UDP, and stays so. It lies below the ephemeral range, so no socket
+ * gets it by chance, and no other call in any process returns it while this process lives.
  */
 export async function freePort() {
   for (;;) {
-    const port = 20_000 + Math.floor(Math.random() * 12_000);
-    const server = createServer().listen(port, '127.0.0.1');
-    if (!(await once(server, 'listening').catch(() => false))) continue;
-    const socket = createSocket('udp4').bind(port, '127.0.0.1');
-    const isFree = await once(socket, 'listening').then(
-      () => true,
-      () => false,
-    );
-    if (isFree) await new Promise((resolve) => socket.close(resolve));
-    await new Promise((resolve) => server.close(resolve));
+    const port = FIRST_PORT + Math.floor(Math.random() * PORTS);
+    const claim = createServer()
+      .listen(port + PORTS, '127.0.0.1')
+      .unref();
+    if (!(await isListening(claim))) continue;
+    const sockets = [createServer().listen(port, '127.0.0.1'), createSocket('udp4').bind(port, '127.0.0.1')];
+    const isFree = (await Promise.all(sockets.map(isListening))).every(Boolean);
+    await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.close(resolve))));
     if (isFree) return port;
+    claim.close();
   }
+}
+
+function isListening(socket) {
+  return once(socket, 'listening').then(
+    () => true,
+    () => false,
+  );
 }

@@ -12,7 +12,8 @@ import { Folder, freePort } from './programs.mjs';
 const START = `
 import { Cluster } from 'hearsay';
 try {
-  await Cluster.start(new Function('return ' + process.argv[2])());
+  // On a default port, any program with the seed 127.0.0.1 would join it.
+  await Cluster.start({ bind: '127.0.0.1:0', ...new Function('return ' + process.argv[2])() });
   console.log('started');
 } catch (error) {
   console.error(error.code + ': ' + error.message);

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { listening } from '../helpers/servers.ts';
-import { Machine } from './machine.ts';
+import { holdDefaultPorts, listening } from '../helpers/servers.ts';
+import { ANY_PORT, Machine } from './machine.ts';
 
 let machine: Machine;
 beforeEach(() => {
@@ -11,6 +11,7 @@ afterEach(() => machine.end());
 
 describe('agents of one machine', () => {
   it('find each other without settings, and commands ask the first one', async () => {
+    await holdDefaultPorts();
     const first = machine.start(['agent', '--log-format', 'text']);
     await first.until('alone: start another member with `hearsay agent --join');
     const second = machine.start(['agent', '--log-format', 'text']);
@@ -24,6 +25,7 @@ describe('agents of one machine', () => {
   });
 
   it('take other ports when theirs are busy, and do not join whoever has them', async () => {
+    await holdDefaultPorts();
     const others = [7946, 7380].map((port) =>
       createServer()
         .listen(port, '0.0.0.0')
@@ -59,14 +61,22 @@ describe('agents of one machine', () => {
 
   it('refuse a name that another living agent has', async () => {
     await machine.agent('a');
-    const { code, output } = await machine.run(['agent', '--name', 'a', '--alone', '--log-format', 'text']);
+    const { code, output } = await machine.run([
+      'agent',
+      ...ANY_PORT,
+      '--name',
+      'a',
+      '--alone',
+      '--log-format',
+      'text',
+    ]);
     expect(code).toBe(1);
     expect(output).toContain('hearsay: an agent named a runs on this machine already; use another --name\n');
   });
 
   it('work without a folder for their sockets; commands can only read then', async () => {
     const nowhere = { XDG_RUNTIME_DIR: machine.write('file', '') };
-    const agent = machine.start(['agent', '--http', '0', '--log-format', 'text'], nowhere);
+    const agent = machine.start(['agent', ...ANY_PORT, '--http', '0', '--log-format', 'text'], nowhere);
     await agent.until('there is no unix socket, so commands can only read');
     await agent.until(/dashboard: http:\/\/127\.0\.0\.1:\d+/);
     const [, address] = /dashboard: (\S+)/.exec(agent.output) as unknown as [string, string];
@@ -143,7 +153,7 @@ describe('hearsay agent', () => {
   it('says which address is busy', async () => {
     const server = createServer();
     const port = await listening(server);
-    const { code, output } = await machine.run(['agent', '--http', String(port), '--log-format', 'text']);
+    const { code, output } = await machine.run(['agent', ...ANY_PORT, '--http', String(port), '--log-format', 'text']);
     server.close();
     expect(code).toBe(1);
     expect(output).toContain(`hearsay: http: cannot listen on 127.0.0.1:${port}`);

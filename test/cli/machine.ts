@@ -11,6 +11,9 @@ export interface Outcome {
   readonly output: string;
 }
 
+/** Keeps an agent off the default ports (see holdDefaultPorts). */
+export const ANY_PORT = ['--bind', '127.0.0.1:0'] as const;
+
 export class Machine {
   readonly runtime = mkdtempSync(join(tmpdir(), 'hearsay-machine-'));
   readonly #folder = new Folder();
@@ -22,18 +25,7 @@ export class Machine {
 
   /** Starts an agent on 127.0.0.1 and waits until it is ready. */
   async agent(name: string, ...args: readonly string[]): Promise<Program> {
-    const program = this.start([
-      'agent',
-      '--name',
-      name,
-      '--bind',
-      '127.0.0.1:0',
-      '--http',
-      '0',
-      '--log-format',
-      'text',
-      ...args,
-    ]);
+    const program = this.start(['agent', '--name', name, ...ANY_PORT, '--http', '0', '--log-format', 'text', ...args]);
     await program.until(/dashboard: .*\n.*\n/);
     return program;
   }

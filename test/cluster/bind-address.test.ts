@@ -7,6 +7,7 @@ import { findSeeds } from '../../src/cluster/runtime/seeds.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { parseAddress } from '../../src/util/parse-address.ts';
 import { startNode, untilMembers } from '../helpers/clusters.ts';
+import { freeAddress } from '../helpers/servers.ts';
 
 const NOT_SELF = (): boolean => false;
 
@@ -29,7 +30,7 @@ describe('a node without `bind`', () => {
   it('a node without `bind` asks its neighbour whether the cluster has other machines, and stays unknown to it', async () => {
     const keys = ['AAECAwQFBgcICQoLDA0ODw=='];
     const ask = (seed: string) => knowsOtherMachines(resolveOptions({ name: 'asker', seeds: [seed], keys }).settings);
-    const local = await startNode('local', { keys });
+    const local = await startNode('local', { keys, bind: await freeAddress() });
     expect(await ask(local.self.address)).toBe(false);
     const agent = await startNode('agent', { keys, advertise: '192.0.2.7:7946' });
     const other = await startNode('other', { keys });

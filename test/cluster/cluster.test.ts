@@ -1,10 +1,12 @@
 // @module-tag slow
+
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { inspect } from 'node:util';
 import { Cluster, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
 import { textOf } from '../../src/util/bytes.ts';
 import { nextEvent, startNode, startNodes, untilMembers } from '../helpers/clusters.ts';
+import { freeAddress } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('a cluster with its engine on thread %s', (thread) => {
   it('a node joins through a seed, and both sides see each other with metadata', async () => {
@@ -189,9 +191,7 @@ describe('starting', () => {
   });
 
   it('a node whose seeds do not answer starts alone and joins later by itself', async () => {
-    const seedPort = await startNode('late');
-    const { address } = seedPort.self;
-    await seedPort.stop();
+    const address = await freeAddress();
     const a = await startNode('a', { seeds: [address], rejoinIntervalMs: 500 });
     expect(a.members().map((member) => member.name)).toEqual(['a']);
     const late = await startNode('late', { bind: address });
@@ -200,9 +200,7 @@ describe('starting', () => {
   });
 
   it('a node ignores its own address among the seeds', async () => {
-    const probe = await startNode('x');
-    const { address } = probe.self;
-    await probe.stop();
+    const address = await freeAddress();
     const a = await startNode('a', { bind: address, seeds: [address], requireJoin: true });
     expect(a.members()).toHaveLength(1);
   });

@@ -1,16 +1,18 @@
 // @module-tag slow
+
 import { hostname } from 'node:os';
 import { Cluster } from 'hearsay';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Folder, freePort } from '../../scripts/programs.mjs';
 import { programsOf } from '../helpers/documents.ts';
 import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
+import { freeAddress, holdDefaultPorts } from '../helpers/servers.ts';
 
-// Other processes on this machine may run the same example, so the names contain this process's id.
-const [a, b, c] = ['a', 'b', 'c'].map((name) => `${name}-${process.pid}`) as [string, string, string];
+const [a, b, c] = ['node-a', 'node-b', 'node-c'] as const;
 let folder: Folder;
 
-beforeEach(() => {
+beforeEach(async () => {
+  await holdDefaultPorts();
   folder = new Folder();
   folder.write('node.mjs', programsOf('README.md')['node.mjs'] as string);
 });
@@ -18,7 +20,7 @@ afterEach(() => folder.end());
 
 // Other systems have no second loopback address.
 it.runIf(HAS_LOOPBACK_RANGE)('two machines with the same host name get different node names', async () => {
-  const first = await Cluster.start({ bind: '127.0.0.1:0' });
+  const first = await Cluster.start({ bind: await freeAddress() });
   const { address, name } = first.self;
   const port = address.slice(address.indexOf(':') + 1);
   const second = await Cluster.start({ bind: `127.0.0.2:${port}`, seeds: [address] });
@@ -59,7 +61,6 @@ describe('the first example, copied and pasted into terminals', () => {
   });
 });
 
-// These programs use the default port too. From another file they would join those above, at the same time.
 it("the README's caller reaches the README's service", async () => {
   for (const [file, text] of Object.entries(programsOf('README.md'))) folder.write(file, text);
   await folder.node(['web.mjs', `${await freePort()}`]).until('offers web');

@@ -1,11 +1,13 @@
 // Leaves on real sockets: what a program on a phone does.
+
 import { spawn } from 'node:child_process';
-import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { Cluster, type Leaf, type LeafOptions } from 'hearsay';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { freePort } from '../../scripts/programs.mjs';
 import { textOf } from '../../src/util/bytes.ts';
 import { startNodes } from '../helpers/clusters.ts';
+import { freeAddress } from '../helpers/servers.ts';
 
 async function leaf(near: Cluster | undefined, options: Partial<LeafOptions> = {}): Promise<Leaf> {
   const started = await Cluster.start({ role: 'leaf', seeds: [near?.self.address ?? '127.0.0.1:1'], ...options });
@@ -42,10 +44,7 @@ describe('a leaf on sockets', () => {
   });
 
   it('shares broadcasts with another leaf when there is no member', async () => {
-    const socket = createSocket('udp4').bind(0, '127.0.0.1');
-    await once(socket, 'listening');
-    const { port } = socket.address();
-    await new Promise<void>((done) => socket.close(done));
+    const port = await freePort();
     const seeds = [`127.0.0.1:${port}`];
     const [first, second] = await Promise.all([leaf(undefined, { port, seeds }), leaf(undefined, { seeds })]);
     expect(second.neighbours).toEqual([first.name]);
@@ -182,9 +181,7 @@ describe('a leaf on sockets', () => {
 
   it('starts without a core member, and attaches when there is one', async () => {
     await expect(leaf(undefined, { requireJoin: true })).rejects.toMatchObject({ code: 'ERR_JOIN_FAILED' });
-    const [a] = await startNodes(['a']);
-    const { address } = a.self;
-    await a.stop();
+    const address = await freeAddress();
     const phone = await leaf(undefined, { seeds: [address] });
     expect(phone.cores).toEqual([]);
     const attached = once(phone, 'attached');

@@ -4,14 +4,12 @@ import { Worker } from 'node:worker_threads';
 import { Cluster } from 'hearsay';
 import { describe, expect, it, vi } from 'vitest';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
-import { silentSeed } from '../helpers/servers.ts';
+import { freeAddress, silentSeed } from '../helpers/servers.ts';
 
 describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s', (thread) => {
   it('a start that is aborted while it waits for a seed ends at once and closes its sockets', async () => {
     const seed = await silentSeed();
-    const free = await startNode('free', { thread });
-    const { address } = free.self;
-    await free.stop();
+    const address = await freeAddress();
     const controller = new AbortController();
     const started = Cluster.start({
       name: 'a',

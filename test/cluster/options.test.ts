@@ -1,5 +1,6 @@
 import { Cluster, type ClusterOptions, HearsayError } from 'hearsay';
 import { describe, expect, it } from 'vitest';
+import { freePort } from '../../scripts/programs.mjs';
 import { startNode } from '../helpers/clusters.ts';
 
 const KEY = new Uint8Array(32).fill(7);
@@ -123,7 +124,11 @@ describe('options that are refused', () => {
     ['a short key in hex', { keys: ['A1'.repeat(16)] }, "got 32 hex characters; pass Buffer.from(hex, 'hex')"],
     ['base64 of another length', { keys: ['AAAA'] }, `keys[0]: expected ${KEY_FORMS}, got base64 of 3 bytes`],
     ['a key with a space within', { keys: [`A ${Buffer.from(KEY).toString('base64')}`] }, 'a text that is not base64'],
-    ['seeds that are no list', { seeds: 7946 }, 'seeds: expected an array of "host:port", or a function that returns one, got 7946'],
+    [
+      'seeds that are no list',
+      { seeds: 7946 },
+      'seeds: expected an array of "host:port", or a function that returns one, got 7946',
+    ],
     [
       'a Promise of seeds',
       { seeds: Promise.resolve([]) },
@@ -246,9 +251,7 @@ describe('options that are refused', () => {
 
 describe('options that are accepted', () => {
   it('a port alone binds to all addresses, as in Go', async () => {
-    const free = await startNode('free');
-    const { port } = free.self;
-    await free.stop();
+    const port = await freePort();
     const a = await startNode('a', { bind: `:${port}`, advertise: '127.0.0.1' });
     expect(a.self.address).toBe(`127.0.0.1:${port}`);
     await expect(startNode('b', { bind: `0.0.0.0:${port}` })).rejects.toMatchObject({ code: 'ERR_BIND_FAILED' });

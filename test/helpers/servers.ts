@@ -1,6 +1,42 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
+import { freePort } from '../../scripts/programs.mjs';
+
+/** Whoever listens here may use the default ports. It lies below the range of freePort(). */
+const LOCK_PORT = 19_946;
+
+/**
+ * An address for a test that needs it to stay closed, or binds it later. A port that the kernel chose and a test has
+ * released may go to any other socket.
+ */
+export async function freeAddress(): Promise<string> {
+  return `127.0.0.1:${await freePort()}`;
+}
+
+/**
+ * Waits until no other test on this machine uses the ports from 7946 on, and keeps them until this test ends. A node
+ * with the seed 127.0.0.1 joins whatever listens there. Every other test passes `bind`.
+ */
+export async function holdDefaultPorts(): Promise<void> {
+  for (;;) {
+    const waiting: Socket[] = [];
+    const lock = createServer((socket) => waiting.push(socket.on('error', () => undefined)));
+    if (await once(lock.listen(LOCK_PORT, '127.0.0.1'), 'listening').catch(() => false)) {
+      onTestFinished(() => {
+        lock.close();
+        for (const socket of waiting) socket.destroy();
+      });
+      return;
+    }
+    await new Promise((resolve) =>
+      connect(LOCK_PORT, '127.0.0.1')
+        .on('error', () => undefined)
+        .on('close', resolve)
+        .resume(),
+    );
+  }
+}
 
 /** Lets a server listen on a free port of a loopback address. Resolves with that port. */
 export async function listening(server: Server, host = '127.0.0.1'): Promise<number> {

@@ -1,12 +1,13 @@
 // registry.fetch() against HTTP servers on loopback. Membership is simulated, so a death needs no real time.
 // `make interop ARGS=runtimes` runs this file on Bun and Deno too.
-import { getEventListeners, once } from 'node:events';
+
+import { getEventListeners } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import net from 'node:net';
 import { text } from 'node:stream/consumers';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { HAS_LOOPBACK_RANGE } from '../helpers/loopback.ts';
+import { freePort } from '../../scripts/programs.mjs';
 import { listening } from '../helpers/servers.ts';
 import { joined } from '../helpers/simulations.ts';
 
@@ -27,14 +28,7 @@ async function listen(handler: Handler): Promise<{ host: string; port: number }>
 const answers: Handler = (_, response) => response.end('ok');
 const resets: Handler = (request) => request.socket.destroy();
 
-/** On a loopback address of its own where there is one, so that no other test can take the port. */
-const CLOSED_HOST = HAS_LOOPBACK_RANGE ? '127.0.0.77' : '127.0.0.1';
-async function closedAddress(): Promise<{ host: string; port: number }> {
-  const server = createServer();
-  const port = await listening(server, CLOSED_HOST);
-  await once(server.close(), 'close');
-  return { host: CLOSED_HOST, port };
-}
+const closedAddress = async () => ({ host: '127.0.0.1', port: await freePort() });
 
 /** Member nI runs an instance with handler I, or one that refuses connections. `seen` lists the requests. */
 async function service(...handlers: (Handler | 'refuses')[]) {

@@ -1,6 +1,7 @@
 import { type BindOptions, Socket as PacketSocket } from 'node:dgram';
 import { connect as netConnect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { freePort } from '../../scripts/programs.mjs';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { NetTransport, type NetTransportOptions } from '../../src/transport/net-transport.ts';
 import { STREAMS_PER_HOST_MAX } from '../../src/transport/stream-slots.ts';
@@ -141,10 +142,9 @@ describe('streams', () => {
   });
 
   it('a stream fails with ERR_STREAM_FAILED when nobody listens', async () => {
-    const gone = await start();
-    await gone.transport.close();
+    const gone = { ...loopback, port: await freePort() };
     const a = await start();
-    await expect(a.transport.connect(gone.address, 2000)).rejects.toMatchObject({ code: 'ERR_STREAM_FAILED' });
+    await expect(a.transport.connect(gone, 2000)).rejects.toMatchObject({ code: 'ERR_STREAM_FAILED' });
     await expect(a.transport.connect({ ip: ip('127.0.0.1'), port: 70000 }, 2000)).rejects.toMatchObject({
       code: 'ERR_STREAM_FAILED',
     });

@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { freePort } from '../../scripts/programs.mjs';
 import { nativeUdp } from '../../src/transport/native.ts';
 import { PASS_MS, TURN_BYTES } from '../../src/transport/packet-socket.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
@@ -56,14 +57,13 @@ describe.runIf(native !== undefined)('batched sockets', () => {
 
     it('a refused packet names its receiver, and packets to others are still sent', async () => {
       const a = await listen('127.0.0.1');
-      const gone = await listen('127.0.0.7');
-      await gone.socket.close();
-      a.socket.send(gone.address, new Uint8Array([1]));
+      const gone = { ip: Uint8Array.of(127, 0, 0, 7), port: await freePort() };
+      a.socket.send(gone, new Uint8Array([1]));
       a.socket.flush();
       await a.ear.until(() => a.ear.unreached.length > 0);
-      expect(a.ear.unreached).toEqual([`127.0.0.7:${gone.address.port}`]);
+      expect(a.ear.unreached).toEqual([`127.0.0.7:${gone.port}`]);
       for (let i = 0; i < 20; i++) {
-        a.socket.send(gone.address, new Uint8Array([2]));
+        a.socket.send(gone, new Uint8Array([2]));
         a.socket.send(a.address, new Uint8Array([3]));
         a.socket.flush();
       }
@@ -74,12 +74,11 @@ describe.runIf(native !== undefined)('batched sockets', () => {
 
     it.runIf(hasIpv6)('a refused packet names its receiver over IPv6', async () => {
       const a = await listen('::1');
-      const gone = await listen('::1');
-      await gone.socket.close();
-      a.socket.send(gone.address, new Uint8Array([1]));
+      const gone = { ...a.address, port: await freePort() };
+      a.socket.send(gone, new Uint8Array([1]));
       a.socket.flush();
       await a.ear.until(() => a.ear.unreached.length > 0);
-      expect(a.ear.unreached).toEqual([`[::1]:${gone.address.port}`]);
+      expect(a.ear.unreached).toEqual([`[::1]:${gone.port}`]);
     });
   });
 });

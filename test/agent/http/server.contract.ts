@@ -4,6 +4,7 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { freePort } from '../../../scripts/programs.mjs';
 import { HttpError, text } from '../../../src/agent/http/answers.ts';
 import { HTTP_LIMITS } from '../../../src/agent/http/limits.ts';
 import { type ListenOptions, listen } from '../../../src/agent/http/listen.ts';
@@ -377,6 +378,7 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
     });
 
     test('close() lets requests end that are under way, and tells the viewers', async () => {
+      await restart({ addresses: [{ host: '127.0.0.1', port: await freePort() }] });
       const viewer = await TestViewer.connect(server, '/live');
       const reply = ask(server, '/late');
       await began.promise;

@@ -1,10 +1,10 @@
 // A process that ends while a native socket still has datagrams in its queue. lifecycle.test.ts runs it with
 // --expose-gc.
-import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { parentPort, Worker } from 'node:worker_threads';
 import { nativeClass } from '../../../modules/kernels/native.js';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTORS_BYTES, SLOT_BYTES } from '../../../modules/transport/udp-layout.js';
+import { freePort } from '../../../scripts/programs.mjs';
 
 const LOCALHOST = new Uint8Array([127, 0, 0, 1]);
 const READABLE = 1;
@@ -32,16 +32,6 @@ function pending(onEvents = () => {}) {
   const socket = new UdpSocket(LOCALHOST, 0, 1 << 20, onEvents);
   send(socket, socket.port());
   return socket;
-}
-
-async function closedPort() {
-  const socket = createSocket('udp4');
-  socket.bind(0, '127.0.0.1');
-  await once(socket, 'listening');
-  const { port } = socket.address();
-  socket.close();
-  await once(socket, 'close');
-  return port;
 }
 
 const thread = async (name) => {
@@ -79,11 +69,11 @@ const stages = {
   },
   'with refusals waiting': async () => {
     globalThis.socket = new UdpSocket(LOCALHOST, 0, 1 << 20, () => {});
-    send(globalThis.socket, await closedPort());
+    send(globalThis.socket, await freePort());
     process.exit(0);
   },
   'refused, collected': async () => {
-    const port = await closedPort();
+    const port = await freePort();
     for (let i = 0; i < 20; i++) {
       const socket = pending();
       send(socket, port);
