@@ -162,7 +162,7 @@ export async function runLoadTestCommand(options: LoadTestCommandOptions): Promi
   if (report.differences) terminal.line(dim('\n  how these nodes differ from a Cluster'));
   for (const difference of report.differences ?? []) terminal.line(dim(`    ${difference}`));
   const where = `${cpus()[0]?.model.trim() ?? 'unknown CPU'}, ${cpus().length} cores, Node ${process.version}, ${new Date().toISOString().slice(0, 10)}.`;
-  if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where));
+  if (options.html !== undefined) writeFileSync(options.html, htmlReport(report, where, backend.name));
   const text = `${JSON.stringify({ command: 'loadtest', where, ...report }, undefined, 1)}\n`;
   if (options.json === '-') process.stdout.write(text);
   else if (options.json !== undefined) writeFileSync(options.json, text);

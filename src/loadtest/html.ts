@@ -1,17 +1,14 @@
+import type { BackendName } from '../kernels/contract.ts';
+import { escapeHtml, HEIGHT, plot, WIDTH } from './plot.ts';
 import { type LoadTestReport, problemOf, type Quantiles } from './report.ts';
 
-const WIDTH = 760;
-const HEIGHT = 260;
-const LEFT = 64;
-const BOTTOM = 36;
-
 /** A report as a single HTML file without external parts: tables, and plots as SVG. */
-export function htmlReport(report: LoadTestReport, where: string): string {
+export function htmlReport(report: LoadTestReport, where: string, backend: BackendName): string {
   const { nodes, scenario, profile, shards: threads, packets, every, first } = report;
   const isSimulated = packets === 'simulated';
-  const how = isSimulated ? 'simulated' : `${threads} threads, ${packets} UDP`;
+  const how = isSimulated ? 'simulated' : `${threads} thread${threads === 1 ? '' : 's'}, ${packets} UDP`;
   const problem = problemOf(report);
-  const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}`;
+  const title = `${count(nodes)} nodes, ${scenario}, profile ${profile}, ${backend === 'native' ? 'native' : 'TypeScript'} backend`;
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>hearsay loadtest: ${escapeHtml(title)}</title>
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -22,7 +19,7 @@ body { font: 15px/1.5 system-ui, sans-serif; color: var(--ink); background: var(
 h1 { font-size: 1.4rem; } h2 { font-size: 1.05rem; margin-top: 2rem; }
 table { border-collapse: collapse; width: 100%; } td, th { text-align: right; padding: .25rem .6rem; border-bottom: 1px solid var(--line); font-variant-numeric: tabular-nums; }
 td:first-child, th:first-child { text-align: left; } .note { color: var(--faint); } .bad { color: var(--b); font-weight: 600; }
-svg { width: 100%; height: auto; } svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 1.5; }
+svg { width: 100%; height: auto; } svg text { fill: var(--faint); font-size: 12px; } .axis { stroke: var(--line); } .a { stroke: var(--a); fill: none; stroke-width: 2; } .b { stroke: var(--b); fill: none; stroke-width: 2; stroke-dasharray: 5 4; }
 </style></head><body>
 <h1>${escapeHtml(title)}</h1>
 <p class="note">${how}, seed ${report.seed}, ${seconds(report.measuredMs)} measured. ${escapeHtml(where)}</p>
@@ -86,7 +83,7 @@ export function reportPicture(report: LoadTestReport, where: string): string {
   const place = (svg: string, top: number): string =>
     svg.replace('<svg ', `<svg x="0" y="${top}" width="${WIDTH}" height="${HEIGHT}" `);
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${2 * HEIGHT + 70}" font-family="system-ui, sans-serif">
-<style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-width: 1.5; }</style>
+<style>text { fill: #6b7686; font-size: 12px; } .head { fill: #1d2430; font-size: 17px; font-weight: 600; } .axis { stroke: #d6dbe3; } path { fill: none; stroke: #2166ac; stroke-width: 2; } path.b { stroke: #d6604d; stroke-dasharray: 5 4; }</style>
 <rect width="100%" height="100%" fill="#fff"/>
 <text class="head" x="16" y="26">${escapeHtml(head)}</text><text x="16" y="46">${escapeHtml(where)}</text>
 ${place(declarationPlot(report), 62)}
@@ -95,14 +92,9 @@ ${place(tracePlot(report), 62 + HEIGHT)}
 `;
 }
 
-function declarationPlot(report: LoadTestReport): string {
-  return plot(
-    report.curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, report.verdictsExpected)] as const),
-    [],
-    'ms since the kill',
-    '% of all dead declarations',
-    100,
-  );
+function declarationPlot({ curve, verdictsExpected }: LoadTestReport): string {
+  const points = curve.map(([ms, verdicts]) => [ms, (100 * verdicts) / Math.max(1, verdictsExpected)] as const);
+  return plot([{ style: 'a', points }], 'ms since the kill', '% of all dead declarations', 0, 100);
 }
 
 function tracePlot({ trace, nodes }: LoadTestReport): string {
@@ -112,33 +104,11 @@ function tracePlot({ trace, nodes }: LoadTestReport): string {
   const lowest = Math.min(nodes, ...least.map(([, min]) => min));
   // Not from 0 where few fail: one in a hundred could not be seen.
   const bottom = lowest > nodes / 2 ? Math.max(0, lowest - Math.ceil((nodes - lowest + 1) / 2)) : 0;
-  return `${plot(most, least, 'seconds', 'members seen: most and least', nodes, bottom)}`;
-}
-
-/** Two lines in one frame. */
-function plot(
-  a: readonly (readonly [number, number])[],
-  b: readonly (readonly [number, number])[],
-  xTitle: string,
-  yTitle: string,
-  yMax: number,
-  yMin = 0,
-): string {
-  const xMax = Math.max(1e-9, ...a.map(([x]) => x), ...b.map(([x]) => x));
-  const x = (value: number): number => LEFT + (value / xMax) * (WIDTH - LEFT - 10);
-  const y = (value: number): number =>
-    HEIGHT - BOTTOM - ((value - yMin) / Math.max(1e-9, yMax - yMin)) * (HEIGHT - BOTTOM - 24);
-  const path = (points: readonly (readonly [number, number])[], name: string): string =>
-    points.length === 0
-      ? ''
-      : `<path class="${name}" d="M${points.map(([px, py]) => `${x(px).toFixed(1)} ${y(py).toFixed(1)}`).join('L')}"/>`;
-  const yAt = (share: number): number => y(yMin + share * (yMax - yMin));
-  const ticks = [0, 0.25, 0.5, 0.75, 1];
-  return `<svg viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${escapeHtml(`${yTitle} over ${xTitle}`)}">
-${ticks.map((share) => `<line class="axis" x1="${LEFT}" x2="${WIDTH - 10}" y1="${yAt(share)}" y2="${yAt(share)}"/><text x="${LEFT - 8}" y="${yAt(share) + 4}" text-anchor="end">${count(yMin + share * (yMax - yMin))}</text>`).join('')}
-${ticks.map((share) => `<text x="${x(share * xMax)}" y="${HEIGHT - BOTTOM + 18}" text-anchor="${share === 1 ? 'end' : 'middle'}">${xMax < 20 ? (share * xMax).toFixed(1) : count(share * xMax)}</text>`).join('')}
-<text x="${LEFT}" y="14">${escapeHtml(yTitle)}</text><text x="${WIDTH - 10}" y="${HEIGHT - 4}" text-anchor="end">${escapeHtml(xTitle)}</text>
-${path(b, 'b')}${path(a, 'a')}</svg>`;
+  const lines = [
+    { style: 'a', label: 'most at any node', points: most },
+    { style: 'b', label: 'fewest at any node', points: least },
+  ] as const;
+  return plot(lines, 'seconds', 'members seen alive', bottom, nodes);
 }
 
 function spread({ mean, p99, max }: LoadTestReport['perNode']['packets']): string {
@@ -151,8 +121,4 @@ function count(value: number): string {
 
 function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-function escapeHtml(text: string): string {
-  return text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
 }

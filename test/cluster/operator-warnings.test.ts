@@ -1,5 +1,8 @@
 import type { Conflict } from 'hearsay';
 import { expect, it } from 'vitest';
+import { resolveOptions } from '../../src/cluster/input/resolve-options.ts';
+import { OperatorWarnings } from '../../src/cluster/runtime/operator-warnings.ts';
+import { parseAddress } from '../../src/util/parse-address.ts';
 import { nextEvent, startNode, startNodes } from '../helpers/clusters.ts';
 import { recorder } from '../helpers/recorder.ts';
 
@@ -33,4 +36,17 @@ it('a node without encryption refuses a first key, because the key would cut it 
   await expect(a.keys.add('AAECAwQFBgcICQoLDA0ODw==')).rejects.toMatchObject({ code: 'ERR_ENCRYPTION_OFF' });
   expect(await a.keys.list()).toEqual([]);
   expect(await b.ping('a')).toBeGreaterThan(0);
+});
+
+it.each([
+  ['127.0.0.1:7946', []],
+  ['10.0.0.1:7946', ['HEARSAY_FAR_MEMBER']],
+])('long round trips of a node at %s cause the warnings %j', (self, expected) => {
+  const codes: unknown[] = [];
+  const sink = { log: (...line: unknown[]) => codes.push(line[3]) };
+  const warnings = new OperatorWarnings(sink, resolveOptions({}).settings, parseAddress(self));
+  warnings.begin();
+  const engine = { distantMember: { name: 'b', roundTripMs: 300 }, rejectedFrom: () => undefined };
+  warnings.checkRejected(engine as never, () => 0);
+  expect(codes).toEqual(expected);
 });

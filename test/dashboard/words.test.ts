@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { holdingsOf } from '../../src/agent/view/shard-words.ts';
-import { because } from '../../src/dashboard/parts/because.ts';
+import { because, declarer } from '../../src/dashboard/parts/because.ts';
 import { segmentsOf } from '../../src/dashboard/parts/segments.ts';
 import { describeMember, describeState } from '../../src/dashboard/parts/words.ts';
+import { joined } from '../helpers/simulations.ts';
 
 test('the reason of a failure names who probed and who was suspected', () => {
   const steps = [
@@ -41,4 +42,15 @@ test('failed instances have their share of the bar, and one among thousands is v
     [100],
     [25, 75],
   ]);
+});
+
+test.each([true, false])('the reason of a death says whether it was a crash: %s', async (closeSockets) => {
+  const sim = joined(4, { seed: 1, profile: 'fast' });
+  sim.run(5000);
+  sim.crash('n3', { closeSockets });
+  sim.run(5000);
+  const all = (await Promise.all(['n0', 'n1', 'n2'].map((name) => sim.cluster(name).admin.suspicions()))).flat();
+  const seen = all.filter((one) => declarer(one) === undefined);
+  expect(new Set(seen.map(({ hasCrashed }) => hasCrashed === true))).toEqual(new Set([closeSockets]));
+  for (const one of seen) expect(because(one, 0)).toMatch(closeSockets ? /has crashed/ : /got no answer/);
 });

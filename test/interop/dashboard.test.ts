@@ -48,6 +48,8 @@ describe.each(uws ? ['node', 'uws'] : ['node'])('the dashboard of a real cluster
     await page.getByRole('button', { name: 'See the timeline' }).click();
     await page.getByRole('heading', { name: 'Why was third declared dead?' }).waitFor();
     await page.getByText('Declared dead', { exact: true }).waitFor();
+    await page.getByText('refused', { exact: true }).waitFor();
+    expect(await page.locator('#view').textContent()).not.toMatch(/to answer|probed it/);
     expect(complaints).toEqual([]);
   });
 });

@@ -43,7 +43,7 @@ describe('a load test', () => {
       expect(report.every?.max).toBeGreaterThanOrEqual(report.first?.max ?? 0);
       expect(report.perNode.packets.mean).toBeGreaterThan(1);
       expect(report.curve.at(-1)?.[1]).toBe(4 * 36);
-      const html = htmlReport(report, 'here & now.');
+      const html = htmlReport(report, 'here & now.', 'native');
       expect(html).toContain('here &#38; now.');
       expect(html).toContain('<li>compression: off</li>');
       expect(html.includes('<li>sockets: ')).toBe(udp === 'batched');
@@ -143,7 +143,8 @@ describe('a simulated load test', () => {
     });
     expect(a.every?.p50).toBeGreaterThan(100);
     expect([a.every, a.perNode, a.trace]).toEqual([b.every, b.perNode, b.trace]);
-    const html = htmlReport(a, '');
+    const html = htmlReport(a, '', 'js');
+    expect(html).toMatch(/<h1>.*, TypeScript backend<\/h1>.*>most at any node<.*>fewest at any node</s);
     expect(html).toContain('<p class="note">simulated, seed 1,');
     // A simulated run says nothing about the machine, and has no complaints.
     expect(html).not.toMatch(/event loops|class="bad"/);
@@ -158,7 +159,7 @@ describe('a simulated load test', () => {
     const report = await simulate({ scenario });
     expect(report).toMatchObject({ live: 36, seen: { min: 40, max: 40 }, areAllAgreed: false });
     expect(problemOf(report)).toBe('144 dead declarations are missing');
-    const html = htmlReport(report, '');
+    const html = htmlReport(report, '', 'js');
     expect(html).toContain('<p class="bad">144 dead declarations are missing.</p>');
     expect(html).toContain('<td>36; 40</td>');
   });

@@ -206,6 +206,8 @@ export interface Suspicion {
   readonly longestMs: number;
   readonly shortestMs: number;
   readonly outcome: 'waiting' | 'answered' | 'failed' | 'left';
+  /** An observed crash has ended it, not a timeout. */
+  readonly hasCrashed?: boolean;
   readonly steps: readonly SuspicionStep[];
 }
 

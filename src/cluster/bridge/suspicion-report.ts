@@ -2,7 +2,8 @@ import type { SuspicionStep } from '../../protocol/table/suspicion.ts';
 import type { SuspicionRecord } from '../../protocol/table/suspicion-log.ts';
 
 /** The history of a suspicion: why a member was declared dead, or why not. */
-export interface SuspicionReport extends Pick<SuspicionRecord, 'name' | 'longestMs' | 'shortestMs' | 'outcome'> {
+export interface SuspicionReport
+  extends Pick<SuspicionRecord, 'name' | 'longestMs' | 'shortestMs' | 'outcome' | 'hasCrashed'> {
   /** Ms since 1970. */
   readonly startedAt: number;
   /** Which member said what, and how much time the suspect still had to answer. */

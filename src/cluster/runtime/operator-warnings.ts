@@ -173,7 +173,8 @@ export class OperatorWarnings {
   }
 
   #checkDistance({ distantMember }: GossipEngine): void {
-    if (distantMember === undefined || this.#reported.has('HEARSAY_FAR_MEMBER')) return;
+    // On loopback a long round trip means a busy machine, and zones would not help.
+    if (distantMember === undefined || isLoopback(this.#self.ip) || this.#reported.has('HEARSAY_FAR_MEMBER')) return;
     const { name, roundTripMs } = distantMember;
     const message = `a round trip to ${JSON.stringify(name)} takes ${roundTripMs} ms, so this node detects all failures more slowly. If the members run at several sites, give each site its own \`zone\`.`;
     this.#warn('HEARSAY_FAR_MEMBER', { member: name, roundTripMs }, message);

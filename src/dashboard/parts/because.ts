@@ -13,6 +13,12 @@ export function declarer(suspicion: Suspicion): string | undefined {
   return witnesses(suspicion).length === 0 ? suspicion.steps.at(-1)?.by || undefined : undefined;
 }
 
+/** Version 0.2.0 does not say so, but only an observed crash ends a suspicion at its start. */
+export function isCrash(suspicion: Suspicion): boolean {
+  const { outcome, hasCrashed, steps } = suspicion;
+  return hasCrashed ?? (outcome === 'failed' && witnesses(suspicion).length > 0 && steps.at(-1)?.afterMs === 0);
+}
+
 /** The answer to "why was it declared dead?", in one sentence or two. */
 export function because(suspicion: Suspicion, now: number): string {
   const { name, outcome, steps } = suspicion;
@@ -28,8 +34,7 @@ export function because(suspicion: Suspicion, now: number): string {
     return `${start}. ${name} is declared dead in ${span(timeLeft(suspicion, now))} unless it answers.`;
   if (outcome === 'answered') return `${start}, but ${name} answered ${after} later. It was never declared dead.`;
   if (outcome === 'left') return `${start}. ${after} later it was known that ${name} had left on purpose.`;
-  // Only an observed crash ends a suspicion at its start.
-  if (end?.afterMs === 0)
-    return `The process of ${name} has crashed: ${first} saw its connection close, and new ones were refused.`;
+  if (isCrash(suspicion))
+    return `The process of ${name} has crashed: ${end?.by || first} saw its connection close, and new ones were refused.`;
   return `${start}, so ${name} was suspected. It then had another ${after} to refute the suspicion, and did not.`;
 }

@@ -1,6 +1,6 @@
 import type { Suspicion, SuspicionStep } from '../../agent/view/messages.ts';
 import { useAnswer } from '../parts/answer.tsx';
-import { because, declarer } from '../parts/because.ts';
+import { because, declarer, isCrash } from '../parts/because.ts';
 import { ticks } from '../parts/scale.ts';
 import { now } from '../state/live.ts';
 import type { Picture } from '../state/picture.ts';
@@ -71,7 +71,6 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
     answered: `Why was ${name} suspected?`,
     left: `Why was ${name} suspected?`,
   }[outcome];
-  const isFast = (timeline.steps.at(-1)?.afterMs ?? 0) < FAST_MS;
   return (
     <>
       <h2 class="name">{title}</h2>
@@ -85,6 +84,42 @@ function TimelineText({ picture, timeline, all, width }: TimelineProps) {
           </b>
         )}
       </p>
+      {isCrash(timeline) ? <Crash timeline={timeline} /> : <Silence timeline={timeline} width={width} />}
+    </>
+  );
+}
+
+/** A crash has no countdown, and the times of its steps are not recorded. */
+function Crash({ timeline }: { readonly timeline: Suspicion }) {
+  const by = timeline.steps.at(-1)?.by || 'Another member';
+  return (
+    <ol class="steps">
+      <li>
+        <span class="soft">1</span>
+        <span>
+          Its connection to {by} <b>closed</b>.
+        </span>
+      </li>
+      <li>
+        <span class="soft">2</span>
+        <span>
+          Its host <b>refused</b> new connections, and it answered no ping.
+        </span>
+      </li>
+      <li>
+        <span class="soft">3</span>
+        <span>
+          <b class="bad">Declared dead</b> by {by}, without a wait.
+        </span>
+      </li>
+    </ol>
+  );
+}
+
+function Silence({ timeline, width }: { readonly timeline: Suspicion; readonly width: number }) {
+  const isFast = (timeline.steps.at(-1)?.afterMs ?? 0) < FAST_MS;
+  return (
+    <>
       {timeline.longestMs > 0 && <TimeLeft timeline={timeline} width={width} />}
       <ol class="steps">
         {timeline.steps.map((step) => (

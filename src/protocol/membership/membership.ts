@@ -460,7 +460,8 @@ export class Membership {
         this.#passOn(MESSAGE.dead, record, change, urgency, (flags & CHANGE_FLAG.self) !== 0 ? cause.token : 0);
         if (status === prevStatus) break;
         const outcome = status === STATUS.left ? 'left' : 'failed';
-        suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot));
+        const hasCrashed = outcome === 'failed' && (this.#context.members.evidence(slot) & EVIDENCE.crashed) !== 0;
+        suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot), hasCrashed);
         this.#events.onGone(nowMs, change, isOneOfMany);
         break;
       }

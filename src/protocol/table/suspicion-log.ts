@@ -17,6 +17,8 @@ export interface SuspicionRecord {
   readonly shortestMs: number;
   /** How the suspicion ended, or that it is still running. */
   readonly outcome: SuspicionOutcome;
+  /** True when an observed crash has ended it, not a timeout. Versions up to 0.2.0 do not report it. */
+  readonly hasCrashed?: boolean;
   readonly steps: SuspicionStep[];
 }
 
@@ -67,6 +69,7 @@ export class SuspicionLog {
     suspicion: Suspicion | undefined,
     outcome: Exclude<SuspicionOutcome, 'waiting'>,
     by?: string,
+    hasCrashed = false,
   ): void {
     if (suspicion === undefined || suspicion.number < this.#count - SUSPICIONS_KEPT) {
       if (outcome !== 'failed') return;
@@ -78,6 +81,7 @@ export class SuspicionLog {
     suspicion.outcome = outcome;
     suspicion.endMs = nowMs;
     suspicion.endedBy = by;
+    suspicion.hasCrashed = hasCrashed;
   }
 
   /**
@@ -125,10 +129,10 @@ export class SuspicionLog {
   #recordOf(suspicion: Suspicion): SuspicionRecord {
     const { slot, startMs, accuser: by, minMs: shortestMs, longestMs } = suspicion;
     const name = suspicion.name || this.#members.name(slot);
-    const { steps: confirmations = [], outcome, endMs, endedBy } = suspicion;
+    const { steps: confirmations = [], outcome, endMs, endedBy, hasCrashed } = suspicion;
     const kind = by === this.#self ? 'unanswered' : 'suspected';
     const steps: SuspicionStep[] = [{ atMs: startMs, kind, by, leftMs: Math.ceil(longestMs) }, ...confirmations];
     if (outcome !== 'waiting') steps.push({ atMs: endMs, kind: outcome, by: endedBy ?? name, leftMs: 0 });
-    return { name, startMs, longestMs, shortestMs, outcome, steps };
+    return { name, startMs, longestMs, shortestMs, outcome, ...(hasCrashed && { hasCrashed }), steps };
   }
 }

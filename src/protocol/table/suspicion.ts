@@ -42,6 +42,7 @@ export class Suspicion {
   outcome: SuspicionOutcome = 'waiting';
   endMs = 0;
   endedBy: string | undefined;
+  hasCrashed = false;
   /** The deadline was postponed, because this process was paused or busy (protocol §12.3). */
   isPostponed = false;
   /** The timer of a reminder has fired late. */
