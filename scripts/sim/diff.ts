@@ -7,8 +7,10 @@ const sweep = readSweep();
 const [theirs, ours] = [await loadTrials(sweep.base), await loadTrials(ROOT)];
 for (const kind of kindsOf(ours, sweep)) {
   const different: number[] = [];
-  for (const seed of sweep.seeds)
-    if ((await theirs[kind](seed)).digest !== (await ours[kind](seed)).digest) different.push(seed);
+  for (const seed of sweep.seeds) {
+    const [before, after] = [await theirs[kind](seed), await ours[kind](seed)];
+    if (before.digest !== after.digest || before.packetDigest !== after.packetDigest) different.push(seed);
+  }
   console.log(`${kind}: ${different.length} of ${sweep.seeds.length} seeds differ ${different.join(' ')}`.trim());
   if (different.length > 0) process.exitCode = 1;
 }

@@ -14,7 +14,7 @@ export interface Playable {
   endState?(): Iterable<string>;
 }
 
-type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest'>;
+type Outcome = Pick<TrialReport, 'problem' | 'healMs' | 'virtualMs' | 'steps' | 'packets' | 'digest' | 'packetDigest'>;
 
 /** Makes the simulation of a trial. `outcomeOf` reports how it ended; `error` is undefined when it passed. */
 export function stage(
@@ -25,6 +25,7 @@ export function stage(
   readonly outcomeOf: (error: unknown, healMs: number, endState?: Iterable<string>) => Outcome;
 } {
   let digest = HASH_START;
+  let packetDigest = HASH_START;
   const simulation = new Simulation({
     ...setup,
     ...(backend ? { backend } : {}),
@@ -36,7 +37,7 @@ export function stage(
   simulation.check({
     name: 'digest',
     packet: (_, bytes) => {
-      digest = hashBytes(digest, bytes);
+      packetDigest = hashBytes(packetDigest, bytes);
     },
   });
   const outcomeOf = (error: unknown, healMs: number, endState: Iterable<string> = []): Outcome => {
@@ -48,6 +49,7 @@ export function stage(
       steps: simulation.steps,
       packets: simulation.packetsSent,
       digest: (digest >>> 0).toString(16).padStart(8, '0'),
+      packetDigest,
     };
   };
   return { simulation, outcomeOf };
@@ -96,6 +98,8 @@ export interface TrialReport {
   readonly steps: number;
   /** Packets that the nodes sent. */
   readonly packets: number;
-  /** Hash of the whole trace and of all packets. Equal runs have equal hashes. */
+  /** Hash of the whole trace. Equal runs have equal hashes. */
   readonly digest: string;
+  /** @internal Hash of all packets. With the backend 'mixed', the byte counts that zones report may differ. */
+  readonly packetDigest: number;
 }
