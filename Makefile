@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -141,6 +141,9 @@ detection: build ## Failure detection from 5 to 10,000 members, beside the simul
 
 fast: build ## The fast profile in simulation: targets, ablation, faults (ARGS="--nodes 1000 --part targets")
 	@node bench/fast/experiments.mjs $(ARGS)
+
+changes: build ## Packets and time for each kind of change, simulated (10 minutes; ARGS="--members 300")
+	@$(NODE_TS) --max-old-space-size=16384 --max-semi-space-size=128 bench/fast/changes.ts $(ARGS)
 
 fast-sockets: build ## Measure the load test by size and scenario, beside the simulator (45 minutes)
 	@node bench/fast/sockets.mjs $(ARGS)

@@ -18,8 +18,8 @@ import { commit, writeBetween } from './markers.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 
 /**
- * Each bug has a name, a description and the change. `isChaos`, `isCut`: it needs the trials of `--chaos`,
- * `--cuts`.
+ * Each bug has a name, a description and the change. `trial` is the kind of trial that it needs, if that is not the
+ * one of membership.
  */
 export const BUGS = [
   {
@@ -42,7 +42,7 @@ export const BUGS = [
     file: 'src/protocol/membership/accusations.ts',
     from: '    record.refuse();\n',
     to: '',
-    isCut: true,
+    trial: 'cuts',
   },
   {
     name: 'queue-bound',
@@ -113,7 +113,7 @@ export const BUGS = [
     file: 'src/protocol/table/table-view.ts',
     from: '(this.#row(slot, ROW.status) >>> (8 * (ROW.generation - ROW.status))) + 1',
     to: 'this.nameId(slot)',
-    isChaos: true,
+    trial: 'chaos',
   },
   {
     name: 'forgotten-seeds',
@@ -121,7 +121,23 @@ export const BUGS = [
     file: 'src/driver/seed-watch.ts',
     from: '    if (this.#hasLoss) {',
     to: '    if (this.#port.engine.aliveCount > 1) return;\n    if (this.#hasLoss) {',
-    isChaos: true,
+    trial: 'chaos',
+  },
+  {
+    name: 'narrow-digest',
+    what: 'the digest ignores incarnations',
+    file: 'src/kernels/arenas/state-hash.ts',
+    from: 'mixBits(incarnation ^ ',
+    to: 'mixBits(0 * incarnation ^ ',
+    trial: 'changes',
+  },
+  {
+    name: 'repeated-changes',
+    what: 'every member gossips every change',
+    file: 'src/protocol/fast/fast-path.ts',
+    from: 'const needsGossip = !this.isRepaired ||',
+    to: 'const needsGossip = true ||',
+    trial: 'changes',
   },
 ];
 
@@ -164,7 +180,7 @@ export async function firstSeed(bug, seeds, likely = 1) {
   try {
     const outfile = join(folder, 'trial.mjs');
     await build({
-      entryPoints: [join(root, 'src/sim/index.ts')],
+      entryPoints: [join(root, 'src/cli/swarm-worker.ts')],
       outfile,
       bundle: true,
       platform: 'node',
@@ -172,8 +188,8 @@ export async function firstSeed(bug, seeds, likely = 1) {
       logLevel: 'error',
       plugins: bug ? [planted(bug)] : [],
     });
-    const { runTrial, runChaosTrial, runCutTrial } = await import(pathToFileURL(outfile).href);
-    const run = bug?.isCut ? runCutTrial : bug?.isChaos ? runChaosTrial : runTrial;
+    const { TRIALS } = await import(pathToFileURL(outfile).href);
+    const run = TRIALS[bug?.trial ?? 'membership'];
     for (const seed of new Set([likely, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
       const { problem } = await run(seed, { backend: 'js' });
       if (problem !== undefined) return { seed, problem };

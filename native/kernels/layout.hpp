@@ -15,7 +15,7 @@
 
 /// X(C++ name, TypeScript name, value)
 #define HEARSAY_SCALARS(X) \
-  X(kLayoutVersion, LAYOUT_VERSION, 3) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
+  X(kLayoutVersion, LAYOUT_VERSION, 4) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
   X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kNoRecord, NO_RECORD, 0xffffffff)                                        \
   X(kChainMax, CHAIN_MAX, 64) X(kCrowded, CROWDED, 0xffffffff) X(kLeapMax, LEAP_MAX, 0x1000000)                       \
   X(kLeapPauseMs, LEAP_PAUSE_MS, 1000) X(kMessagesMax, MESSAGES_MAX, 255)                                             \
@@ -59,7 +59,7 @@
   X(selfSlot, 64) X(incarnation, 68) X(probeIndex, 72) X(freeRow, 76) X(rowTop, 80) X(nameCapacity, 84)               \
   X(outCapacity, 88) X(outCount, 92) X(need, 96) X(aliveCount, 100) X(suspectCount, 104) X(deadCount, 108)            \
   X(leftCount, 112) X(leaving, 116) X(pickCapacity, 120) X(defaultPort, 124) X(deadReclaimMs, 128)                    \
-  X(leapMs, 136) X(outOffset, 192)
+  X(leapMs, 136) X(nameDigest, 144) X(stateDigest, 148) X(outOffset, 192)
 
 #define HEARSAY_CHANGE(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(record, 12) X(nameId, 16)       \
@@ -139,7 +139,7 @@
   X(user, 8) X(compress, 9) X(nack, 11) X(hasCrc, 12) X(rumor, 200) X(layer, 204)
 
 #define HEARSAY_EXT(X) \
-  X(stalled, 2) X(sequenceShift, 8)
+  X(stalled, 2) X(state, 32) X(sequenceShift, 8)
 
 #define HEARSAY_REJECT(X) \
   X(none, 0) X(empty, 1) X(crcMismatch, 2) X(unknownType, 3) X(malformed, 4) X(truncated, 5) X(nestedTooDeep, 6)      \

@@ -19,6 +19,7 @@
 #include "prng.hpp"
 #include "profile_draft.hpp"
 #include "record_view.hpp"
+#include "state_hash.hpp"
 
 namespace hearsay::kernels {
 
@@ -62,8 +63,7 @@ class MemberTable {
     if (!rows_.is_used(slot) || (kind != message::suspect && kind != message::dead)) return 0;
     const bool began = rows_.begin();
     rows_.word(table::outCount) = 0;
-    // UpdateFlag about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4 step
-    // 4).
+    // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
     accuse_row(now_ms, slot, kind == message::suspect ? status::suspect : claimed, incarnation, kNoRecord, evidence);
     rows_.end(began);
@@ -99,7 +99,9 @@ class MemberTable {
     const uint32_t slot = rows_.word(layout::table::selfSlot) - 1;
     if (!rows_.is_used(slot) || rows_.row(slot).ext == ext) return;
     const bool began = rows_.begin();
+    tally(rows_.row(slot), kMinus);
     rows_.row(slot).ext = ext;
+    tally(rows_.row(slot), kPlus);
     rows_.mark_changed();
     rows_.end(began);
   }
@@ -156,6 +158,16 @@ class MemberTable {
   static constexpr uint32_t kNothing = 255;
   /// So many records are looked up before the first of them is applied.
   static constexpr uint32_t kAhead = 16;
+  static constexpr uint32_t kPlus = 1;
+  static constexpr uint32_t kMinus = 0xffffffffu;
+
+  /// Takes a row out of the digests before it changes, and puts it back afterwards.
+  void tally(const Row& row, uint32_t sign) {
+    if (row.status > layout::status::suspect) return;
+    const uint32_t position = ring_position(names_->bytes(row.name_id));
+    rows_.word(layout::table::nameDigest) += sign * position;
+    rows_.word(layout::table::stateDigest) += sign * state_hash(position, row.incarnation, row.ext);
+  }
 
   /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a
   /// process with thousands of tables none of it is in the processor's cache. To wait for one piece after the
@@ -374,6 +386,7 @@ class MemberTable {
     if ((flags & change_flag::restarted) != 0) row.generation++;
     flags |= rows_.end_suspicion(slot);
     row.flags &= static_cast<uint8_t>(~row_flag::disputed);
+    tally(row, kMinus);
     row.incarnation = incarnation;
     if (is_self) {
       row.flags |= row_flag::self;
@@ -386,6 +399,7 @@ class MemberTable {
       }
     }
     if (known_status != status::alive) rows_.set_status(slot, status::alive, now_ms);
+    tally(row, kPlus);
     rows_.list_change(change_kind::alive, slot, known_status, incarnation, index, flags | change_flag::rebroadcast);
     return need::none;
   }
@@ -475,9 +489,11 @@ class MemberTable {
       case Precedence::accept: {
         const bool is_suspect = claim == status::suspect;
         const uint32_t ended = is_suspect ? 0 : rows_.end_suspicion(slot);
+        tally(row, kMinus);
         row.incarnation = incarnation;
         if (is_suspect) row.flags |= row_flag::suspicion;
         rows_.set_status(slot, claim, now_ms);
+        tally(row, kPlus);
         if (claim == status::dead) row.flags |= static_cast<uint8_t>(evidence & row_flag::evidence);
         rows_.list_change(is_suspect ? change_kind::suspect : change_kind::dead, slot, known_status, incarnation,
                           record, change_flag::rebroadcast | ended);
@@ -495,7 +511,9 @@ class MemberTable {
     uint32_t& own = rows_.word(layout::table::incarnation);
     own = refuting_incarnation(own, accused);
     Row& row = rows_.row(slot);
+    tally(row, kMinus);
     row.incarnation = own;
+    tally(row, kPlus);
     rows_.list_change(layout::change_kind::refute, slot, row.status, own, record, layout::change_flag::rebroadcast);
   }
 
@@ -506,7 +524,9 @@ class MemberTable {
     if (row.status > status::suspect || rows_.is_out_full()) return false;
     if (!ext_supersedes(row.ext, row.incarnation, ext, incarnation)) return false;
     if (((ext ^ row.ext) & ext::stalled) != 0) flags |= change_flag::stallChanged;
+    tally(row, kMinus);
     row.ext = ext;
+    tally(row, kPlus);
     rows_.list_change(change_kind::ext, slot, row.status, row.incarnation, record, flags);
     return true;
   }

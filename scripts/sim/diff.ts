@@ -5,7 +5,7 @@ import { kindsOf, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
 const [theirs, ours] = [await loadTrials(sweep.base), await loadTrials(ROOT)];
-for (const kind of kindsOf(ours, sweep)) {
+for (const kind of kindsOf(theirs, sweep)) {
   const different: number[] = [];
   for (const seed of sweep.seeds) {
     const [before, after] = [await theirs[kind](seed), await ours[kind](seed)];

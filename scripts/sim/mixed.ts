@@ -38,7 +38,8 @@ const trials = await loadTrials(ROOT, [
     'constructor(node, ...args) { return new (isOld(node) ? Theirs : Ours)(node, ...args); }',
   ),
 ]);
-for (const kind of kindsOf(trials, sweep)) {
+// Older members need gossip, which exceeds the limits of `changes`.
+for (const kind of kindsOf(trials, sweep).filter((each) => each !== 'changes')) {
   let failed = 0;
   for (const seed of sweep.seeds) {
     const { problem } = await trials[kind](seed);

@@ -250,6 +250,7 @@ function print(terminal: Terminal, report: LoadTestReport): void {
     terminal.line();
   }
   if (report.broadcasts) printBroadcasts(terminal, report.broadcasts);
+  if (report.refutedMs !== undefined) terminal.line(`  all had the refutations    after ${seconds(report.refutedMs)}`);
   if (report.start === 'join') {
     const joined = report.joinMs === undefined ? red('not in time') : seconds(report.joinMs);
     terminal.line(`  all saw all after          ${joined}`);

@@ -34,6 +34,7 @@ const SUBJECTS = {
   maps: 'a replicated map under faults, instead of membership alone',
   zones: 'zones whose WAN links break, instead of a cluster in one place',
   cuts: 'a minority is cut off and returns, which must not harm the majority',
+  changes: 'each kind of change is made once, and must reach every member soon, in about one packet',
   chaos: 'up to 200 programs with default options that restart and are replaced',
   shards: 'hosts of shards, whose contents are followed through faults',
 } as const;

@@ -1,3 +1,4 @@
+import { runChangeTrial } from '../sim/trial/change-trial.ts';
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runCutTrial } from '../sim/trial/cut-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
@@ -14,6 +15,7 @@ export const TRIALS = {
   zones: runZoneTrial,
   chaos: runChaosTrial,
   cuts: runCutTrial,
+  changes: runChangeTrial,
   shards: runShardTrial,
 } as const;
 

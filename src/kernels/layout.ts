@@ -8,7 +8,7 @@
  * heap section, so that an arena can grow by copying sections.
  */
 
-export const LAYOUT_VERSION = 3;
+export const LAYOUT_VERSION = 4;
 /** "HRSY" in little-endian. */
 export const ARENA_MAGIC = 0x59535248;
 
@@ -175,6 +175,8 @@ export const TABLE = {
   defaultPort: 124, // replaces port 0 in received records
   deadReclaimMs: 128, // f64, 0 = never
   leapMs: 136, // f64: until this time, incarnations far above the known one are ignored (precedence.ts)
+  nameDigest: 144, // sum of the ring positions of the living members
+  stateDigest: 148, // sum of their stateHash()
   outOffset: 192,
 } as const;
 /** The effects of merge() and similar calls, one record per visible effect. */

@@ -1,11 +1,10 @@
 import type { Layer, LayerKind, LayerPort, MemberRef } from '../protocol/layer.ts';
+import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
 import type { AnyCommand, Command } from './command.ts';
-
-/** Signals to our maps that a member announces maps in the form of the first version, without this layer. */
-const NO_LAYER = Uint8Array.of(0, 0);
 
 /** Argument of the command `send`. */
 export interface MapMail {
+  /** '' for a note to this layer. */
   readonly to: string;
   readonly data: Uint8Array;
   readonly isReliable: boolean;
@@ -21,7 +20,7 @@ export interface MapsCommands {
 /**
  * Carries the messages between the replicated maps of the members. The maps themselves are in the
  * application's thread, where they can be read without waiting. Messages are dropped until the command `open`
- * says that there is a map.
+ * says that there is a map. Slice leaders pass new records on here, so a blocked program delays no other member.
  */
 export const maps: LayerKind<undefined> = {
   id: 1,
@@ -34,13 +33,23 @@ export const maps: LayerKind<undefined> = {
 class Maps implements Layer {
   readonly #port: LayerPort;
   #isOpen = false;
+  /** The ids of the open maps. */
+  readonly #ids = new Set<number>();
 
   constructor(port: LayerPort) {
     this.#port = port;
   }
 
   receive(_: number, from: MemberRef, body: Uint8Array): void {
+    if (body[0] === 0 && body[1] === NOTE.records) {
+      if (body[2] === 1) this.#port.sendOnSlices(undefined, withHops(body, 0));
+      if (!this.#ids.has(mapIdAt(body, 3))) return;
+    }
     if (this.#isOpen) this.#port.emit(body, from);
+  }
+
+  checksumDiffers(id: number, member: MemberRef | undefined): void {
+    this.#port.emit(Uint8Array.of(0, NOTE.differs, ...wordBytes(id)), member);
   }
 
   command(_: number, ...call: AnyCommand): void {
@@ -51,11 +60,16 @@ class Maps implements Layer {
       return;
     }
     const { to, data, isReliable, isDense } = args;
+    if (to === '') {
+      this.#takeNote(data);
+      answer(undefined);
+      return;
+    }
     const member = this.#port.find(to);
     // It is no error when the member has left in the meantime: the next exchange uses another member.
     if (member === undefined) answer(new Error('not a member'));
     else {
-      if (!this.#port.has(member)) this.#port.emit(NO_LAYER, member);
+      if (!this.#port.has(member)) this.#port.emit(Uint8Array.of(0, NOTE.noLayer), member);
       this.#port.send(member, data, {
         isReliable,
         isDense,
@@ -63,4 +77,22 @@ class Maps implements Layer {
       });
     }
   }
+
+  #takeNote(note: Uint8Array): void {
+    if (note[1] === NOTE.records) {
+      this.#port.sendOnSlices(withHops(note, 1), note);
+      return;
+    }
+    const id = mapIdAt(note, 2);
+    const checksum = lastWord(note, 3 + (note[2] ?? 0));
+    if (checksum === undefined) this.#ids.delete(id);
+    else this.#ids.add(id);
+    this.#port.setChecksum(id, checksum);
+  }
+}
+
+function withHops(note: Uint8Array, hops: number): Uint8Array {
+  const copy = Uint8Array.from(note);
+  copy[2] = hops;
+  return copy;
 }

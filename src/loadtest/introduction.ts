@@ -1,8 +1,8 @@
 import { broadcast } from '../layers/broadcast/index.ts';
-import { flagsOf } from '../protocol/base/self.ts';
+import { abilitiesOf, flagsOf } from '../protocol/base/self.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import { bytesOf } from '../util/bytes.ts';
-import { EXT, WATCH_BIT } from '../wire/constants.ts';
+import { EXT, START_BIT } from '../wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../wire/messages.ts';
 import { addressOf, nameOf } from './addresses.ts';
 
@@ -43,6 +43,6 @@ export function stateOf(engine: GossipEngine): Parameters<typeof introduction>[2
   return {
     vsn: Uint8Array.from(self.vsn),
     ext: flagsOf(config) | (1 << EXT.sequenceShift),
-    layers: (1 << broadcast.id) | (config.ringIntervalMs > 0 ? WATCH_BIT : 0),
+    layers: (1 << broadcast.id) | (abilitiesOf(config) & ~START_BIT),
   };
 }

@@ -25,6 +25,7 @@ import { systemNonces } from '../wire/crypto.ts';
 import { Keyring } from '../wire/keyring.ts';
 import { addressOf, FIRST_IP, indexOf, ipOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
+import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
@@ -314,6 +315,11 @@ export class LoadThread {
     }
   }
 
+  suspect(indices: readonly number[]): void {
+    for (const node of indices.flatMap((index) => this.#byIndex[index] ?? []))
+      node.driver.turn((nowMs) => suspectFalsely(node.engine, nowMs));
+  }
+
   setFault(fault: Fault | undefined): void {
     this.#faults.set(fault);
     this.#heartbeats.isBypassed = fault !== undefined;
@@ -553,7 +559,7 @@ export class LoadThread {
 const SOURCE_IP = new Uint8Array(4);
 const NONCES = systemNonces();
 /** Space for a heartbeat between nodes with the longest names, encrypted. */
-const HEARTBEAT_BYTES = 136;
+const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
 const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;

@@ -22,6 +22,8 @@ export interface LoadTestReport {
   readonly durationMs: number;
   /** Time until every node saw every other one, ms; undefined when this did not happen in time. */
   readonly joinMs: number | undefined;
+  /** Time until every node had the refutations of false suspicions, ms; undefined in other scenarios. */
+  readonly refutedMs?: number | undefined;
   readonly killed: number;
   /**
    * Times from the kill, ms: the first dead declaration of each killed node, and the dead declaration of every live
@@ -106,6 +108,7 @@ export type Facts = Pick<
   | 'durationMs'
   | 'live'
   | 'joinMs'
+  | 'refutedMs'
   | 'killed'
   | 'verdictsExpected'
   | 'trace'

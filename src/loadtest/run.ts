@@ -13,6 +13,7 @@ import { hasOneLoopbackAddress } from './loopback.ts';
 import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
 import type { Fault, FromThread, Sample, ThreadInput, ToThread } from './types.ts';
+import { haveOneDigest } from './view.ts';
 
 export interface LoadTestOptions {
   readonly nodes: number;
@@ -117,6 +118,7 @@ class LoadFleet implements Stage {
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
   #joinMs: number | undefined;
+  #refutedMs: number | undefined;
   readonly #trace: [number, number, number, number, number][] = [];
   readonly #asked = new Map<
     number,
@@ -168,6 +170,7 @@ class LoadFleet implements Stage {
       durationMs,
       live: this.#killedNodes.live,
       joinMs: this.#joinMs,
+      refutedMs: this.#refutedMs,
       killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcasts,
       verdictsExpected: this.#killedNodes.expected,
@@ -195,6 +198,13 @@ class LoadFleet implements Stage {
 
   pause(indices: readonly number[], ms: number): void {
     this.#sendAll({ kind: 'pause', nodes: indices, ms });
+  }
+
+  async suspect(indices: readonly number[], limitMs: number): Promise<void> {
+    const fromMs = performance.now();
+    this.#sendAll({ kind: 'suspect', nodes: indices });
+    await this.#until(limitMs, (samples) => haveOneDigest(samples.map(({ view }) => view)));
+    this.#refutedMs = performance.now() - fromMs;
   }
 
   fault(fault: Fault | undefined): void {

@@ -4,7 +4,7 @@ import type { Fault } from './types.ts';
 export interface Stage {
   readonly nodes: number;
   /**
-   * Kills nodes at the same moment. With `areVerdictsExpected` (default) every live node should declare them
+   * Kills nodes at the same moment. With `areDeclarationsExpected` (default) every live node should declare them
    * dead.
    */
   kill(indices: readonly number[], areDeclarationsExpected?: boolean): void;
@@ -12,6 +12,8 @@ export interface Stage {
   joinAll(limitMs: number): Promise<void>;
   restart(indices: readonly number[]): void;
   pause(indices: readonly number[], ms: number): void;
+  /** Has live nodes suspected. Ends when every node has their refutations, or the time is over. */
+  suspect(indices: readonly number[], limitMs: number): Promise<void>;
   fault(fault: Fault | undefined): void;
   /** A random node sends a message to all others. */
   broadcast(): void;
@@ -90,6 +92,14 @@ export const SCENARIOS: readonly Scenario[] = [
   killing('kill-1%', 'one in a hundred nodes is killed, all at once', (nodes) => nodes / 100),
   killing('kill-10%', 'one in ten nodes is killed, all at once', (nodes) => nodes / 10),
   killing('kill-50%', 'half of the nodes are killed at once', (nodes) => nodes / 2),
+  {
+    name: 'suspect-10',
+    what: 'ten live nodes are suspected at once, and refute that',
+    run: async (stage) => {
+      await stage.suspect(stage.pick(Math.min(10, stage.nodes - 1)), DECLARATIONS_MS);
+      await stage.wait(5000);
+    },
+  },
   {
     name: 'join-storm',
     what: 'all nodes join through one of them',

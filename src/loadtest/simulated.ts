@@ -5,6 +5,7 @@ import { Simulation } from '../sim/simulation.ts';
 import { Prng } from '../util/prng.ts';
 import { indexOfName, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
+import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
 import { KilledNodes } from './killed-nodes.ts';
 import { type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
@@ -12,7 +13,7 @@ import type { LoadTestOptions } from './run.ts';
 import { JOIN_MS, type Stage } from './scenarios.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample } from './types.ts';
-import { viewSizes } from './view.ts';
+import { haveOneDigest, viewSizes } from './view.ts';
 
 /** Virtual time advances in steps of this length, ms. So nobody waits much longer than necessary. */
 const STEP_MS = 50;
@@ -41,6 +42,7 @@ class SimulatedFleet implements Stage {
   #undo: (() => void) | undefined;
   readonly #killedNodes: KilledNodes;
   #joinMs: number | undefined;
+  #refutedMs: number | undefined;
   #phase = 'starting';
   #sampledMs = 0;
   #packetsThen = 0;
@@ -102,6 +104,7 @@ class SimulatedFleet implements Stage {
       durationMs,
       live: this.#killedNodes.live,
       joinMs: this.#joinMs,
+      refutedMs: this.#refutedMs,
       killed: this.#killedNodes.killed,
       broadcastsSent: this.#broadcastsSent,
       verdictsExpected: this.#killedNodes.expected,
@@ -143,6 +146,13 @@ class SimulatedFleet implements Stage {
 
   pause(indices: readonly number[], ms: number): void {
     for (const index of indices) this.#simulation.pause(nameOf(index), ms);
+  }
+
+  async suspect(indices: readonly number[], limitMs: number): Promise<void> {
+    const fromMs = this.#simulation.nowMs;
+    for (const index of indices) this.#simulation.act(nameOf(index), suspectFalsely);
+    await this.#drive(limitMs, () => haveOneDigest([viewSizes(this.#simulation.up)]));
+    this.#refutedMs = this.#simulation.nowMs - fromMs;
   }
 
   fault(fault: Fault | undefined): void {

@@ -53,6 +53,7 @@ export type ToThread =
   | { readonly kind: 'kill'; readonly nodes: readonly number[]; readonly atMs: number }
   | { readonly kind: 'restart'; readonly nodes: readonly number[]; readonly seed: number }
   | { readonly kind: 'pause'; readonly nodes: readonly number[]; readonly ms: number }
+  | { readonly kind: 'suspect'; readonly nodes: readonly number[] }
   | { readonly kind: 'fault'; readonly fault: Fault | undefined }
   /** One node sends a broadcast. */
   | { readonly kind: 'broadcast'; readonly node: number }
@@ -72,9 +73,15 @@ export type FromThread =
 export interface Sample {
   /**
    * How many members its live nodes know as alive or suspect (fewest, sum, most), and the number of live
-   * nodes.
+   * nodes. `digests` are the different digests of their member tables, at most two.
    */
-  readonly view: { readonly min: number; readonly sum: number; readonly max: number; readonly nodes: number };
+  readonly view: {
+    readonly min: number;
+    readonly sum: number;
+    readonly max: number;
+    readonly nodes: number;
+    readonly digests: readonly number[];
+  };
   /**
    * Dead declarations about killed nodes (each observer once), by ms since the kill; and the time of the first dead
    * declaration about each.

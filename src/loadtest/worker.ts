@@ -34,6 +34,9 @@ const handle = async (message: ToThread): Promise<void> => {
     case 'pause':
       thread.pause(message.nodes, message.ms);
       break;
+    case 'suspect':
+      thread.suspect(message.nodes);
+      break;
     case 'fault':
       thread.setFault(message.fault);
       break;

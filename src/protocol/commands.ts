@@ -2,7 +2,6 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
-import type { Dissemination } from './gossip/dissemination.ts';
 import type { Layers } from './layer-runner/layers.ts';
 import { type Cause, causeOf } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
@@ -20,7 +19,6 @@ export interface CommandParts {
   readonly context: Context;
   readonly membership: Membership;
   readonly nameClaim: NameClaim;
-  readonly updates: Dissemination;
   readonly direct: DirectUpdates;
   readonly outbox: Outbox;
   readonly prober: Prober;
@@ -109,20 +107,23 @@ export class Commands {
     return request;
   }
 
-  setStalled(stalled: boolean): void {
-    const { config, kernels, self } = this.#context;
+  setStalled(nowMs: number, stalled: boolean): void {
+    const { config, self } = this.#context;
     if (!config.extensions || self.isStalled === stalled) return;
     self.setStalled(stalled);
-    kernels.table.setOwnExt(self.ext);
-    if (!this.#hasLeft) this.#parts.updates.announceSelf();
+    this.#announceExt(nowMs);
   }
 
-  setReplicates(replicates: boolean): void {
-    const { config, kernels, self } = this.#context;
+  setReplicates(nowMs: number, replicates: boolean): void {
+    const { config, self } = this.#context;
     if (!config.extensions || self.replicates === replicates) return;
     self.setReplicates(replicates);
-    kernels.table.setOwnExt(self.ext);
-    if (!this.#hasLeft) this.#parts.updates.announceSelf();
+    this.#announceExt(nowMs);
+  }
+
+  #announceExt(nowMs: number): void {
+    this.#context.kernels.table.setOwnExt(this.#context.self.ext);
+    if (!this.#hasLeft) this.#parts.membership.announceExt(nowMs);
   }
 
   send(nowMs: number, to: string | Address, payload: Uint8Array, reliable: boolean): number {

@@ -92,8 +92,6 @@ export class GossipEngine {
     this.#parts.ring.wake(nowMs);
     this.#parts.ticks.wake();
     this.#parts.ring.findNeighbours();
-    // Otherwise the first heartbeats of thousands of engines would each wait for a pass over the table.
-    this.#parts.context.digest.recalculate();
     this.#parts.fast?.leaders.forget();
     this.#parts.fast?.leaders.update();
     this.#parts.pushPull.scheduleRegularly(nowMs);
@@ -229,13 +227,13 @@ export class GossipEngine {
    */
   setReplicates(nowMs: number, replicates: boolean): void {
     this.#advance(nowMs);
-    this.#parts.commands.setReplicates(replicates);
+    this.#parts.commands.setReplicates(nowMs, replicates);
   }
 
   /** Announces whether our application's thread is stalled (protocol §20). */
   setStalled(nowMs: number, stalled: boolean): void {
     this.#advance(nowMs);
-    this.#parts.commands.setStalled(stalled);
+    this.#parts.commands.setStalled(nowMs, stalled);
   }
 
   /**
@@ -382,7 +380,7 @@ export class GossipEngine {
    * Computed from the names of all living members. Nodes that see the same members have the same checksum.
    */
   get checksum(): number {
-    return this.#parts.context.digest.value;
+    return this.#parts.members.nameDigest;
   }
 
   member(name: string): MemberInfo | undefined {

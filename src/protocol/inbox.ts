@@ -131,6 +131,7 @@ export class Inbox {
     const end = packetsRead(codec);
     stats.skippedParts += skippedParts(codec);
     let hasUpdates = false;
+    let hasAlive = false;
     let hasOthers = false;
     this.#parts.direct.allowWarnings();
     for (let packet = start; packet < end; packet++) {
@@ -152,6 +153,7 @@ export class Inbox {
           hasOthers ||= this.#record.isNamed(this.#context.self.name);
         } else hasOthers = true;
       }
+      hasAlive ||= hasAliveMessage;
       hasUpdates ||= hasAliveMessage || accuses;
       if (!this.#parts.gate.isOpen) this.#parts.gate.filter(codec, first, own);
       if (hasAliveMessage) this.#parts.validation.screen(nowMs, this.#froms[packet] as Address, codec, first, own);
@@ -163,6 +165,7 @@ export class Inbox {
       const { members } = this.#context;
       if (hasOthers) incarnation = members.incarnation(members.selfSlot);
       this.#parts.membership.merge(nowMs, codec, 0, records, 0);
+      if (hasAlive) this.#settleDisputes(start, end);
     }
     if (!hasOthers) return;
     let packet = -1;
@@ -174,6 +177,20 @@ export class Inbox {
       }
       if (record.kind === MESSAGE.suspect || record.kind === MESSAGE.dead) this.#remind(record, packet, incarnation);
       else this.#dispatch(nowMs, record, packet);
+    }
+  }
+
+  /**
+   * A sender that contradicts what we know of it at the same incarnation is a new process, which no digest shows. It
+   * refutes our belief once it sees it (protocol §19.22).
+   */
+  #settleDisputes(start: number, end: number): void {
+    const { members } = this.#context;
+    const { direct } = this.#parts;
+    for (let packet = start; packet < end; packet++) {
+      const slot = members.recentSlotAt(this.#froms[packet] as Address);
+      if (slot >= 0 && members.isRepaired(slot) && members.takeDispute(slot) && direct.mayWarn())
+        direct.sendStateOf(slot, slot);
     }
   }
 

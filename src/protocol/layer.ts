@@ -57,6 +57,11 @@ export interface Layer {
    * A command of the program. Call `answer` once, now or later. An Error as answer makes the command fail.
    */
   command?(nowMs: number, name: string, args: unknown, answer: (value: unknown) => void): void;
+  /**
+   * @internal A member's heartbeats have another checksum than setChecksum() was given. Without a `member`: ours has
+   * changed, and our ring neighbour has none with this id.
+   */
+  checksumDiffers?(id: number, member: MemberRef | undefined): void;
   /** When to call tick(); undefined = never. Read after each call into the layer. */
   readonly dueMs?: number | undefined;
   /** Called when `dueMs` is reached. */
@@ -246,6 +251,13 @@ export interface LayerPort {
    * `done`. `isPlain`: send it as a user message of memberlist, which the programs on all members get.
    */
   gossip(body: Uint8Array, options?: { readonly isPlain?: boolean; readonly done?: () => void }): void;
+  /**
+   * @internal Sends `firstHop` to the slice leaders, who pass it on by calling this without one. `secondHop` goes to
+   * the members of our slice that have maps, unless we send a first hop and do not lead.
+   */
+  sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
+  /** @internal Has ring neighbours compare the checksum of some state; undefined ends that. Both numbers are u32. */
+  setChecksum(id: number, checksum: number | undefined): void;
   /** Up to `count` random living members with this layer, without ourselves. */
   sample(count: number): MemberRef[];
   /** All living members with this layer, without ourselves. */

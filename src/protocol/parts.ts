@@ -3,6 +3,7 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
+import { decodeDigests } from '../wire/digests.ts';
 import { PacketSeal } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
 import { StreamSeal } from '../wire/stream.ts';
@@ -18,13 +19,13 @@ import { type GossipEvent, STREAM_REFUSED } from './base/types.ts';
 import { Commands } from './commands.ts';
 import { CrashProbe } from './fast/crash-probe.ts';
 import { FastPath } from './fast/fast-path.ts';
-import { ListRepair } from './fast/list-repair.ts';
 import { RingProber } from './fast/ring-prober.ts';
+import { RingRepair } from './fast/ring-repair.ts';
 import { WatchTargets } from './fast/watch-targets.ts';
 import { Dissemination } from './gossip/dissemination.ts';
 import { GossipTicks } from './gossip/gossip-ticks.ts';
 import { Rumors } from './gossip/rumors.ts';
-import { GOSSIP_ONLY } from './gossip/urgent-path.ts';
+import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
 import { AccusationChecks } from './membership/accusation-checks.ts';
@@ -54,7 +55,6 @@ import { Reconnect } from './sync/reconnect.ts';
 import { areBothFast, type Context } from './table/context.ts';
 import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
-import { RunningDigest } from './table/member-digest.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
 import { configureTable } from './table/table-fields.ts';
@@ -114,7 +114,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     reachability: new Reachability(config, timers, emit),
     stats,
     updateMemory: new UpdateMemory(members),
-    digest: new RunningDigest(members),
+    checksums: new Map(),
     farthest: new FarthestMember(members, config.ringTimeoutMs),
     suspicionLog: new SuspicionLog(config.name, members),
     zoneTraffic,
@@ -141,13 +141,13 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           outbox,
           queue,
           events,
-          onQueued: (isSent) => ticks.onQueued(isSent),
+          onQueued: () => ticks.onQueued(),
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
           listSender: (slots) => pushPull.listSender(slots),
         })
       : undefined;
   const urgent = fast ?? GOSSIP_ONLY;
-  const ticks = new GossipTicks(context, queue, outbox);
+  const ticks: GossipTicks = new GossipTicks(context, queue, outbox, urgent);
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
@@ -182,15 +182,20 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
         payload,
       });
     },
+    sendOnSlices: (first, second) => fast?.sendShared(timers.nowMs, first && mail.tagged(first), mail.tagged(second)),
+    setChecksum: (id, checksum) => repair.setChecksum(timers.nowMs, id, checksum),
     gossipPlain: (payload, done) => rumors.broadcastPlain(payload, commands.tokenFor(done)),
   };
   const layers = new Layers(context, carrier, zones);
   const gate = new Gate(context, direct);
   const sync = new DeltaSync(context, membership, streams, gate);
   const pushPull = new PushPull(context, membership, streams, gate, sync);
-  pushPull.onExchanged((...exchange) => {
+  pushPull.onExchanged((nowMs, slot, isJoin) => {
     direct.askRemoteZones();
-    layers.onExchanged(...exchange);
+    layers.onExchanged(nowMs, slot, isJoin);
+    // The member that we joined through tells only its own zone, and not a slice that we lead from the start.
+    if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
+    else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
   const acceptor = new Acceptor(context, pushPull, sync, layers);
   const streamPing: StreamPing = (_, to, ping, seqNo, deadlineMs, report) =>
@@ -201,9 +206,10 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       message: () => ping,
       finish: (__, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error === STREAM_REFUSED),
     });
-  const onHeartbeat = (nowMs: number, slot: number, digest: number | undefined): void => {
+  const onHeartbeat = (nowMs: number, slot: number, encoded: Uint8Array): void => {
     ring.onHeartbeat(nowMs, slot);
-    if (slot >= 0 && digest !== undefined) repair.onDigest(nowMs, slot, digest);
+    const digests = slot < 0 ? undefined : decodeDigests(encoded);
+    if (digests) repair.onDigests(nowMs, slot, digests);
   };
   const responder = new Responder(
     context,
@@ -231,7 +237,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const phi = new PhiMonitor(probing);
   const ring = new RingProber(probing, streamPing);
   const crashProbe = new CrashProbe(probing);
-  const repair = new ListRepair(context, outbox, ring, checks, pushPull, fast?.leaders);
+  const repair = new RingRepair({ context, outbox, ring, checks, pushPull, layers, leaders: fast?.leaders });
   const forgetPlaces = (): void => {
     ring.forgetNeighbours();
     fast?.leaders.forget();
@@ -278,7 +284,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     context,
     membership,
     nameClaim,
-    updates,
     direct,
     outbox,
     prober,

@@ -341,8 +341,8 @@ export class ReplicatedMap {
       tombstones: this.#store.tombstones,
       dormant: this.#store.dormants.size,
       bytes: this.#store.table.bytes,
-      rumorsWaiting: this.#replica.rumors.waiting,
-      rumorsDropped: this.#replica.rumors.dropped,
+      rumorsWaiting: this.#replica.spreader.waiting,
+      rumorsDropped: this.#replica.spreader.dropped,
     };
   }
 

@@ -3,11 +3,12 @@ import { bytesOf, concatBytes } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { hmac } from '../wire/crypto.ts';
+import { lastWord, mapIdAt, NOTE, wordBytes } from '../wire/map-notes.ts';
 import { type MapOptions, resolveMapOptions } from './map-options.ts';
 import type { StateEntry } from './reconcile/port.ts';
 import { recurringText } from './recurring-text.ts';
 import { ReplicatedMap } from './replicated-map.ts';
-import { isLaterKind, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
+import { isLaterKind, RECORDS, UNKNOWN_MAP, unknownMap } from './replication/body.ts';
 import { ClusterClock } from './replication/cluster-clock.ts';
 import type { Peer } from './replication/peers.ts';
 import { type PeerChange, Replica } from './replication/replica.ts';
@@ -19,14 +20,9 @@ import type { StoreChange, StoreConflict } from './store/store-types.ts';
 /** Most bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
 
-/**
- * A message with an empty name is for the node, and this is its second byte. Older versions drop it.
- * `noLayer` comes from our own engine; behind `map` follows a whole message about a map.
- */
-const NOTE = { noLayer: 0, clockRequest: 1, clockAnswer: 2, map: 3 } as const;
-
 /** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */
 export interface StateMessage {
+  /** '' for a note to our own engine. */
   readonly to: string;
   readonly bytes: Uint8Array;
   readonly isReliable: boolean;
@@ -64,7 +60,10 @@ export interface ReplicatorOptions {
 interface OpenMap {
   readonly map: ReplicatedMap;
   readonly replica: Replica;
+  /** Its name, behind the length. */
   readonly prefix: Uint8Array;
+  /** What our engine was last told. */
+  checksum?: number;
 }
 
 /**
@@ -79,6 +78,8 @@ export class Replicator {
   readonly #tickets = new Map<number, { readonly replica: Replica; readonly ticket: number }>();
   readonly #clock: ClusterClock;
   #lastId = 0;
+  /** True once a peer compares checksums on the ring. */
+  #hasRing = false;
   readonly #peers = new Map<string, Peer>();
   /** Messages about maps that are not open here, and unreadable ones. */
   readonly stats = { unknownMaps: 0, refused: 0 };
@@ -149,8 +150,8 @@ export class Replicator {
       clockRefused: (writer, aheadMs) => {
         if (this.#clock.doubt(now())) clockRefused?.(name, writer, aheadMs);
       },
-      fresh: (slot) => {
-        replica?.spread(slot);
+      fresh: (slot, isLocal) => {
+        replica?.spreader.add(slot, isLocal);
         wake();
       },
     });
@@ -165,13 +166,14 @@ export class Replicator {
       prng,
       (peers, kind, body, isReliable, ticket, isDense) => {
         const id = ticket === 0 ? 0 : this.#idOf(replica as Replica, ticket);
-        const parts = [prefix, Uint8Array.of(kind), body];
-        if (isLaterKind(kind)) parts.unshift(Uint8Array.of(0, NOTE.map));
-        const bytes = concatBytes(parts);
+        const bytes = messageOf(prefix, kind, body);
         for (const to of peers) this.#push({ to, bytes, isReliable, isDense, id });
       },
     );
-    const map = new ReplicatedMap(name, store, replica, now, wake, () => this.#maps.delete(name));
+    const map = new ReplicatedMap(name, store, replica, now, wake, () => {
+      this.#maps.delete(name);
+      if (this.#hasRing) this.#note('', NOTE.checksum, prefix);
+    });
     listeners.changed = (change) => map.changed(change);
     listeners.conflicted = (conflict) => map.conflicted(conflict);
     listeners.taken = (entry, isLocal) => map.observer?.(entry, isLocal);
@@ -195,6 +197,7 @@ export class Replicator {
     for (const peer of peers) {
       const { name } = peer;
       if (name === this.#options.node) continue;
+      this.#hasRing ||= peer.isRepaired === true;
       changes.push([peer, this.#peers.get(name)]);
       if (peer.isAbsent) this.#peers.delete(name);
       else this.#peers.set(name, peer);
@@ -206,8 +209,10 @@ export class Replicator {
   /** A message from a member. */
   receive(nowMs: number, from: string, message: Uint8Array): void {
     const body = message.subarray(2);
-    if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
+    if (message[0] === 0 && message[1] === NOTE.differs) this.#repair(nowMs, from, lastWord(message, 2));
+    else if (from === '' || message[0] !== 0) this.#receiveForMap(nowMs, from, message);
     else if (message[1] === NOTE.map) this.#receiveForMap(nowMs, from, body);
+    else if (message[1] === NOTE.records) this.#receiveForMap(nowMs, from, asBody(body.subarray(1)));
     else if (message[1] === NOTE.clockAnswer) this.#clock.hear(nowMs, from, body);
     else if (message[1] === NOTE.clockRequest) {
       const answer = this.#clock.answer(nowMs, body);
@@ -216,6 +221,10 @@ export class Replicator {
       for (const { replica } of this.#maps.values()) replica.receive(nowMs, from, UNKNOWN_MAP);
       this.#options.cannotShare?.(from);
     } else this.stats.refused++;
+  }
+
+  #repair(nowMs: number, peer: string, id: number | undefined): void {
+    for (const { prefix, replica } of this.#maps.values()) if (mapIdAt(prefix, 0) === id) replica.repair(nowMs, peer);
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
@@ -260,9 +269,13 @@ export class Replicator {
   /** Does a piece of work, at most some ms. Returns false when there is none. */
   work(nowMs: number): boolean {
     let hasMore = false;
-    for (const { map, replica } of this.#maps.values()) {
+    for (const open of this.#maps.values()) {
+      const { map, prefix, replica } = open;
       hasMore = replica.work(nowMs) || hasMore;
       map.writeMerged();
+      if (!this.#hasRing || replica.checksum === open.checksum) continue;
+      open.checksum = replica.checksum;
+      this.#note('', NOTE.checksum, concatBytes([prefix, wordBytes(open.checksum)]));
     }
     return hasMore;
   }
@@ -308,6 +321,18 @@ export class Replicator {
     this.#outgoing.push(message);
     this.#options.wake();
   }
+}
+
+function messageOf(prefix: Uint8Array, kind: number, body: Uint8Array): Uint8Array {
+  if (kind === RECORDS) return concatBytes([Uint8Array.of(0, NOTE.records, 0), prefix, body]);
+  const parts = [prefix, Uint8Array.of(kind), body];
+  return concatBytes(isLaterKind(kind) ? [Uint8Array.of(0, NOTE.map), ...parts] : parts);
+}
+
+/** Gives the name and the rumors of NOTE.records the form of other messages about a map. */
+function asBody(note: Uint8Array): Uint8Array {
+  const end = 1 + (note[0] ?? 0);
+  return concatBytes([note.subarray(0, end), Uint8Array.of(RECORDS), note.subarray(end)]);
 }
 
 interface Listeners {

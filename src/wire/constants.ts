@@ -91,9 +91,13 @@ export const START_BIT = 0x8000;
  * and witnesses crashes (protocol §24.9, §24.10).
  */
 export const WATCH_BIT = 0x4000;
-/** Map key in a heartbeat: a digest of the sender's living members, DIGEST_BYTES bytes. */
+/**
+ * The bit among a member's layers that says: it passes on every kind of change as a slice leader, and compares
+ * digests of states and of maps in heartbeats (protocol §24.4, §24.9). It needs no gossip.
+ */
+export const REPAIR_BIT = 0x2000;
+/** Map key in a heartbeat: the sender's digests (wire/digests.ts). */
 export const DIGEST_KEY = 'Hd';
-export const DIGEST_BYTES = 4;
 /** What the accuser has observed. In a dead message these bits take the place of the extension word. */
 export const EVIDENCE = {
   /**

@@ -84,7 +84,8 @@ test('cron runs once per period, and the next owner learns how many runs a crash
       return runs.push({ name: cluster.name, period: Math.floor(Date.now() / 1000), missed });
     });
   await sim.untilAsync(() => runs.length === 5, 20_000);
-  await sim.runAsync(400);
+  // Late in a period, so that the takeover lasts beyond the next one.
+  await sim.runAsync(900 - (Date.now() % 1000));
   crashed = runs.at(-1)?.name;
   sim.crash(crashed as string);
   await sim.untilAsync(() => runs.length === 8, 20_000);

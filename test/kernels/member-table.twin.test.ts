@@ -4,10 +4,12 @@
 import { describe, expect, it } from 'vitest';
 import { grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { grownMemberTableArena } from '../../src/kernels/arenas/member-table.ts';
+import { stateHash } from '../../src/kernels/arenas/state-hash.ts';
 import { type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
-import { MESSAGE } from '../../src/wire/constants.ts';
+import { ringPosition } from '../../src/util/ring.ts';
+import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
@@ -218,6 +220,14 @@ function brokenInvariant(rig: Rig): string | undefined {
   if ((rig.word(HEADER.seq) & 1) !== 0) return 'the sequence is odd';
   const { u8, u32, rowsOffset } = rig.table;
   const order = rig.order();
+  const digests = new Uint32Array(2);
+  for (const at of Array.from(order, (slot) => rowsOffset + slot * ROW.stride)) {
+    if (u8[at + ROW.status] > STATUS.suspect) continue;
+    const position = ringPosition(rig.names.bytes(u32[(at + ROW.nameId) >>> 2]));
+    digests[0] += position;
+    digests[1] += stateHash(position, u32[(at + ROW.incarnation) >>> 2], u32[(at + ROW.ext) >>> 2]);
+  }
+  if (digests[0] !== rig.word(TABLE.nameDigest) || digests[1] !== rig.word(TABLE.stateDigest)) return 'digests';
   for (const [position, slot] of order.entries()) {
     const at = rowsOffset + slot * ROW.stride;
     if (u32[(at + ROW.orderIndex) >>> 2] !== position) return `order index of slot ${slot}`;

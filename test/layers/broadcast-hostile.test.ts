@@ -16,10 +16,10 @@ import {
 } from '../../src/layers/broadcast/message.ts';
 import { ORDERED_MAX, OrderedReceiver } from '../../src/layers/broadcast/order.ts';
 import { PART_BYTES } from '../../src/layers/broadcast/part.ts';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import type { SimNode, Simulation, SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf, textOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { ringPosition } from '../../src/util/ring.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { TAGGED } from '../../src/wire/sender-tag.ts';
 import { acquainted } from '../helpers/simulations.ts';

@@ -1,9 +1,9 @@
 // @module-tag slow
 // The fast profile (protocol §24) when members are slow, or many things happen at once.
 import { describe, expect, it } from 'vitest';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { ringPosition } from '../../src/util/ring.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../src/wire/messages.ts';
 

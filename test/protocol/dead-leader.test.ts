@@ -1,10 +1,10 @@
 // @module-tag slow
 import { expect, it } from 'vitest';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { ringPosition } from '../../src/util/ring.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 

@@ -4,10 +4,10 @@
 import { describe, expect, it } from 'vitest';
 import { hasNativeClass } from '../../src/kernels/native.ts';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
-import { ringDistance, ringPosition } from '../../src/protocol/base/ring.ts';
 import { FalsePositiveChecker, flipFlop, lossAt, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { formatAddress } from '../../src/util/address.ts';
 import { bytesOf, fromHex } from '../../src/util/bytes.ts';
+import { ringDistance, ringPosition } from '../../src/util/ring.ts';
 import { RoundTrips } from '../../src/util/round-trips.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { formed, type Group, type TestNode } from '../helpers/pair.ts';

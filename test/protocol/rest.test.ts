@@ -2,9 +2,9 @@
 // failures are still found.
 import { describe, expect, it } from 'vitest';
 import type { EngineConfig } from '../../src/protocol/base/config.ts';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { coordinates, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { ringPosition } from '../../src/util/ring.ts';
 import { STATUS } from '../../src/wire/constants.ts';
 import { sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';

@@ -1,10 +1,10 @@
 // @module-tag slow
 // Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
-import { ringPosition } from '../../src/protocol/base/ring.ts';
 import { sliceBits, sliceRank } from '../../src/protocol/fast/slice-leaders.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
+import { ringPosition } from '../../src/util/ring.ts';
 import { acquainted, sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 

@@ -9,7 +9,7 @@ import { TableView } from '../../src/protocol/table/table-view.ts';
 import { UnverifiedMembers } from '../../src/protocol/table/unverified-members.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';
-import { START_BIT, STATUS, WATCH_BIT } from '../../src/wire/constants.ts';
+import { REPAIR_BIT, START_BIT, STATUS, WATCH_BIT } from '../../src/wire/constants.ts';
 
 const MEMBERLIST = { tuning: { extensions: false } };
 
@@ -96,7 +96,7 @@ describe('layers in a mixed cluster', () => {
       sim.run(200);
     }
     const knowAll = (): boolean =>
-      nodes.every((node) => nodes.every(({ name }) => layersOf(node, name) === (withOwn(16) | WATCH_BIT)));
+      nodes.every((node) => nodes.every(({ name }) => layersOf(node, name) === (withOwn(16) | WATCH_BIT | REPAIR_BIT)));
     sim.until(() => new Set(nodes.map(digestOf)).size === 1, 60_000);
     expect(knowAll()).toBe(true);
     expect(nodes.every((node) => node.member('plain0')?.status === STATUS.alive)).toBe(true);

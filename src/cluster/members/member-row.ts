@@ -4,7 +4,7 @@ import { ROW_COPY } from '../../kernels/layout.ts';
 import type { MemberInfo } from '../../protocol/base/types.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, type Status } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, REPAIR_BIT, type Status } from '../../wire/constants.ts';
 
 const NO_META = new Uint8Array(0);
 const VERSION_BYTES = 6;
@@ -77,6 +77,9 @@ export class MemberRow implements MemberInfo {
   get unpacks(): boolean {
     return ((this.words[this.at + ROW_COPY.ext] as number) & EXT.packed) !== 0;
   }
+  get isRepaired(): boolean {
+    return ((this.words[(this.profileAt + PROFILE.layers) >> 2] as number) & REPAIR_BIT) !== 0;
+  }
 
   /** The offset of the profile in `bytes`. */
   get profileAt(): number {
@@ -112,7 +115,7 @@ export class MemberRow implements MemberInfo {
   /** A plain value. */
   toInfo(): MemberInfo {
     const { name, address, meta, incarnation, status, stalled, extended, replicates, unpacks, vsn } = this;
-    const { crashed, isConfirmed, statusSinceMs, startedMs } = this;
+    const { crashed, isConfirmed, isRepaired, statusSinceMs, startedMs } = this;
     return {
       name,
       address,
@@ -125,6 +128,7 @@ export class MemberRow implements MemberInfo {
       extended,
       replicates,
       unpacks,
+      isRepaired,
       vsn,
       statusSinceMs,
       startedMs,

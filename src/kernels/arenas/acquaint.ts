@@ -1,8 +1,10 @@
+import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import type { EngineKernels, Interner } from '../contract.ts';
 import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../layout.ts';
 import { internerEntry } from './interner.ts';
 import { grownMemberTableArena } from './member-table.ts';
+import { stateHash } from './state-hash.ts';
 
 /**
  * Starts a simulation in which everybody knows everybody. Afterwards each table lists the local members of
@@ -33,10 +35,11 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
   const order = Uint32Array.from({ length: count }, (_, i) => i);
   const slotOf = new Uint32Array(names.capacity + 1);
   for (let slot = 0; slot < count; slot++) slotOf[words[(slot * ROW.stride + ROW.nameId) >>> 2] as number] = slot + 1;
+  const digests = digestsOf(words, names);
   for (const [i, { table, queue }] of group.entries()) {
     // This member's alive message no longer needs to be gossiped.
     queue.invalidate(words[(i * ROW.stride + ROW.nameId) >>> 2] as number);
-    install({ table, names, rows, order, slotOf }, i);
+    install({ table, names, rows, order, slotOf, digests }, i);
   }
   for (let i = 0; i < count; i++) {
     if (rows[i * ROW.stride + ROW.status] !== STATUS.alive)
@@ -67,6 +70,7 @@ export function acquaintLike(source: EngineKernels, others: readonly EngineKerne
     addReferences(profiles, words[(slot * ROW.stride + ROW.profileId) >>> 2] as number, others.length);
   }
   const order = Uint32Array.from({ length: count }, (_, i) => i);
+  const digests = digestsOf(words, names);
   for (const { table, queue } of others) {
     const own = table.rowsOffset + ((table.u32[TABLE.selfSlot >>> 2] as number) - 1) * ROW.stride;
     const nameId = table.u32[(own + ROW.nameId) >>> 2] as number;
@@ -74,7 +78,7 @@ export function acquaintLike(source: EngineKernels, others: readonly EngineKerne
     queue.invalidate(nameId);
     const slot = (slotOf[nameId] as number) - 1;
     if (slot < 0) throw new Error('hearsay: acquaintLike() takes tables whose members the source has');
-    install({ table, names, rows, order, slotOf }, slot);
+    install({ table, names, rows, order, slotOf, digests }, slot);
     // The table already had one reference to its own row.
     addReferences(names, nameId, -1);
     addReferences(profiles, profileId, -1);
@@ -88,10 +92,23 @@ interface Installation {
   readonly order: Uint32Array;
   /** Slot + 1, by name id. */
   readonly slotOf: Uint32Array;
+  readonly digests: Uint32Array;
+}
+
+/** TABLE.nameDigest and TABLE.stateDigest of rows that are all alive. */
+function digestsOf(rows: Uint32Array, names: Interner): Uint32Array {
+  let [nameDigest, stateDigest] = [0, 0];
+  for (let at = 0; at < rows.byteLength; at += ROW.stride) {
+    const word = (field: number): number => rows[(at + field) >>> 2] as number;
+    const position = ringPosition(names.bytes(word(ROW.nameId)));
+    nameDigest += position;
+    stateDigest += stateHash(position, word(ROW.incarnation), word(ROW.ext));
+  }
+  return Uint32Array.of(nameDigest, stateDigest);
 }
 
 /** Writes the rows, all of them alive, into a table whose own member is in `slot`. */
-function install({ table, names, rows, order, slotOf }: Installation, slot: number): void {
+function install({ table, names, rows, order, slotOf, digests }: Installation, slot: number): void {
   const count = order.length;
   const nameCapacity = Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
   if (count > table.capacity || nameCapacity >= (table.u32[TABLE.nameCapacity >>> 2] as number)) {
@@ -105,6 +122,7 @@ function install({ table, names, rows, order, slotOf }: Installation, slot: numb
   if (slot > 0) u8[rowsOffset + ROW.generation] = (u8[rowsOffset + ROW.generation] as number) + 1;
   u32.set(order, orderOffset >>> 2);
   u32.set(slotOf, slotOfOffset >>> 2);
+  u32.set(digests, TABLE.nameDigest >>> 2);
   u32[HEADER.live >>> 2] = count;
   u32[TABLE.rowTop >>> 2] = count;
   u32[TABLE.aliveCount >>> 2] = count;

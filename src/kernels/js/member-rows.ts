@@ -1,8 +1,11 @@
 import { sfc32Below } from '../../util/prng.ts';
+import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { type MemberTableSections, memberTableSections } from '../arenas/member-table.ts';
+import { stateHash } from '../arenas/state-hash.ts';
 import { type Arena, CHANGE_FLAG, CHANGE_KIND } from '../contract.ts';
 import { CHANGE, HEADER, ROW, ROW_FLAG, TABLE } from '../layout.ts';
+import type { JsInterner } from './interner.ts';
 
 const SEQ = HEADER.seq >>> 2;
 const LIVE = HEADER.live >>> 2;
@@ -163,6 +166,18 @@ export class MemberRows {
     this.u8[at + ROW.status] = status;
     this.u8[at + ROW.flags] = (this.u8[at + ROW.flags] as number) & ~ROW_FLAG.evidence;
     this.f64[(at + ROW.statusSinceMs) >>> 3] = nowMs;
+  }
+
+  /** Takes a row out of the digests before it changes, and puts it back afterwards. */
+  tally(names: JsInterner, slot: number, sign: 1 | -1): void {
+    const at = this.at(slot);
+    if ((this.u8[at + ROW.status] as number) > STATUS.suspect) return;
+    const nameId = this.word(at + ROW.nameId);
+    const nameAt = names.offsetOf(nameId);
+    const position = ringPosition(names.u8, nameAt, nameAt + names.lengthOf(nameId));
+    const state = stateHash(position, this.word(at + ROW.incarnation), this.word(at + ROW.ext));
+    this.setWord(TABLE.nameDigest, this.word(TABLE.nameDigest) + sign * position);
+    this.setWord(TABLE.stateDigest, this.word(TABLE.stateDigest) + sign * state);
   }
 
   /** Ends a suspicion. Returns CHANGE_FLAG.suspicionEnded, or 0 when there was none. */

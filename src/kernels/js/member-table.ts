@@ -148,7 +148,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const word = (rows.at(slot) + ROW.ext) >>> 2;
     if (rows.u32[word] === ext >>> 0) return;
     const began = rows.begin();
+    rows.tally(this.names, slot, -1);
     rows.u32[word] = ext;
+    rows.tally(this.names, slot, 1);
     rows.markChanged();
     rows.end(began);
   }
@@ -359,6 +361,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if ((changeFlags & CHANGE_FLAG.restarted) !== 0) rows.nextGeneration(slot);
     changeFlags |= rows.endSuspicion(slot);
     rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) & ~ROW_FLAG.disputed;
+    rows.tally(this.names, slot, -1);
     rows.u32[word + (ROW.incarnation >>> 2)] = incarnation;
     if (isSelf) {
       rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.self;
@@ -373,6 +376,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       }
     }
     if (status !== STATUS.alive) rows.setStatus(slot, STATUS.alive, nowMs);
+    rows.tally(this.names, slot, 1);
     rows.listChange(CHANGE_KIND.alive, slot, status, incarnation, index, changeFlags | CHANGE_FLAG.rebroadcast);
     return NEED.none;
   }
@@ -488,9 +492,11 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       case PRECEDENCE.accept: {
         const isSuspect = newStatus === STATUS.suspect;
         const ended = isSuspect ? 0 : rows.endSuspicion(slot);
+        rows.tally(this.names, slot, -1);
         rows.u32[incarnationWord] = incarnation;
         if (isSuspect) rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.suspicion;
         rows.setStatus(slot, newStatus, nowMs);
+        rows.tally(this.names, slot, 1);
         if (newStatus === STATUS.dead)
           rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | (evidence & ROW_FLAG.evidence);
         const kind = isSuspect ? CHANGE_KIND.suspect : CHANGE_KIND.dead;
@@ -516,7 +522,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const row = rows.at(slot);
     const incarnation = refutingIncarnation(rows.word(TABLE.incarnation), accused);
     rows.setWord(TABLE.incarnation, incarnation);
+    rows.tally(this.names, slot, -1);
     rows.u32[(row + ROW.incarnation) >>> 2] = incarnation;
+    rows.tally(this.names, slot, 1);
     rows.listChange(
       CHANGE_KIND.refute,
       slot,
@@ -537,7 +545,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const knownIncarnation = rows.u32[(row + ROW.incarnation) >>> 2] as number;
     if (status > STATUS.suspect || rows.isOutFull()) return false;
     if (!extSupersedes(known, knownIncarnation, ext, incarnation)) return false;
+    rows.tally(this.names, slot, -1);
     rows.u32[extWord] = ext;
+    rows.tally(this.names, slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, flags | stall);
     return true;

@@ -1,17 +1,23 @@
 import type { Address } from '../../util/address.ts';
 import { bytesOf } from '../../util/bytes.ts';
-import { EXT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
+import { ringPosition } from '../../util/ring.ts';
+import { EXT, REPAIR_BIT, START_BIT, WATCH_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodePing, type PingSource, pingSource } from '../../wire/messages.ts';
 import { senderTag } from '../../wire/sender-tag.ts';
 import type { LayerSetup } from '../layer.ts';
 import { type EngineConfig, PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from './config.ts';
-import { ringPosition } from './ring.ts';
 
 const PAUSE_BITS = 3 << EXT.pauseShift;
 
 /** What a member with this configuration announces in its extension word. */
 export function flagsOf({ deltaSync, ringIntervalMs }: EngineConfig): number {
   return EXT.present | (deltaSync ? EXT.deltaSync : 0) | (ringIntervalMs > 0 ? EXT.fast : 0);
+}
+
+/** What it announces among its layers. */
+export function abilitiesOf({ ringIntervalMs, startedMs, urgentNews }: EngineConfig): number {
+  const ring = ringIntervalMs > 0 ? WATCH_BIT | (urgentNews ? REPAIR_BIT : 0) : 0;
+  return ring | (startedMs === 0 ? 0 : START_BIT);
 }
 
 /** Pause level in a member's extension word, 0 to 3: how long its process is paused at times. */
@@ -56,8 +62,7 @@ export class Self {
     this.meta = config.meta.slice();
     this.#flags = flagsOf(config);
     this.startedMs = config.extensions ? config.startedMs : 0;
-    const abilities = (this.startedMs === 0 ? 0 : START_BIT) | (config.ringIntervalMs > 0 ? WATCH_BIT : 0);
-    this.layers = config.extensions ? (layerBits(config.layers) | abilities) >>> 0 : 0;
+    this.layers = config.extensions ? (layerBits(config.layers) | abilitiesOf(config)) >>> 0 : 0;
     this.ext = config.extensions ? this.#flags | (1 << EXT.sequenceShift) : 0;
   }
 

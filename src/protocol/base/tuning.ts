@@ -94,7 +94,7 @@ export const TUNING = {
   ringTimeoutMs: { default: 60, min: 1, max: 3_600_000 },
   /** Time for a suspected member of the fast profile to answer, whatever the size of the cluster. */
   fastSuspicionMs: { default: 350, min: 1, max: 3_600_000 },
-  /** Notify all members of the fast profile of a failure at once, not by gossip alone. */
+  /** Send each change to all members of the fast profile at once, in place of gossip. */
   urgentNews: { default: false },
   /**
    * Announce that this node runs hearsay. Without it every byte is memberlist's, and all features that only hearsay has

@@ -22,6 +22,8 @@ export interface MemberInfo {
   readonly replicates: boolean;
   /** It reads packed messages of replicated maps. */
   readonly unpacks: boolean;
+  /** @internal It needs each change only once, because its ring neighbours repair what it misses. */
+  readonly isRepaired?: boolean;
   /** Protocol min, max, current; delegate min, max, current. */
   readonly vsn: readonly number[];
   /** When the status last changed, ms on the engine's clock. */

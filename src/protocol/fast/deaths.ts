@@ -12,8 +12,8 @@ const change = new ChangeView();
 export interface DeathGossip {
   readonly queue: UpdateQueue;
   readonly events: MemberEvents;
-  /** Updates were queued. `isSent`: leaders have sent them to everybody. */
-  onQueued(isSent: boolean): void;
+  /** Updates were queued. */
+  onQueued(): void;
 }
 
 /**
@@ -38,10 +38,10 @@ export class Deaths {
     return next;
   }
 
-  /** Queues a run of deaths for gossip, with this many transmits counted as made. */
-  gossip(first: number, end: number, transmits: number): void {
-    for (let i = first; i < end; i++) this.#gossip.queue.mark(change.of(this.#context.kernels.table, i), transmits);
-    this.#gossip.onQueued(transmits > 0);
+  /** Queues a run of deaths for gossip. */
+  gossip(first: number, end: number): void {
+    for (let i = first; i < end; i++) this.#gossip.queue.mark(change.of(this.#context.kernels.table, i), 0);
+    this.#gossip.onQueued();
   }
 
   apply(nowMs: number, first: number, end: number, report: DeathReport): void {

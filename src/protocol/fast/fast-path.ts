@@ -1,6 +1,5 @@
-import { transmitLimit } from '../base/math.ts';
 import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
-import { type DeathReport, NO_GOSSIP, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
+import { type DeathReport, ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
@@ -9,18 +8,10 @@ import { JoinLists, type ListSender } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
 
-/**
- * An update that leaders have sent to everybody is gossiped at most this often, to fill gaps. Of the members
- * that missed it, one in 20,000 has to wait for the next state exchange.
- */
-const REPAIR_TRANSMITS = 10;
-/** It is not gossiped while this many updates are queued, so that a storm of updates does not feed itself. */
-const REPAIR_QUEUE_MAX = 120;
 /** Fewer deaths are no mass failure, however small the cluster is. */
 const MASS_DEATHS_MIN = 3;
 /** The deaths of a mass failure are gossiped only while fewer updates are queued. */
 const MASS_QUEUE_MAX = 16;
-const NO_BYTES = new Uint8Array(0);
 
 /** What the fast profile needs of SWIM. */
 export interface FastPathParts extends DeathGossip {
@@ -31,7 +22,10 @@ export interface FastPathParts extends DeathGossip {
   readonly listSender: (slots: Uint32Array) => ListSender;
 }
 
-/** Decides how the fast profile spreads an update: in two hops, in a list of joins, or by gossip. */
+/**
+ * Decides how the fast profile spreads an update: in two hops, or in a list of joins. Only its origin gossips it too,
+ * which costs a few packets at any cluster size. What a member misses is repaired on the ring (RingRepair).
+ */
 export class FastPath implements UrgentPath {
   readonly leaders: SliceLeaders;
   readonly lists: JoinLists;
@@ -54,20 +48,31 @@ export class FastPath implements UrgentPath {
     this.#deaths = new Deaths(context, this.leaders, parts);
   }
 
-  send(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number {
-    if (urgency === URGENCY.none) return 0;
-    const transmits = this.#isOn ? this.#spread(nowMs, urgency, bytes, start, end) : 0;
-    this.#repairJoins(nowMs);
-    return transmits;
+  get isRepaired(): boolean {
+    return this.#isOn && this.leaders.areAllRepaired && !this.#context.unverified.isFlooded;
   }
 
-  trySkip(nowMs: number, urgency: number): number {
-    if (urgency !== URGENCY.none && this.#isOn) {
-      if (isOwn(urgency)) return -1;
-      this.leaders.update();
-      if (this.leaders.isLeader) return -1;
-    }
-    return this.send(nowMs, urgency, NO_BYTES, 0, 0);
+  route(nowMs: number, urgency: number, count = 1): number {
+    if (urgency === URGENCY.none || !this.#isOn) return ROUTE.gossip;
+    this.leaders.update();
+    if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, count);
+    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, count);
+    const slice = this.leaders.isLeader ? ROUTE.slice : 0;
+    if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
+    const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
+    return slice | (needsGossip ? ROUTE.gossip : 0);
+  }
+
+  send(nowMs: number, route: number, message: Uint8Array): boolean {
+    const toLeaders = (route & ROUTE.leaders) === 0 || this.#twoHop.add(nowMs, 'leaders', message);
+    return ((route & ROUTE.slice) === 0 || this.#twoHop.add(nowMs, 'slice', message)) && toLeaders;
+  }
+
+  /** Sends the messages of a layer on the two hops. The second goes only to members that have maps. */
+  sendShared(nowMs: number, firstHop: Uint8Array | undefined, secondHop: Uint8Array): void {
+    this.leaders.update();
+    if (firstHop) this.#twoHop.add(nowMs, 'leaders', firstHop);
+    if (firstHop ? this.leaders.isLeader : this.leaders.hasSlices) this.#twoHop.add(nowMs, 'replicas', secondHop);
   }
 
   takeJoin(nowMs: number, slot: number, urgency: number): boolean {
@@ -86,7 +91,8 @@ export class FastPath implements UrgentPath {
 
   noteJoins(nowMs: number, count: number): void {
     this.#countJoins(nowMs, count);
-    this.#repairJoins(nowMs);
+    // At a high rate of joins, busy members miss updates.
+    if (this.#isJoinRateHigh(nowMs)) this.#planExchanges(nowMs);
   }
 
   applyDeaths(nowMs: number, first: number, end: number, report: DeathReport): number {
@@ -95,10 +101,7 @@ export class FastPath implements UrgentPath {
     this.leaders.update();
     const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(first, end);
     if (next === first) return first;
-    this.#gone.note(nowMs, next - first);
-    const transmits = this.#transmitsSaved(nowMs, URGENCY.gonePassedOn);
-    this.#repairJoins(nowMs);
-    if (transmits !== NO_GOSSIP) this.#deaths.gossip(first, next, transmits);
+    if (this.route(nowMs, URGENCY.gonePassedOn, next - first) !== 0) this.#deaths.gossip(first, next);
     this.#deaths.apply(nowMs, first, next, report);
     return next;
   }
@@ -125,34 +128,10 @@ export class FastPath implements UrgentPath {
     return this.#context.config.urgentNews && this.#context.self.isFast;
   }
 
-  #spread(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number {
-    this.leaders.update();
-    let isSent = true;
-    if (isOwn(urgency) || this.leaders.isLeader) {
-      isSent = this.#twoHop.add(isOwn(urgency), bytes, start, end);
-      this.#twoHop.flush(nowMs);
-    }
-    if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.#countJoins(nowMs, 1);
-    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, 1);
-    return isSent ? this.#transmitsSaved(nowMs, urgency) : 0;
-  }
-
-  #transmitsSaved(nowMs: number, urgency: number): number {
-    const { config, scope } = this.#context;
-    if (this.leaders.isMixed) return 0;
-    if (urgency === URGENCY.gonePassedOn && !this.#gossipsDeaths(nowMs)) return NO_GOSSIP;
-    if (!isOwn(urgency) && this.#parts.queue.size >= REPAIR_QUEUE_MAX) return NO_GOSSIP;
-    return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - REPAIR_TRANSMITS);
-  }
-
-  /**
-   * Neighbours on the ring find a missed death by their digests (ListRepair). That is too slow in a mass failure,
-   * where whole slices have lost their leaders.
-   */
-  #gossipsDeaths(nowMs: number): boolean {
-    if (!this.leaders.doAllCompare) return true;
-    const isMassFailure = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
-    return isMassFailure && this.#parts.queue.size < MASS_QUEUE_MAX;
+  /** Repair on the ring is too slow where whole slices have lost their leaders. */
+  #isMassFailure(nowMs: number): boolean {
+    const isMany = this.#gone.isMany(nowMs, this.#context.scope.memberCount, MASS_DEATHS_MIN);
+    return isMany && this.#parts.queue.size < MASS_QUEUE_MAX;
   }
 
   #countJoins(nowMs: number, count: number): void {
@@ -165,19 +144,10 @@ export class FastPath implements UrgentPath {
     return config.urgentNews && this.#joins.isMany(nowMs, scope.memberCount, BURST_JOINS_MIN);
   }
 
-  /** At a high rate of joins, busy members miss updates. */
-  #repairJoins(nowMs: number): void {
-    if (this.#isJoinRateHigh(nowMs)) this.#planExchanges(nowMs);
-  }
-
   /** Plans state exchanges for the time after the burst. Each received list plans its own. */
   #planExchanges(nowMs: number): void {
     if (nowMs < this.#plannedUntilMs || this.#context.joinBurst.phase(nowMs) >= BURST.listExpected) return;
     this.#plannedUntilMs = nowMs + COUNTED_MS;
     this.#parts.planExchanges(nowMs, COUNTED_MS);
   }
-}
-
-function isOwn(urgency: number): boolean {
-  return urgency === URGENCY.own || urgency === URGENCY.joinOwn;
 }

@@ -2,7 +2,7 @@ import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { bytesEqual } from '../../util/bytes.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
-import { DIGEST_BYTES } from '../../wire/constants.ts';
+import { encodeDigests } from '../../wire/digests.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
@@ -42,7 +42,7 @@ export class Heartbeats {
   /** The keys with which the keeper's datagrams were sealed and opened. */
   #keys: readonly Uint8Array[] | undefined;
   #own: Heartbeat | undefined;
-  /** The digest in it. */
+  /** Changes with the digests in it. */
   #ownDigest = 0;
   #heard: Heartbeat | undefined;
   /** True after the keeper has listened to the present successor. */
@@ -83,11 +83,13 @@ export class Heartbeats {
 
   /** Sends a heartbeat to our predecessor. */
   send(nowMs: number, to: Neighbour): void {
-    const { config, digest, members, self, stats } = this.#context;
+    const { checksums, config, members, self, stats } = this.#context;
+    let digest = members.stateDigest;
+    for (const [id, checksum] of checksums) digest ^= id + checksum;
     let heartbeat = this.#own;
     const isDue = heartbeat?.slot !== to.slot || heartbeat.generation !== to.generation || heartbeat.ext !== self.ext;
-    const isNew = isDue || digest.value !== this.#ownDigest;
-    this.#ownDigest = digest.value;
+    const isNew = isDue || digest !== this.#ownDigest;
+    this.#ownDigest = digest;
     if (heartbeat === undefined || isNew) {
       heartbeat = {
         bytes: encodeHeartbeat(this.#context, to.slot),
@@ -228,13 +230,15 @@ export class Heartbeats {
   }
 }
 
-/** All engines of a thread use these, each during one call. */
+/** All engines of a thread use it, each during one call. */
 const ping = new Uint8Array(PING_BYTES_MAX);
-const digestBytes = new Uint8Array(DIGEST_BYTES);
-const digestView = new DataView(digestBytes.buffer);
 
 /** Our present heartbeat for a member. */
-export function encodeHeartbeat({ digest, members, self }: Context, slot: number): Uint8Array {
-  digestView.setUint32(0, digest.value);
-  return ping.slice(0, self.encodePing(ping, 0, HEARTBEAT, members.nameBytes(slot), digestBytes));
+export function encodeHeartbeat({ checksums, members, self }: Context, slot: number): Uint8Array {
+  const digests = encodeDigests(
+    members.isRepaired(slot) && members.isRepaired(members.selfSlot)
+      ? { members: members.stateDigest, checksums }
+      : { members: members.nameDigest, checksums: undefined },
+  );
+  return ping.slice(0, self.encodePing(ping, 0, HEARTBEAT, members.nameBytes(slot), digests));
 }

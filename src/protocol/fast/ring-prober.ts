@@ -1,8 +1,8 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
+import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
-import { ringDistance, ringPosition } from '../base/ring.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER, type Timer } from '../base/timers.ts';
 import { causeOf } from '../membership/cause.ts';

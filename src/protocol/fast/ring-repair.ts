@@ -1,5 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
+import type { Digests } from '../../wire/digests.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
+import type { Layers } from '../layer-runner/layers.ts';
 import type { AccusationChecks } from '../membership/accusation-checks.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { Shedding } from '../packets/shedding.ts';
@@ -8,141 +10,175 @@ import type { PushPull } from '../sync/push-pull.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { encodeHeartbeat } from './heartbeats.ts';
+import { Mismatch, UNSETTLED_MS } from './mismatch.ts';
 import type { RingProber } from './ring-prober.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
-/** Time for an urgent update to reach both neighbours, ms. Until then different digests mean nothing. */
+/** Time for an update to reach both neighbours, ms. Until then different digests mean nothing. */
 export const SETTLE_MS = 50;
-/** Lists that keep changing are repaired when they have not been equal for this long, ms. */
-const UNSETTLED_MS = 1000;
 /** Changes of this time are sent in packets, ms. */
 const RECENT_MS = 2000;
 /** Attempts with packets before a state exchange. */
 const PACKET_ATTEMPTS = 2;
-/** The pause after an exchange doubles while the lists stay different, as they do behind a filter, ms. */
-const EXCHANGE_PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
 /** In a join burst a list is probably on its way, so an exchange waits this long, ms. */
 const LIST_MS = 2000;
 /** While timers are late, a repair is postponed at most this often in a row. */
 const SHED_MAX = 40;
 
-/**
- * Repairs missed joins and deaths (protocol §24.9). Heartbeats carry a digest of the living members. Where
- * ours differs from that of our successor, the two send each other their recent changes, and if that does not
- * help, exchange state. So members that have missed nothing send nothing.
- */
-export class ListRepair {
-  readonly #context: Context;
-  readonly #outbox: Outbox;
-  readonly #ring: RingProber;
-  readonly #checks: AccusationChecks;
-  readonly #pushPull: PushPull;
-  readonly #leaders: SliceLeaders | undefined;
-  readonly #shedding: Shedding;
-  /** The successor that has last sent a digest, and that digest. */
-  #peer = -1;
-  #theirs = 0;
-  /** Our digest at the last tick, and since when the successor's heartbeats should have it too. */
-  #ours = 0;
-  #settledMs = LONG_AGO_MS;
-  /** Since when the two differ; undefined while they do not. */
-  #differMs: number | undefined;
-  #attempts = 0;
-  #sentMs = LONG_AGO_MS;
-  #answeredMs = LONG_AGO_MS;
-  #exchangeMs = LONG_AGO_MS;
-  #pauseMs: number = EXCHANGE_PAUSE.firstMs;
-  #isScheduled = false;
+interface RepairParts {
+  readonly context: Context;
+  readonly outbox: Outbox;
+  readonly ring: RingProber;
+  readonly checks: AccusationChecks;
+  readonly pushPull: PushPull;
+  readonly layers: Layers;
+  readonly leaders: SliceLeaders | undefined;
+}
 
-  constructor(
-    context: Context,
-    outbox: Outbox,
-    ring: RingProber,
-    checks: AccusationChecks,
-    pushPull: PushPull,
-    leaders: SliceLeaders | undefined,
-  ) {
-    this.#leaders = leaders;
-    this.#context = context;
-    this.#outbox = outbox;
-    this.#ring = ring;
-    this.#checks = checks;
-    this.#pushPull = pushPull;
-    this.#shedding = new Shedding(context, SHED_MAX);
+/**
+ * Repairs missed changes (protocol §24.9). Heartbeats carry a digest of the members, and a checksum of each map. Where
+ * our digest differs from our successor's, the two send each other their recent changes, and if that does not help,
+ * exchange state. A different checksum is reported to the layers. So members that have missed nothing send nothing.
+ */
+export class RingRepair {
+  readonly #parts: RepairParts;
+  readonly #context: Context;
+  readonly #shedding: Shedding;
+  /** The successor that has last sent digests, and those. */
+  #peer = -1;
+  #theirs: Digests | undefined;
+  readonly #list = new Mismatch();
+  /** By the id of the checksum. */
+  #shared: Map<number, Mismatch> | undefined;
+  /** Our digest of states when the last tick was scheduled. */
+  #noted = 0;
+  /** True while our heartbeat may have outdated digests. */
+  #hasChanged = false;
+  #answeredMs = LONG_AGO_MS;
+  #token = 0;
+
+  constructor(parts: RepairParts) {
+    this.#parts = parts;
+    this.#context = parts.context;
+    this.#shedding = new Shedding(parts.context, SHED_MAX);
   }
 
   /** Call this after changes of the table. */
   onChanges(nowMs: number): void {
-    const { self, updateMemory } = this.#context;
-    if (self.isFast && updateMemory.changedMs === nowMs) this.#schedule(nowMs + SETTLE_MS);
+    const { stateDigest } = this.#context.members;
+    if (stateDigest !== this.#noted) this.#onChange(nowMs);
+    this.#noted = stateDigest;
   }
 
-  /** A heartbeat with a digest came from the member in this slot. */
-  onDigest(nowMs: number, slot: number, theirs: number): void {
-    const isEqual = theirs === this.#context.digest.value;
-    if (slot === this.#ring.successor) {
+  /** undefined removes the checksum. */
+  setChecksum(nowMs: number, id: number, checksum: number | undefined): void {
+    this.#shared ??= new Map();
+    if (checksum === undefined) {
+      this.#context.checksums.delete(id);
+      this.#shared.delete(id);
+    } else {
+      this.#context.checksums.set(id, checksum);
+      if (!this.#shared.has(id)) this.#shared.set(id, new Mismatch());
+    }
+    this.#onChange(nowMs);
+  }
+
+  /** A heartbeat with digests came from the member in this slot. */
+  onDigests(nowMs: number, slot: number, theirs: Digests): void {
+    if (slot === this.#parts.ring.successor) {
       this.#peer = slot;
       this.#theirs = theirs;
-      if (isEqual) this.#onEqual();
-      else this.#schedule(nowMs);
-    } else if (!isEqual && nowMs - this.#answeredMs >= SETTLE_MS) {
+      this.#list.theirs = theirs.members;
+      for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
+      if (this.#hasChanged) return;
+      // A change that they have may still be on its way to us.
+      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? nowMs + SETTLE_MS : undefined);
+    } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
-      this.#recentChanges(nowMs)?.send(this.#outbox, [slot]);
+      this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
     }
   }
 
   tick(nowMs: number, lateMs: number): void {
-    const { config, digest } = this.#context;
-    this.#isScheduled = false;
-    if (digest.value !== this.#ours) {
-      this.#ours = digest.value;
-      this.#settledMs = nowMs + lateMs;
-      this.#ring.refreshHeartbeat(nowMs);
+    const { ring } = this.#parts;
+    if (this.#hasChanged) ring.refreshHeartbeat(nowMs);
+    this.#hasChanged = false;
+    this.#token = 0;
+    const differing = this.#differing(nowMs, lateMs);
+    if (differing.length === 0) return;
+    const heartbeatMs = ring.heartbeats.heardMs;
+    // Look again just after the next heartbeat, which is not decoded if its digests are the same.
+    this.#tickAt(Math.max(nowMs + SETTLE_MS, heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10));
+    const due = differing.filter(([, mismatch]) => mismatch.isDue(nowMs, heartbeatMs));
+    if (due.length === 0 || this.#shedding.sheds(lateMs)) return;
+    for (const [id, mismatch] of due) {
+      if (id === undefined) this.#repairList(nowMs);
+      else this.#repairShared(nowMs, id, mismatch);
     }
-    if (this.#peer < 0 || this.#peer !== this.#ring.successor) return;
-    if (this.#ours === this.#theirs) {
-      this.#onEqual();
-      return;
-    }
-    this.#differMs ??= nowMs;
-    const heartbeatMs = this.#ring.heartbeats.heardMs;
-    // Look again just after the next heartbeat, which is not decoded if its digest is the same.
-    this.#schedule(Math.max(nowMs + SETTLE_MS, heartbeatMs + config.ringIntervalMs + SETTLE_MS / 10));
-    const isSettled = heartbeatMs > this.#settledMs || nowMs - this.#differMs >= UNSETTLED_MS;
-    if (!isSettled || heartbeatMs <= this.#sentMs || this.#shedding.sheds(lateMs)) return;
-    this.#sentMs = nowMs;
-    this.#repair(nowMs, nowMs - this.#differMs);
   }
 
-  #repair(nowMs: number, differedMs: number): void {
+  #onChange(nowMs: number): void {
+    if (this.#hasChanged || !this.#context.self.isFast) return;
+    this.#hasChanged = true;
+    this.#tickAt(nowMs + SETTLE_MS);
+  }
+
+  /** What differs from the successor's last heartbeat: the list of members, which has no id, and checksums. */
+  #differing(nowMs: number, lateMs: number): [id: number | undefined, Mismatch][] {
+    const found: [number | undefined, Mismatch][] = [];
+    if (this.#theirs === undefined || this.#peer !== this.#parts.ring.successor) return found;
+    if (this.#list.compare(nowMs, lateMs, this.#digestLike(this.#theirs))) found.push([undefined, this.#list]);
+    for (const [id, mismatch] of this.#shared ?? [])
+      if (mismatch.compare(nowMs, lateMs, this.#context.checksums.get(id) as number)) found.push([id, mismatch]);
+    return found;
+  }
+
+  /** Our digest of the members, of the kind that another member has sent. */
+  #digestLike({ checksums }: Digests): number {
+    return checksums ? this.#context.members.stateDigest : this.#context.members.nameDigest;
+  }
+
+  #repairList(nowMs: number): void {
     const { joinBurst, stats, unverified } = this.#context;
-    this.#leaders?.update();
+    const { checks, leaders, outbox } = this.#parts;
+    const list = this.#list;
+    leaders?.update();
     // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all.
-    const isExchangeDue =
-      !this.#leaders?.isMixed &&
+    const mayExchange =
+      !leaders?.isMixed &&
       !unverified.isFlooded &&
-      nowMs >= this.#exchangeMs &&
-      this.#checks.isIdle &&
-      (joinBurst.phase(nowMs) < BURST.batched || differedMs >= LIST_MS);
+      nowMs >= list.exchangeMs &&
+      checks.isIdle &&
+      (joinBurst.phase(nowMs) < BURST.batched || list.ageMs(nowMs) >= LIST_MS);
     const batch = this.#recentChanges(nowMs);
-    if (isExchangeDue && (batch === undefined || this.#attempts >= PACKET_ATTEMPTS)) this.#exchange(nowMs);
-    else if (batch !== undefined && (!batch.isEmpty || this.#attempts < PACKET_ATTEMPTS)) {
-      this.#attempts++;
+    if (mayExchange && (batch === undefined || list.attempts >= PACKET_ATTEMPTS)) this.#exchange(nowMs);
+    else if (batch !== undefined && (!batch.isEmpty || list.attempts < PACKET_ATTEMPTS)) {
       const request = encodeHeartbeat(this.#context, this.#peer);
       batch.add(request, 0, request.length);
-      batch.send(this.#outbox, [this.#peer]);
+      batch.send(outbox, [this.#peer]);
     } else return;
+    list.onRepair(nowMs);
     stats.repairs++;
   }
 
   #exchange(nowMs: number): void {
+    const { members } = this.#context;
+    const before = members.stateDigest;
     // The peer may fail during the exchange, which then lasts until its timeout.
-    this.#exchangeMs = nowMs + Math.max(this.#pauseMs, UNSETTLED_MS);
-    this.#pushPull.exchangeWith(nowMs, this.#peer, (atMs, _, aliveBefore) => {
-      const hasHelped = this.#context.members.aliveCount !== aliveBefore;
-      this.#pauseMs = hasHelped ? EXCHANGE_PAUSE.firstMs : Math.min(2 * this.#pauseMs, EXCHANGE_PAUSE.longestMs);
-      this.#exchangeMs = atMs + this.#pauseMs;
-    });
+    this.#list.exchangeMs = nowMs + UNSETTLED_MS;
+    this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
+      this.#list.pause(atMs, members.stateDigest !== before),
+    );
+  }
+
+  /** Where the successor does not have the state, the layer compares it with another member after each change. */
+  #repairShared(nowMs: number, id: number, mismatch: Mismatch): void {
+    if (nowMs < mismatch.exchangeMs && !mismatch.hasChanged) return;
+    const isShared = this.#theirs?.checksums?.has(id) === true;
+    if (!isShared) mismatch.theirs = this.#context.checksums.get(id);
+    mismatch.pause(nowMs, mismatch.hasChanged);
+    mismatch.onRepair(nowMs);
+    this.#parts.layers.checksumDiffers(nowMs, id, isShared ? this.#peer : -1);
   }
 
   /** undefined when there are too many. */
@@ -151,23 +187,16 @@ export class ListRepair {
     const changes = updateMemory.changesSince(nowMs - RECENT_MS);
     if (changes === undefined) return undefined;
     const batch = new UpdateBatch();
-    for (const { subject } of changes) {
-      const slot = members.find(bytesOf(subject));
+    for (const name of new Set(changes.map(({ subject }) => subject))) {
+      const slot = members.find(bytesOf(name));
       if (slot >= 0 && !unverified.isLikelyFake(slot)) batch.addMember(members, slot);
     }
-    return batch.bytes <= 2 * this.#outbox.updateCapacity ? batch : undefined;
+    return batch.bytes <= 2 * this.#parts.outbox.updateCapacity ? batch : undefined;
   }
 
-  #onEqual(): void {
-    this.#differMs = undefined;
-    this.#attempts = 0;
-    this.#pauseMs = EXCHANGE_PAUSE.firstMs;
-    this.#exchangeMs = LONG_AGO_MS;
-  }
-
-  #schedule(atMs: number): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    this.#context.timers.schedule(atMs, TIMER.repair, 0);
+  #tickAt(atMs: number | undefined): void {
+    const { timers } = this.#context;
+    timers.cancel(this.#token);
+    this.#token = atMs === undefined ? 0 : timers.schedule(atMs, TIMER.repair, 0);
   }
 }

@@ -1,7 +1,7 @@
 import { mixBits } from '../../util/hash.ts';
+import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { FEW_SHARE } from '../base/recent-count.ts';
-import { ringPosition } from '../base/ring.ts';
 import type { Context } from '../table/context.ts';
 
 /** Up to this many members there are no leaders: the sender of an urgent update sends it to all itself. */
@@ -32,7 +32,7 @@ export class SliceLeaders {
   /** Number of members at the last search, and how many of them run another profile. */
   #searchedCount = 0;
   #plainCount = 0;
-  /** A living member that compares no digests, -1 = none. */
+  /** A living member whose updates the ring does not repair, -1 = none. */
   #legacySlot = -1;
   /** Leaders by slice, once we have had an update of our own. Slot -1: the slice is empty. */
   #all: Leader[] | undefined;
@@ -52,9 +52,13 @@ export class SliceLeaders {
     return this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
   }
 
-  /** True when all living members compared digests at the last update(). */
-  get doAllCompare(): boolean {
+  /** True when no living member depended on gossip at the last update(). */
+  get areAllRepaired(): boolean {
     return this.#legacySlot < 0;
+  }
+
+  get hasSlices(): boolean {
+    return this.#context.scope.memberCount > DIRECT_MEMBERS;
   }
 
   /** Searches for our leader if it is gone or the cluster has grown. */
@@ -64,7 +68,7 @@ export class SliceLeaders {
     if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
       this.#search(bits);
     if (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#searchLegacy();
-    this.isLeader = this.#leader.slot === members.selfSlot && scope.memberCount > DIRECT_MEMBERS;
+    this.isLeader = this.#leader.slot === members.selfSlot && this.hasSlices;
   }
 
   /** Forgets all leaders, so that they are searched for again. */
@@ -160,7 +164,8 @@ export class SliceLeaders {
 
   #isLegacy(slot: number): boolean {
     const { members, scope } = this.#context;
-    return members.status(slot) <= STATUS.suspect && members.isUsed(slot) && !members.canWatch(slot) && scope.has(slot);
+    if (members.status(slot) > STATUS.suspect || !members.isUsed(slot) || !scope.has(slot)) return false;
+    return !members.isRepaired(slot) || !scope.isNear(slot);
   }
 
   #setLeader(leader: Leader, slot: number, rank: number): void {
@@ -169,23 +174,13 @@ export class SliceLeaders {
     leader.rank = rank;
   }
 
-  /**
-   * Slots of the members to which we send our own updates: the leaders, and our own slice if we lead it. In
-   * small clusters all members.
-   */
+  /** Slots of the members to which we send our own updates: the other leaders, or all members of a small cluster. */
   firstHop(): number[] {
-    const { members, scope } = this.#context;
+    const { members } = this.#context;
+    if (this.hasSlices) return this.#allLeaders().flatMap(({ slot }) => (slot < 0 || members.isSelf(slot) ? [] : slot));
     const slots: number[] = [];
-    if (scope.memberCount <= DIRECT_MEMBERS) {
-      for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
-        if (isEligible(this.#context, slot)) slots.push(slot);
-      return slots;
-    }
-    for (const { slot } of this.#allLeaders()) {
-      if (slot < 0) continue;
-      if (slot === members.selfSlot) slots.push(...this.followers());
-      else slots.push(slot);
-    }
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
+      if (isEligible(this.#context, slot)) slots.push(slot);
     return slots;
   }
 

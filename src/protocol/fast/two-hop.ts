@@ -1,3 +1,4 @@
+import { EXT } from '../../wire/constants.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
@@ -15,23 +16,25 @@ const BURST_PAUSE_MAX_MS = 160;
 const BUSY_FACTOR = 6;
 const BUSY_PAUSE_MAX_MS = 200;
 
+/** `slice` includes the next leader. `replicas` are the members of our slice that have maps. */
+type Audience = 'leaders' | 'slice' | 'replicas';
+
 /**
- * Sends urgent updates to everybody in two hops (protocol §24.4; after Gupta, Liskov, Rodrigues 2004,
+ * Sends updates to everybody in two hops (protocol §24.4; after Gupta, Liskov, Rodrigues 2004,
  * "Efficient Routing for Peer-to-Peer Overlays"). A member sends its own updates to the slice leaders. A
  * leader sends each update that is new to it to its slice, and to the leader of the next slice.
  *
  * An update that is sent to a dead leader is lost. So a leader repeats the recent deaths when the next slice
  * has a new leader, and a new leader repeats them to its slice. One living leader is enough for all slices.
  *
- * ListRepair and gossip fill the gaps after a lost packet or a disagreement about a leader.
+ * RingRepair fills the gaps after a lost packet or a disagreement about a leader.
  * The packets are normal gossip packets; nothing on the wire says who leads.
  */
 export class TwoHop {
   readonly #context: Context;
   readonly #outbox: Outbox;
   readonly #leaders: SliceLeaders;
-  readonly #forLeaders = new UpdateBatch();
-  readonly #forSlice = new UpdateBatch();
+  readonly #batches: Partial<Record<Audience, UpdateBatch>> = {};
   #isWaiting = false;
   #isPaused = false;
   #pauseMs = PAUSE_MS;
@@ -47,14 +50,11 @@ export class TwoHop {
     this.#leaders = leaders;
   }
 
-  /** Queues an update for the leaders if it is our own, else for our slice. Returns false when the batch is full. */
-  add(isOwn: boolean, bytes: Uint8Array, start: number, end: number): boolean {
-    return (isOwn ? this.#forLeaders : this.#forSlice).add(bytes, start, end);
-  }
-
-  /** Schedules the queued updates. */
-  flush(nowMs: number): void {
-    if (!(this.#forLeaders.isEmpty && this.#forSlice.isEmpty)) this.#plan(nowMs);
+  /** Returns false when the batch is full. */
+  add(nowMs: number, audience: Audience, message: Uint8Array): boolean {
+    this.#plan(nowMs);
+    this.#batches[audience] ??= new UpdateBatch();
+    return this.#batches[audience].add(message, 0, message.length);
   }
 
   /** Sends the queued updates. `lateMs` is how late the timer fired. */
@@ -70,8 +70,8 @@ export class TwoHop {
     const busyMs = Math.min(BUSY_PAUSE_MAX_MS, BUSY_FACTOR * lateMs);
     timers.schedule(nowMs + Math.max(this.#pauseMs, busyMs), TIMER.urgentNews, 0);
     this.#pauseMs = Math.min(2 * this.#pauseMs, isJoinRateHigh ? BURST_PAUSE_MAX_MS : PAUSE_MAX_MS);
-    if (!this.#forLeaders.isEmpty) stats.urgentPackets += this.#forLeaders.send(this.#outbox, this.#leaders.firstHop());
-    if (!this.#forSlice.isEmpty) stats.urgentPackets += this.#forSlice.send(this.#outbox, this.#listeners());
+    for (const [audience, batch] of Object.entries(this.#batches))
+      if (!batch.isEmpty) stats.urgentPackets += batch.send(this.#outbox, this.#slotsOf(audience as Audience));
     this.#leaders.update();
     if (this.#leaders.isLeader) this.#catchUp(nowMs);
   }
@@ -107,8 +107,10 @@ export class TwoHop {
     if (this.#sliceCatchUp || this.#nextCatchUp) this.#plan(nowMs);
   }
 
-  /** Slots of those to whom we pass on updates as a leader. */
-  #listeners(): number[] {
+  #slotsOf(audience: Audience): number[] {
+    if (audience === 'leaders') return this.#leaders.firstHop();
+    if (audience === 'replicas')
+      return this.#leaders.followers().filter((slot) => (this.#context.members.ext(slot) & EXT.state) !== 0);
     const next = this.#leaders.nextLeader();
     return next < 0 ? this.#leaders.followers() : [...this.#leaders.followers(), next];
   }

@@ -8,7 +8,7 @@ import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
-import { NO_GOSSIP, URGENCY, type UrgentPath } from './urgent-path.ts';
+import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
 
 /** How often we send the update that a member is dead when it probably never existed. */
 const LIKELY_FAKE_TRANSMITS = 3;
@@ -19,8 +19,8 @@ const runChange = new ChangeView();
 export type Forwarder = (slot: number, bytes: Uint8Array, start: number, end: number) => void;
 
 /**
- * Outgoing membership updates (protocol §10). They are queued and leave in pings, acks and gossip packets.
- * Urgent updates (URGENCY) are also sent to everybody at once.
+ * Outgoing membership updates (protocol §10). Each takes the routes that the UrgentPath gives it. Those for gossip
+ * are queued, and leave in pings, acks and gossip packets.
  *
  * All updates about a member are queued under its name, refutations too. So a newer update replaces an older
  * update that is still waiting (protocol §9.5 explains why).
@@ -52,73 +52,62 @@ export class Dissemination {
     // announceMember().
     if (unverified.isLikelyFake(slot)) return;
     if (this.#urgent.takeJoin(timers.nowMs, slot, urgency)) return;
-    if (change !== undefined && this.#leaveToKernel(change, urgency)) return;
+    const route = this.#route(urgency);
+    if (change !== undefined && this.#leaveToKernel(change, route)) return;
     const isSelf = members.isSelf(slot);
     const port = record.port === 0 ? config.address.port : record.port;
     const ext = isSelf ? record.ext : members.ext(slot);
     const layers = isSelf ? record.layers : members.layers(slot);
     const start = this.#queue.open();
     const end = encodeAliveAgain(kernels.queue.u8, start, record, incarnation, port, ext, layers);
-    this.#stage(start, end, slot, 0, urgency);
+    this.#stage(start, end, slot, 0, route);
   }
 
-  /** False when updates are also forwarded, which needs each one encoded. */
-  get relaysRuns(): boolean {
-    return this.#forward === undefined;
-  }
-
-  /** relayAlive() for a run of changes from `first` on, none of which is urgent. */
-  relayRun(first: number, slots: Int32Array): void {
+  /** relayAlive() for a run of new metadata from the change `first` on. Returns false when each must be encoded. */
+  relayRun(first: number, slots: Int32Array): boolean {
     const { kernels, unverified } = this.#context;
-    let isQueued = false;
-    for (let i = 0; i < slots.length; i++) {
-      if (unverified.isLikelyFake(slots[i] as number)) continue;
-      this.#queue.mark(runChange.of(kernels.table, first + i), 0);
-      isQueued = true;
-    }
-    if (isQueued) this.#ticks.onQueued(false);
+    const route = this.#route(URGENCY.passedOn);
+    if (this.#needsBytes(route)) return false;
+    for (let i = 0; route !== 0 && i < slots.length; i++)
+      if (!unverified.isLikelyFake(slots[i] as number)) this.#mark(runChange.of(kernels.table, first + i));
+    return true;
   }
 
   /** Announces a member that we have heard from, with everything that we know about it. */
   announceMember(slot: number): void {
     const { kernels, members } = this.#context;
     const start = this.#queue.open();
-    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, URGENCY.none);
+    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, ROUTE.gossip);
   }
 
   /**
    * Announces that we are alive, by default at our present incarnation and address. `token` is reported when
    * the update was sent.
    */
-  announceSelf(urgency: number = URGENCY.none, token = 0, incarnation?: number, address?: Address): void {
+  announceSelf(urgency: number, token = 0, incarnation?: number, address?: Address): void {
     const { kernels, members, self } = this.#context;
     const slot = members.selfSlot;
     const start = this.#queue.open();
     const end = self.encodeAlive(kernels.queue.u8, start, incarnation ?? members.incarnation(slot), address);
-    this.#stage(start, end, slot, token, urgency);
-  }
-
-  /**
-   * Passes on an accusation that has changed the table. Returns false when it must be encoded here:
-   * announceAccusation().
-   */
-  relayAccusation(change: ChangeView, urgency: number): boolean {
-    return this.#leaveToKernel(change, urgency);
+    this.#stage(start, end, slot, token, this.#route(urgency));
   }
 
   /**
    * Passes on that `from` suspects a member, or that the member is dead or has left. `kind` is a type of
-   * MESSAGE.
+   * MESSAGE. `change` is the change that a received message of this kind has caused.
    */
   announceAccusation(
     kind: number,
     slot: number,
     incarnation: number,
     from: Uint8Array,
-    urgency: number = URGENCY.none,
+    urgency: number,
     token = 0,
+    change?: ChangeView,
   ): void {
     const { kernels, members } = this.#context;
+    const route = this.#route(urgency);
+    if (change !== undefined && token === 0 && this.#leaveToKernel(change, route)) return;
     const encode = kind === MESSAGE.suspect ? encodeSuspect : encodeDead;
     const start = this.#queue.open();
     const end = encode(kernels.queue.u8, start, {
@@ -127,38 +116,55 @@ export class Dissemination {
       from,
       evidence: members.evidence(slot),
     });
-    this.#stage(start, end, slot, token, urgency);
+    this.#stage(start, end, slot, token, route);
+  }
+
+  #route(urgency: number): number {
+    return this.#urgent.route(this.#context.timers.nowMs, urgency);
+  }
+
+  #needsBytes(route: number): boolean {
+    return this.#forward !== undefined || (route & ~ROUTE.gossip) !== 0;
   }
 
   /**
-   * Most updates are only gossiped, so the kernel can encode and queue them for all changes of a merge
-   * together. Returns false for an update that is also sent in another way.
+   * The kernel encodes and queues the updates of a merge together, if they are only gossiped. Returns false for an
+   * update that is sent in another way.
    */
-  #leaveToKernel(change: ChangeView, urgency: number): boolean {
-    const sent = this.#forward === undefined ? this.#urgent.trySkip(this.#context.timers.nowMs, urgency) : -1;
-    if (sent < 0) return false;
-    if (sent === NO_GOSSIP) return true;
-    const transmits = this.#transmitsMade(change.slot, sent);
-    this.#queue.mark(change, transmits);
-    this.#ticks.onQueued(transmits > 0);
+  #leaveToKernel(change: ChangeView, route: number): boolean {
+    if (this.#needsBytes(route)) return false;
+    if (route === 0) this.#unqueue(change.slot);
+    else this.#mark(change);
     return true;
   }
 
-  /** How many transmits of an update count as made. The urgent path has replaced `sent` of them. */
-  #transmitsMade(slot: number, sent: number): number {
+  /** An update that is not gossiped still replaces an older one. */
+  #unqueue(slot: number): void {
+    if (!this.#queue.isEmpty) this.#queue.drop(this.#context.members.nameId(slot));
+  }
+
+  #mark(change: ChangeView): void {
+    this.#queue.mark(change, this.#transmitsMade(change.slot));
+    this.#ticks.onQueued();
+  }
+
+  /** How many transmits of an update count as made. One about an invented member is sorted after all others. */
+  #transmitsMade(slot: number): number {
     const { config, scope, unverified } = this.#context;
-    if (!unverified.isLikelyFake(slot)) return sent;
-    // Sort it after all other updates.
+    if (!unverified.isLikelyFake(slot)) return 0;
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_FAKE_TRANSMITS);
   }
 
-  /** Queues the message that was encoded from queue.open() to `end`. */
-  #stage(start: number, end: number, slot: number, token: number, urgency: number): void {
+  /** Sends the message that was encoded from queue.open() to `end`. */
+  #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
-    this.#forward?.(slot, kernels.queue.u8, start, end);
-    const transmits = this.#transmitsMade(slot, this.#urgent.send(timers.nowMs, urgency, kernels.queue.u8, start, end));
-    if (transmits === NO_GOSSIP) return;
-    this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, transmits);
-    this.#ticks.onQueued(transmits > 0);
+    const { u8 } = kernels.queue;
+    this.#forward?.(slot, u8, start, end);
+    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && (route & ROUTE.gossip) === 0) {
+      this.#unqueue(slot);
+      return;
+    }
+    this.#queue.stage(end, members.nameId(slot), LANE.membership, token, 0, this.#transmitsMade(slot));
+    this.#ticks.onQueued();
   }
 }

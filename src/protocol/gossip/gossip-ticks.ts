@@ -5,9 +5,8 @@ import { Shedding } from '../packets/shedding.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
+import type { UrgentPath } from './urgent-path.ts';
 
-/** Updates older than this many gossip ticks no longer depend on gossip. */
-const UNSENT_TICKS = 16;
 /** While timers are late, at most this many ticks in a row are skipped. */
 const SHED_TICKS_MAX = 20;
 
@@ -19,16 +18,16 @@ export class GossipTicks {
   readonly #context: Context;
   readonly #queue: UpdateQueue;
   readonly #outbox: Outbox;
+  readonly #urgent: UrgentPath;
   readonly #shedding: Shedding;
   /** Time of the next tick, or of the last one when none is scheduled. NaN when there is no gossip. */
   #tickMs = Number.NaN;
   #isScheduled = false;
   /** True when the ticks have stopped because we know nobody. Updates may still wait. */
   #isAlone = false;
-  /** Until this time there may be an update that depends on gossip. */
-  #unsentUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: Context, queue: UpdateQueue, outbox: Outbox) {
+  constructor(context: Context, queue: UpdateQueue, outbox: Outbox, urgent: UrgentPath) {
+    this.#urgent = urgent;
     this.#context = context;
     this.#queue = queue;
     this.#outbox = outbox;
@@ -44,7 +43,7 @@ export class GossipTicks {
   /** `lateMs` is how late the timer fired. */
   tick(nowMs: number, lateMs: number): void {
     const { config, kernels, members, scope, unverified } = this.#context;
-    if (this.#isRepair(nowMs) && this.#shedding.sheds(lateMs)) {
+    if (this.#urgent.isRepaired && this.#shedding.sheds(lateMs)) {
       this.#schedule(nowMs + config.gossipIntervalMs);
       return;
     }
@@ -54,45 +53,26 @@ export class GossipTicks {
     if (!this.#isScheduled) return;
     this.#schedule(this.#tickMs);
     const mask = PICK.alive | PICK.suspect | PICK.dead | unverified.pick;
-    // The urgent path has sent these updates to everybody, so a little gossip is enough.
-    const nodes = this.#isRepair(nowMs) ? 1 : config.gossipNodes;
-    const picked = scope.sample(nowMs, nodes, mask, config.gossipToTheDeadMs, -1);
+    const picked = scope.sample(nowMs, config.gossipNodes, mask, config.gossipToTheDeadMs, -1);
     for (let i = 0; i < picked; i++) {
       const slot = pickedSlot(kernels.table, i);
       if (members.hasAddress(slot)) this.#outbox.gossip(slot);
     }
   }
 
-  /**
-   * Call this when an update was queued. `isSent`: the urgent path sends it to everybody, and gossip only
-   * fills gaps.
-   */
-  onQueued(isSent: boolean): void {
-    const { config, timers } = this.#context;
-    if (!isSent) this.#unsentUntilMs = timers.nowMs + UNSENT_TICKS * config.gossipIntervalMs;
-    this.#resume();
-  }
-
   /** Call this when there may be new members. */
   wake(): void {
-    if (this.#isAlone) this.#resume();
+    if (this.#isAlone) this.onQueued();
   }
 
-  #resume(): void {
+  /** Call this when an update was queued. */
+  onQueued(): void {
     const { config, timers } = this.#context;
     this.#isAlone = false;
     if (this.#isScheduled || Number.isNaN(this.#tickMs)) return;
     // Continue in the old rhythm, as if the ticks had never stopped.
     const missed = Math.ceil((timers.nowMs - this.#tickMs) / config.gossipIntervalMs);
     this.#schedule(this.#tickMs + Math.max(0, missed) * config.gossipIntervalMs);
-  }
-
-  /**
-   * True when the urgent path has sent all queued updates to everybody. Gossip is then only for members that
-   * missed it.
-   */
-  #isRepair(nowMs: number): boolean {
-    return nowMs >= this.#unsentUntilMs;
   }
 
   #schedule(tickMs: number): void {

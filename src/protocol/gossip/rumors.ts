@@ -136,7 +136,7 @@ export class Rumors {
 
   #stage(end: number, token: number, prefix: number): void {
     this.#queue.stage(end, 0, LANE.user, token, prefix, 0);
-    this.#ticks.onQueued(false);
+    this.#ticks.onQueued();
   }
 
   #nextId(): void {

@@ -1,5 +1,6 @@
-/** Whether a membership update is sent to everybody at once (protocol §24.4) or only gossiped. */
+/** What a membership update is to this member. It decides how the update is spread (protocol §24.4). */
 export const URGENCY = {
+  /** It is only gossiped. */
   none: 0,
   /** We pass on an update that others have too. */
   passedOn: 1,
@@ -12,21 +13,21 @@ export const URGENCY = {
   gonePassedOn: 5,
 } as const;
 
-/** In place of a number of replaced transmits: the update needs no gossip at all. */
-export const NO_GOSSIP = 0xffff;
+/** Bits that say where this member sends an update. 0: nowhere, because everybody gets it from others. */
+export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 
 /** Gets the slot of a member that an update declared dead. */
 export type DeathReport = (nowMs: number, slot: number) => void;
 
-/** A way to spread updates faster than gossip. SWIM has none; the fast profile plugs in here. */
+/** A way to send each update to everybody once. SWIM has none; the fast profile plugs in here. */
 export interface UrgentPath {
-  /** Sends the update bytes[start, end). Returns how many gossip transmits this replaces. */
-  send(nowMs: number, urgency: number, bytes: Uint8Array, start: number, end: number): number;
-  /**
-   * Like send() for an update that is not encoded yet. Returns -1, and does nothing, if it needs the bytes.
-   */
-  trySkip(nowMs: number, urgency: number): number;
-  /** Takes over the announcement of a new member. Returns false when it must be gossiped. */
+  /** True when gossip only speeds up what would be repaired anyway. */
+  readonly isRepaired: boolean;
+  /** The ROUTE bits of `count` new updates with this URGENCY. */
+  route(nowMs: number, urgency: number, count?: number): number;
+  /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
+  send(nowMs: number, route: number, message: Uint8Array): boolean;
+  /** Takes over the announcement of a new member. Returns false when it needs a route. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
   /** We learned of this many members from a list. Others announce them. */
   noteJoins(nowMs: number, count: number): void;
@@ -37,8 +38,9 @@ export interface UrgentPath {
 }
 
 export const GOSSIP_ONLY: UrgentPath = {
-  send: () => 0,
-  trySkip: () => 0,
+  isRepaired: false,
+  route: () => ROUTE.gossip,
+  send: () => true,
   takeJoin: () => false,
   noteJoins: () => {},
   applyDeaths: (_nowMs, first) => first,

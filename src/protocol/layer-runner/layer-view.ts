@@ -1,8 +1,8 @@
 import { bytesOf } from '../../util/bytes.ts';
+import { ringPosition } from '../../util/ring.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { updateTicks } from '../base/math.ts';
-import { ringPosition } from '../base/ring.ts';
 import type { LayerView, MemberDigest, MemberRef, Places } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import { digestOf, digestsSince } from '../table/member-digest.ts';

@@ -55,6 +55,9 @@ export interface LayerCarrier extends ZoneActions {
   deliverBroadcast(id: string, origin: string, payload: Uint8Array): boolean;
   /** Sends a broadcast to a member that does not have the layer `broadcast`. */
   sendPlainBroadcast(slot: number, id: string, origin: string, payload: Uint8Array): void;
+  /** As LayerPort.sendOnSlices(), with the id byte in front of each body. */
+  sendOnSlices(firstHop: Uint8Array | undefined, secondHop: Uint8Array): void;
+  setChecksum: LayerPort['setChecksum'];
   /** Queues a user message of memberlist. `done` is called when it was sent often enough. */
   gossipPlain(payload: Uint8Array, done: () => void): void;
 }
@@ -284,6 +287,12 @@ export class Layers {
     return false;
   }
 
+  /** The member in this slot has another checksum than we; -1: our ring neighbour has none with this id. */
+  checksumDiffers(nowMs: number, id: number, slot: number): void {
+    const member = slot < 0 ? undefined : this.#refs.at(slot);
+    for (const running of this.#running) this.#call(nowMs, running, (layer) => layer.checksumDiffers?.(id, member));
+  }
+
   /** We exchanged the lists of members with a member. Now send it the states of the layers. */
   onExchanged(nowMs: number, slot: number, isJoin: boolean): void {
     for (const running of this.#running) this.#sendState(nowMs, running, slot, isJoin ? STATE_FLAG.join : 0);
@@ -470,6 +479,9 @@ export class Layers {
         if (isPlain) this.#carrier.gossipPlain(body, done);
         else this.#rounds.add(running.kind.id, messageOf(running.kind.id, body), done);
       },
+      sendOnSlices: (first, second) =>
+        this.#carrier.sendOnSlices(first && messageOf(running.kind.id, first), messageOf(running.kind.id, second)),
+      setChecksum: this.#carrier.setChecksum,
       sample: (count) => this.#sample(running, count).map((slot) => refs.at(slot)),
       members: () =>
         Array.from(

@@ -1,5 +1,6 @@
+import { stateHash } from '../../kernels/arenas/state-hash.ts';
 import { mixBits } from '../../util/hash.ts';
-import { EXT, STATUS } from '../../wire/constants.ts';
+import { STATUS } from '../../wire/constants.ts';
 import type { ZoneView } from '../layer.ts';
 import type { Context } from '../table/context.ts';
 import type { ZoneScope } from '../table/scope.ts';
@@ -54,8 +55,7 @@ function digestOf(members: TableView): readonly [number, number] {
   let second = 0;
   for (let slot = 0; slot < members.slotsEnd; slot++) {
     if (!members.isUsed(slot) || members.status(slot) > STATUS.suspect) continue;
-    const flags = members.ext(slot) & (EXT.stalled | EXT.state);
-    const member = mixBits(members.ringPosition(slot) ^ mixBits(members.incarnation(slot) ^ (flags << 24)));
+    const member = stateHash(members.ringPosition(slot), members.incarnation(slot), members.ext(slot));
     first = (first + member) >>> 0;
     second = (second + mixBits(member ^ OTHER)) >>> 0;
   }

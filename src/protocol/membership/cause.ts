@@ -5,7 +5,7 @@ import type { MajorityPoll } from './majority-poll.ts';
 export const SOURCE = {
   /** Packets. Others got them too, so we pass on what is new to us, unless leaders do it. */
   packets: 0,
-  /** An exchange in which a few rows differed. We pass them on by gossip. */
+  /** An exchange in which a few rows differed. We pass them on like those of packets. */
   exchange: 1,
   /**
    * A join that connects two clusters, or a new member with ours. Nobody else knows these members, so we
@@ -20,7 +20,7 @@ export const SOURCE = {
 } as const;
 
 /** Urgency of the update that a member has joined, by SOURCE. */
-export const JOIN_URGENCY = [URGENCY.joinPassedOn, URGENCY.none, URGENCY.joinOwn, URGENCY.none] as const;
+export const JOIN_URGENCY = [URGENCY.joinPassedOn, URGENCY.joinPassedOn, URGENCY.joinOwn, URGENCY.none] as const;
 
 /** Why rows of the table change. */
 export interface Cause {

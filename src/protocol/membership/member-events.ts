@@ -37,7 +37,7 @@ export class MemberEvents {
         this.#emit('alive', slot, this.#wanted.alive);
       }
       if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0, isOneOfMany);
-      else this.#revise(slot);
+      else this.#revise(nowMs, slot);
     }
     this.#noteStall(slot, flags);
   }
@@ -46,7 +46,6 @@ export class MemberEvents {
   onListed(nowMs: number, slots: Int32Array): void {
     this.#context.stats.memberEvents.join += slots.length;
     this.#context.updateMemory.noteOneOfMany(nowMs, slots.length);
-    this.#context.digest.invalidate();
     this.#emitAll('join', slots);
   }
 
@@ -76,12 +75,11 @@ export class MemberEvents {
     this.#countCrash(slot);
     this.#emit('dead', slot, this.#wanted.dead);
     this.#context.updateMemory.noteChange(nowMs, 'dead', slot, -1);
-    this.#context.digest.note(slot, -1);
   }
 
-  /** The extension word of a member has changed. */
-  onExtension(slot: number, flags: number): void {
-    this.#revise(slot);
+  /** The extension word or the incarnation of a member has changed, and nothing else. */
+  onRevised(nowMs: number, slot: number, flags = 0): void {
+    this.#revise(nowMs, slot);
     this.#noteStall(slot, flags);
   }
 
@@ -89,9 +87,11 @@ export class MemberEvents {
     if ((this.#context.members.evidence(slot) & EVIDENCE.crashed) !== 0) this.#context.stats.membersCrashed++;
   }
 
-  #revise(slot: number): void {
-    const { members, self } = this.#context;
-    if (self.replicates && (members.ext(slot) & EXT.state) !== 0) this.#report('revised', slot);
+  #revise(nowMs: number, slot: number): void {
+    const { members, self, updateMemory } = this.#context;
+    updateMemory.noteChange(nowMs, 'revised', slot, 0);
+    if (self.replicates && (members.ext(slot) & EXT.state) !== 0 && !members.isSelf(slot))
+      this.#report('revised', slot);
   }
 
   #noteStall(slot: number, flags: number): void {
@@ -132,8 +132,7 @@ export class MemberEvents {
     more: number,
     isOneOfMany: boolean,
   ): void {
-    const { digest, updateMemory, stats } = this.#context;
-    if (more !== 0) digest.note(slot, more);
+    const { updateMemory, stats } = this.#context;
     stats.memberEvents[type]++;
     this.#emit(type, slot);
     if (isOneOfMany) updateMemory.noteOneOfMany(nowMs, more);

@@ -244,7 +244,13 @@ export class Membership {
   reappear(nowMs: number): void {
     this.#isReturning = false;
     this.announce(nowMs);
-    this.#updates.announceSelf(URGENCY.joinOwn);
+  }
+
+  /** Announces a new extension word of ours, at the same incarnation. */
+  announceExt(nowMs: number): void {
+    this.#updates.announceSelf(URGENCY.own);
+    this.#events.onRevised(nowMs, this.#context.members.selfSlot);
+    this.#watcher.afterChanges(nowMs);
   }
 
   /**
@@ -339,13 +345,18 @@ export class Membership {
     const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - UPDATES_KEPT;
     if (isBulk && following > this.#context.members.count) this.#watcher.beforeBulkChange();
     let listed = 0;
+    let runEnd = 0;
     for (let i = 0; i < count; i++) {
       if (i < listedEnd) {
         const joined = this.#applyListed(nowMs, i, listedEnd);
         listed += joined;
         i += joined;
       }
-      if (codec !== undefined) i += this.#applyUpdates(nowMs, i, count, isBulk ? 0 : UPDATES_KEPT);
+      if (codec !== undefined && i >= runEnd) {
+        const slots = slotsOfRun(this.#context, UPDATES, i, count);
+        runEnd = i + slots.length;
+        if (this.#applyUpdates(nowMs, i, slots, count - (isBulk ? 0 : UPDATES_KEPT))) i = runEnd;
+      }
       if (i === count) break;
       if (this.#changes.of(table, i).accuser !== 0) {
         i = this.#urgent.applyDeaths(nowMs, i, count, this.#watcher.onChange);
@@ -380,40 +391,31 @@ export class Membership {
     return slots.length;
   }
 
-  /** The same for a run of new metadata. Only the last `kept` changes before `end` are remembered. */
-  #applyUpdates(nowMs: number, first: number, end: number, kept: number): number {
-    if (!this.#updates.relaysRuns) return 0;
-    const slots = slotsOfRun(this.#context, UPDATES, first, end);
-    if (slots.length === 0) return 0;
+  /**
+   * The same for a run of new metadata. Only the changes from `keptFrom` on are remembered. Returns false when each
+   * needs handling of its own.
+   */
+  #applyUpdates(nowMs: number, first: number, slots: Int32Array, keptFrom: number): boolean {
+    if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
-    this.#updates.relayRun(first, slots);
-    this.#events.onUpdated(nowMs, slots, end - kept - first);
+    this.#events.onUpdated(nowMs, slots, keptFrom - first);
     this.#watcher.onRun(nowMs, slots);
-    return slots.length;
+    return true;
   }
 
-  /**
-   * In the fast profile accusations, deaths and refutations are sent to everybody at once, because others
-   * wait for them.
-   */
   #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
-    if (!areBothFast(this.#context, slot)) return URGENCY.none;
-    const isAccusation = kind === CHANGE_KIND.suspect || kind === CHANGE_KIND.dead;
-    const isRevival = kind === CHANGE_KIND.alive && prevStatus !== STATUS.alive;
-    // A refutation counts even if we do not know the accusation. Members without the new incarnation would
-    // believe a dead declaration that is on its way.
-    const isUpdate = (flags & (CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) !== 0 && !isRestart(flags);
-    const isNewer = record !== undefined && kind === CHANGE_KIND.alive && !isUpdate;
-    const isUrgent = isAccusation || isRevival || isNewer || kind === CHANGE_KIND.refute;
-    if (!isUrgent) return URGENCY.none;
+    if (!areBothFast(this.#context, slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
-    const isEntry = source === SOURCE.packets && scope.isRelay && !scope.has(slot);
-    if (isRevival && isGone(prevStatus)) return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
+    // Our zone hears of other zones only from its relays.
+    const isEntry = scope.isRelay && !scope.has(slot);
+    if (kind === CHANGE_KIND.alive && isGone(prevStatus))
+      return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
     // A second-hand suspicion expires at many members at once. They must not all notify everybody.
     const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
-    if (isOwn || kind === CHANGE_KIND.refute || isEntry) return URGENCY.own;
-    if (kind === CHANGE_KIND.suspect) return URGENCY.none;
-    return kind === CHANGE_KIND.dead && !isGone(prevStatus) ? URGENCY.gonePassedOn : URGENCY.passedOn;
+    if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
+    // No digest covers a suspicion, or a change of a member that was gone already.
+    if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
+    return kind === CHANGE_KIND.dead ? URGENCY.gonePassedOn : URGENCY.passedOn;
   }
 
   /** Acts on one change. `record` caused it; without a record it is our own decision. */
@@ -476,6 +478,7 @@ export class Membership {
         stats.refutations++;
         this.#context.awareness.apply(1);
         updates.announceSelf(urgency);
+        this.#events.onRevised(nowMs, slot);
         this.#answerAccuser(this.#accuser(record, slot));
         break;
       case CHANGE_KIND.conflict:
@@ -488,7 +491,7 @@ export class Membership {
       case CHANGE_KIND.ext:
         if ((flags & CHANGE_FLAG.rebroadcast) !== 0 && record !== undefined)
           updates.relayAlive(record, slot, incarnation, urgency, change);
-        this.#events.onExtension(slot, flags);
+        this.#events.onRevised(nowMs, slot, flags);
         break;
       default:
     }
@@ -514,9 +517,9 @@ export class Membership {
 
   /** Passes on the accusation in a record, or announces our own. `kind` is a type of MESSAGE. */
   #passOn(kind: number, record: RecordView | undefined, change: ChangeView, urgency: number, token = 0): void {
-    if (token === 0 && record?.kind === kind && this.#updates.relayAccusation(change, urgency)) return;
     const { incarnation, slot } = change;
-    this.#updates.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token);
+    const received = record?.kind === kind ? change : undefined;
+    this.#updates.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token, received);
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { Address } from '../../util/address.ts';
+import { concatBytes } from '../../util/bytes.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { MESSAGE, START_BIT } from '../../wire/constants.ts';
 import { encodeUser, encodeUserHeader } from '../../wire/messages.ts';
@@ -68,6 +69,12 @@ export class Mail {
     }
     outbox.reserve(rumorPrefixBytes(rumor.origin.length) + rumor.payload.length);
     outbox.commit(encodeRumor(outbox.bytes, outbox.top, rumor), members.address(slot), flags);
+  }
+
+  /** The packet of a layer's message (id byte and body) for members that read sender tags. */
+  tagged(message: Uint8Array): Uint8Array {
+    const head = Uint8Array.of(MESSAGE.layer, (message[0] as number) | TAGGED);
+    return concatBytes([head, message.subarray(1), this.#context.self.tag]);
   }
 
   #packet(type: number, to: Address, slot: number, payload: Uint8Array, isBare = false): void {

@@ -61,7 +61,7 @@ class Relay implements Waiting {
   }
 }
 
-type HeartbeatReport = (nowMs: number, slot: number, digest: number | undefined) => void;
+type HeartbeatReport = (nowMs: number, slot: number, digests: Uint8Array) => void;
 type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => void;
 
 /** Answers pings, and pings members on behalf of others (protocol §5.5). */
@@ -132,7 +132,7 @@ export class Responder {
         this.#membership.noteExt(nowMs, slot, ext);
       }
       if (seqNo === HEARTBEAT) {
-        this.#heartbeat(nowMs, slot, record.digest);
+        this.#heartbeat(nowMs, slot, record.data);
         return slot;
       }
     }

@@ -11,7 +11,6 @@ import type { Timers } from '../base/timers.ts';
 import type { GossipEvent, MemberEventName } from '../base/types.ts';
 import type { FarthestMember } from './farthest-member.ts';
 import type { JoinBurst } from './join-burst.ts';
-import type { RunningDigest } from './member-digest.ts';
 import type { Scope } from './scope.ts';
 import type { SuspicionLog } from './suspicion-log.ts';
 import type { TableView } from './table-view.ts';
@@ -37,7 +36,8 @@ export interface Context {
   readonly reachability: Reachability;
   readonly stats: EngineStats;
   readonly updateMemory: UpdateMemory;
-  readonly digest: RunningDigest;
+  /** Of the state that layers share, by its id. Ring neighbours compare them. */
+  readonly checksums: Map<number, number>;
   readonly farthest: FarthestMember;
   readonly suspicionLog: SuspicionLog;
   /** undefined for a member without a zone. */

@@ -1,7 +1,7 @@
 import { bytesOf } from '../../util/bytes.ts';
 import { mixBits } from '../../util/hash.ts';
+import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
-import { ringPosition } from '../base/ring.ts';
 import type { MemberDigest } from '../layer.ts';
 import type { TableView } from './table-view.ts';
 import type { UpdateMemory } from './update-memory.ts';
@@ -24,40 +24,6 @@ export function digestOf(members: TableView): MemberDigest {
   return { count, sums: [first, second] };
 }
 
-/** The first sum of digestOf(), which follows single changes without a pass over the table. */
-export class RunningDigest {
-  readonly #members: TableView;
-  #sum = 0;
-  /** The number of members in the sum. Where it is not that of the table, the sum is calculated again. */
-  #count = Number.NaN;
-
-  constructor(members: TableView) {
-    this.#members = members;
-  }
-
-  get value(): number {
-    if (this.#count !== this.#members.livingCount) this.recalculate();
-    return this.#sum;
-  }
-
-  recalculate(): void {
-    const { count, sums } = digestOf(this.#members);
-    this.#count = count;
-    this.#sum = sums[0];
-  }
-
-  /** `more` is 1 for a member that has joined, and -1 for one that is gone. */
-  note(slot: number, more: number): void {
-    this.#count += more;
-    this.#sum = (this.#sum + more * this.#members.ringPosition(slot)) >>> 0;
-  }
-
-  /** Members have joined without note(). */
-  invalidate(): void {
-    this.#count = Number.NaN;
-  }
-}
-
 /**
  * The present digest, and the digest before each change since `ms`. Returns undefined when there were too
  * many changes.
@@ -68,6 +34,7 @@ export function digestsSince(members: TableView, memory: UpdateMemory, ms: numbe
   let digest = digestOf(members);
   const digests = [digest];
   for (const { subject, more } of changes) {
+    if (more === 0) continue;
     const position = ringPosition(bytesOf(subject));
     const [first, second] = digest.sums;
     digest = {

@@ -1,7 +1,7 @@
 import { internerEntry } from '../../kernels/arenas/interner.ts';
 import type { Interner } from '../../kernels/contract.ts';
 import { INTERNER_ENTRY } from '../../kernels/layout.ts';
-import { ringPosition } from '../base/ring.ts';
+import { ringPosition } from '../../util/ring.ts';
 
 /** Words per name: the position, and the interner's hash of the name to which it belongs. */
 const WORDS = 2;

@@ -2,7 +2,7 @@ import type { PacketCodec } from '../../kernels/contract.ts';
 import { RECORD, RECORD_FLAG } from '../../kernels/layout.ts';
 import type { Address } from '../../util/address.ts';
 import { HASH_START, mixBits } from '../../util/hash.ts';
-import { DIGEST_BYTES, MESSAGE, START_BIT, START_BYTES, STATUS } from '../../wire/constants.ts';
+import { MESSAGE, START_BIT, START_BYTES, STATUS } from '../../wire/constants.ts';
 import type { AliveParts } from '../../wire/messages.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -86,10 +86,6 @@ export class RecordView implements AliveParts {
   }
   get dataLength(): number {
     return this.#word(RECORD.dataLength);
-  }
-  /** The digest in a heartbeat; undefined when it has none. */
-  get digest(): number | undefined {
-    return this.dataLength === DIGEST_BYTES ? new DataView(this.#u8.buffer).getUint32(this.dataOffset) : undefined;
   }
   /** 0 stands for the default port. */
   get port(): number {

@@ -4,7 +4,7 @@ import { type Arena, type EngineKernels, PROFILE } from '../../kernels/contract.
 import { HEADER, INTERNER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../../kernels/layout.ts';
 import { type Address, plainIp, sameHost } from '../../util/address.ts';
 import { latin1 } from '../../util/bytes.ts';
-import { EVIDENCE, EXT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, REPAIR_BIT, STATUS, type Status, WATCH_BIT } from '../../wire/constants.ts';
 import { encodeAlive, encodeDead } from '../../wire/messages.ts';
 import type { MemberInfo } from '../base/types.ts';
 import {
@@ -83,6 +83,13 @@ export class TableView {
   get livingCount(): number {
     return this.aliveCount + this.#word(TABLE.suspectCount);
   }
+  /** Sums over the living members: of their ring positions, and of their stateHash(). */
+  get nameDigest(): number {
+    return this.#word(TABLE.nameDigest);
+  }
+  get stateDigest(): number {
+    return this.#word(TABLE.stateDigest);
+  }
   /** Slot of the local member, -1 before start. */
   get selfSlot(): number {
     return this.#word(TABLE.selfSlot) - 1;
@@ -136,6 +143,10 @@ export class TableView {
   /** True when the member has announced WATCH_BIT. */
   canWatch(slot: number): boolean {
     return (this.layers(slot) & WATCH_BIT) !== 0;
+  }
+  /** True when the member has announced REPAIR_BIT. */
+  isRepaired(slot: number): boolean {
+    return (this.layers(slot) & REPAIR_BIT) !== 0;
   }
   isSelf(slot: number): boolean {
     return ((this.#kernels.table.u8[this.#at(slot) + ROW.flags] as number) & ROW_FLAG.self) !== 0;
@@ -288,6 +299,7 @@ export class TableView {
       extended: (ext & EXT.present) !== 0,
       replicates: (ext & EXT.state) !== 0,
       unpacks: (ext & EXT.packed) !== 0,
+      isRepaired: this.isRepaired(slot),
       vsn,
       statusSinceMs: this.statusSinceMs(slot),
       startedMs: this.startedMs(slot),

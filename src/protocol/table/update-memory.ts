@@ -7,7 +7,12 @@ export const UPDATES_KEPT = 64;
 /** Values of a change: its kind, the member's slot or name, when we heard it, and `more`. */
 const STRIDE = 4;
 const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
-type Change = [kind: Exclude<RecentUpdate['kind'], 'broadcast'>, subject: string, heardMs: number, more: number];
+type Change = [
+  kind: Exclude<RecentUpdate['kind'], 'broadcast'> | 'revised',
+  subject: string,
+  heardMs: number,
+  more: number,
+];
 
 /** The latest updates that this member has received, with their times. */
 export class UpdateMemory {
@@ -68,15 +73,12 @@ export class UpdateMemory {
     const updates: RecentUpdate[] = [];
     for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - UPDATES_KEPT); n--) {
       const [kind, subject, heardMs] = this.#change(n);
-      updates.push({ kind, about: subject, id: '', heardMs });
+      if (kind !== 'revised') updates.push({ kind, about: subject, id: '', heardMs });
     }
     return [...updates, ...this.#broadcasts].sort((a, b) => b.heardMs - a.heardMs);
   }
 
-  /**
-   * The changes of the list of living members since `ms`, the latest first. Returns undefined when there were
-   * too many.
-   */
+  /** The changes of members since `ms`, the latest first. Returns undefined when there were too many. */
   changesSince(ms: number): { readonly subject: string; readonly more: number }[] | undefined {
     if (this.#forgottenMs >= ms) return undefined;
     const found: { subject: string; more: number }[] = [];
@@ -84,7 +86,7 @@ export class UpdateMemory {
       if (n < this.#changeCount - UPDATES_KEPT) return undefined;
       const [, subject, heardMs, more] = this.#change(n);
       if (heardMs < ms) break;
-      if (more !== 0) found.push({ subject, more });
+      found.push({ subject, more });
     }
     return found;
   }

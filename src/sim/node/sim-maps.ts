@@ -31,10 +31,6 @@ export class SimMaps {
           done();
         }),
       send: ({ to, bytes: data, isReliable, isDense }, sent) => {
-        if (engine.member(to) === undefined) {
-          sent?.(false);
-          return;
-        }
         turn((nowMs) => {
           const mail: MapMail = { to, data, isReliable, isDense };
           const request = engine.commandLayer(nowMs, 'maps', 'send', mail);

@@ -118,6 +118,11 @@ export class Exchanges {
     return false;
   }
 
+  /** The member whose exchange the next work() belongs to. */
+  get nextPeer(): string | undefined {
+    return this.#ready[0]?.peer;
+  }
+
   /** When tick() is due for a retransmission. */
   get dueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;

@@ -12,6 +12,8 @@ export interface Peer {
   readonly goneSinceMs: number;
   /** It reads packed messages. */
   readonly unpacks?: boolean;
+  /** It and we need each record only once, and are on the same ring. */
+  readonly isRepaired?: boolean;
   /** The name of its zone, if it is not in ours. */
   readonly zone?: string | undefined;
 }
@@ -22,6 +24,7 @@ export interface MemberLike {
   readonly status: number;
   readonly replicates: boolean;
   readonly unpacks: boolean;
+  readonly isRepaired?: boolean;
   readonly meta: Uint8Array;
   /** The start of its process; 0 when it is unknown. */
   readonly startedMs: number;
@@ -46,6 +49,7 @@ export class PeerTracker {
   #changed = new Map<string, MemberLike | undefined>();
   #isAllChanged = false;
   #ownZone: string | undefined;
+  #isRepaired = false;
 
   /** `known` are the peers with all changes that take() has returned. */
   constructor(source: MemberSource, known: ReadonlyMap<string, Peer>) {
@@ -90,6 +94,7 @@ export class PeerTracker {
       const isAll = this.#isAllChanged || zone !== this.#ownZone;
       this.#isAllChanged = false;
       this.#ownZone = zone;
+      this.#isRepaired = self?.isRepaired === true;
       if (isAll) for (const member of source.members()) changed.set(member.name, member);
     }
     // No event says that a member is forgotten. Checking one more than may be added keeps their number
@@ -119,12 +124,13 @@ export class PeerTracker {
     if (!isLive) this.#gone.add(name);
     const { unpacks } = member;
     const hasLeft = member.status === STATUS.left;
-    const its = isLive && this.#ownZone !== undefined ? zoneOf(member.meta)?.name : undefined;
-    const zone = its === this.#ownZone ? undefined : its;
-    if (known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks && known.zone === zone)
-      return undefined;
+    const its = isLive ? zoneOf(member.meta)?.name : undefined;
+    const zone = its === this.#ownZone || this.#ownZone === undefined ? undefined : its;
+    const isRepaired = this.#isRepaired && member.isRepaired === true && its === this.#ownZone;
+    const isSame = known?.isLive === isLive && known.hasLeft === hasLeft && known.unpacks === unpacks;
+    if (isSame && known.zone === zone && known.isRepaired === isRepaired) return undefined;
     const goneSinceMs = isLive ? 0 : known?.isLive === false ? known.goneSinceMs : nowMs;
-    return { name, isLive, hasLeft, goneSinceMs, unpacks, zone };
+    return { name, isLive, hasLeft, goneSinceMs, unpacks, isRepaired, zone };
   }
 }
 

@@ -1,3 +1,5 @@
+import { bytesOf } from '../../util/bytes.ts';
+import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { PeerSet } from './peer-set.ts';
 import type { Peer } from './peers.ts';
 
@@ -14,6 +16,8 @@ export class ReplicaPeers {
   readonly #isLocal: boolean;
   /** Members that have said that they do not have the map, the earliest first. */
   readonly #unknownUntil = new Map<string, number>();
+  /** The near ones that depend on gossip. */
+  readonly #unrepaired = new Set<string>();
   #names: readonly string[] | undefined;
 
   /** `peers` are those of the node. `isLocal`: only the members of one zone share the map. */
@@ -39,19 +43,41 @@ export class ReplicaPeers {
     return this.near.size > 0 ? this.near.names : this.names;
   }
 
+  /** True when no near member depends on gossip. */
+  get areRepaired(): boolean {
+    return this.#unrepaired.size === 0;
+  }
+
+  /** The near member that follows this one on the ring. */
+  after(name: string): string | undefined {
+    const position = ringPosition(bytesOf(name));
+    let next: string | undefined;
+    let least = Number.POSITIVE_INFINITY;
+    for (const other of this.near.names) {
+      const distance = ringDistance(position, ringPosition(bytesOf(other)));
+      if (distance < least) [next, least] = [other, distance];
+    }
+    return next;
+  }
+
+  isRemote(name: string): boolean {
+    return this.#peers.get(name)?.zone !== undefined;
+  }
+
   has(name: string): boolean {
     return this.#setOf(this.#peers.get(name))?.has(name) === true;
   }
 
   /** True for a member of another zone, when the map is local. */
   isUnknown(name: string): boolean {
-    return this.#isLocal && this.#peers.get(name)?.zone !== undefined;
+    return this.#isLocal && this.isRemote(name);
   }
 
   /** A peer has changed, and was `before`. Returns true when it shared the map then. */
   update(name: string, before: Peer | undefined): boolean {
     const peer = this.#peers.get(name);
-    if (before?.isLive && peer?.isLive && peer.zone === before.zone && this.has(name)) return true;
+    const isSame = peer?.zone === before?.zone && peer?.isRepaired === before?.isRepaired;
+    if (before?.isLive && peer?.isLive && isSame && this.has(name)) return true;
     const did = this.#remove(name, before);
     this.#add(name);
     return did;
@@ -85,6 +111,7 @@ export class ReplicaPeers {
     const set = this.#setOf(peer) ?? new PeerSet();
     if (set.has(name)) return;
     if (peer.zone !== undefined) this.remoteZones.set(peer.zone, set);
+    else if (!peer.isRepaired) this.#unrepaired.add(name);
     set.add(name);
     this.#names = undefined;
   }
@@ -92,6 +119,7 @@ export class ReplicaPeers {
   #remove(name: string, peer: Peer | undefined): boolean {
     const set = this.#setOf(peer);
     if (!set?.delete(name)) return false;
+    this.#unrepaired.delete(name);
     if (set.size === 0 && peer?.zone !== undefined) this.remoteZones.delete(peer.zone);
     this.#names = undefined;
     return true;

@@ -1,64 +1,36 @@
-import { bytesOf } from '../../util/bytes.ts';
 import type { Prng } from '../../util/prng.ts';
 import { MessageReader, MessageWriter } from '../reconcile/codec.ts';
 import { choosePartner } from '../reconcile/partners.ts';
 import type { StateEntry, Strategy } from '../reconcile/port.ts';
 import { CHECKSUM_FIRST, RANGE } from '../reconcile/strategies.ts';
 import type { MapStore } from '../store/map-store.ts';
-import { copyEntry, nodeOf, SPACE } from '../store/record.ts';
-import { BODY } from './body.ts';
+import { copyEntry } from '../store/record.ts';
+import { BODY, RECORDS } from './body.ts';
 import { CatchUp } from './catch-up.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { DeletionHistory } from './deletion-history.ts';
 import { type ExchangeMode, type ExchangeReport, Exchanges } from './exchanges.ts';
 import type { Peer } from './peers.ts';
 import { ReplicaPeers } from './replica-peers.ts';
-import { type RecordName, Rumors, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
+import { type RecordName, readNames, readRumors, writeEntries, writeNames } from './rumors.ts';
+import { type Arrival, Spreader, type SpreaderOptions } from './spreader.ts';
 import { TombstoneCollector } from './tombstone-collector.ts';
 
-/** Most packets of rumors for one member per tick. */
-const PACKETS_MAX = 16;
 /** Approximate bytes of records for one request by name, and for all requests of one tick. */
 const WANTED_BYTES_MAX = 1 << 20;
 const GIVEN_BYTES_MAX = 8 << 20;
 /** After an exchange that found differences, the next one follows soon, because there may be more, ms. */
 const SOON_MS = 1000;
-/**
- * How often a record is sent: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
- * everybody, up to this number of members.
- */
-const RETRANSMIT_MULT = 4;
-const SEND_TO_ALL_MAX = 8;
-/**
- * With more waiting records than this, those of others are passed on only so many times. That misses about
- * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost.
- */
-const BURST_RECORDS = 128;
-const BURST_TIMES = 3;
-/**
- * After this many ticks in a row with rumors, new records keep coming. Further copies then travel with the next
- * new record, and only every REPEAT_TICKS without one. That nearly halves the packets while a cluster grows.
- */
-const STEADY_TICKS = 10;
-const REPEAT_TICKS = 4;
-/** How often a new record is sent to each other zone, to another member each time. */
-const REMOTE_COPIES = 2;
 /** A requested record is not requested again for this time, ms. And the most such records. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
 /** Most messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
 
-export interface ReplicaOptions {
+export interface ReplicaOptions extends SpreaderOptions {
   /** How to compare two maps; see docs/internals/reconciliation.md. Default checksum-first. */
   readonly strategy: Strategy;
   readonly mode: ExchangeMode;
-  /** Pause between exchanges, ms; 0 = this node opens none. */
-  readonly intervalMs: number;
-  /** Interval of rumors, ms, and number of members per tick. */
-  readonly gossipMs: number;
-  readonly fanout: number;
-  readonly packetBytes: number;
   /** How long the records of a node are kept after it is gone, ms. */
   readonly ownerTtlMs: number;
   readonly collector: ConstructorParameters<typeof TombstoneCollector>[1];
@@ -113,6 +85,9 @@ export interface ReplicaStats {
   writesWanted: number;
 }
 
+/** All replicas of a thread use it, each during one call. */
+const sum = { count: 0, low: 0, high: 0 };
+
 /**
  * One map on one node. It sends new records to others, compares the map with other members, and deletes
  * tombstones that everybody has seen. Like the engine it does no I/O: it gets the time as an argument, passes
@@ -133,7 +108,7 @@ export class Replica {
     writesAllowed: Number.MAX_SAFE_INTEGER,
     writesWanted: 0,
   };
-  readonly rumors: Rumors;
+  readonly spreader: Spreader;
   readonly #options: ReplicaOptions;
   readonly #prng: Prng;
   readonly #send: Send;
@@ -147,15 +122,14 @@ export class Replica {
   readonly #replicaPeers: ReplicaPeers;
   /** The number of replica peers when it last doubled, or the lowest since. */
   #peerCountBefore = 0;
-  /** What is to be sent to other zones. */
-  readonly #remoteZones = new Map<string, Rumors>();
   /** Owners that are no live members, and since when. */
   readonly #absentSince = new Map<string, number>();
   readonly #asked = new Map<string, number>();
-  #gossipAtMs: number;
-  /** Ticks in a row with rumors, and since the last that sent any. */
-  #busyTicks = 0;
-  #skippedTicks = 0;
+  /** When tick() last ran, and when it last renewed the budget for requests. */
+  #tickMs: number;
+  #renewedMs: number;
+  /** The member that follows us on the ring, when our neighbour does not have the map. */
+  #next: string | undefined;
   #exchangeAtMs: number;
   #collectAtMs: number;
   #wantsFull = false;
@@ -184,7 +158,10 @@ export class Replica {
     this.#options = options;
     this.#prng = prng;
     this.#send = send;
-    this.rumors = new Rumors(store);
+    this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
+      send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
+      overflowed: () => this.#exchangeSoon(),
+    });
     this.#exchanges = new Exchanges({
       store,
       packetBytes: options.packetBytes,
@@ -200,8 +177,9 @@ export class Replica {
       activeMs: (peer) => this.#exchanges.activeMs(peer),
       isWaiting: () => clock.isVoting || Number.isFinite(this.#history.dueMs),
     });
+    this.#tickMs = nowMs;
+    this.#renewedMs = nowMs;
     // A random start, so that nodes that start together do not send at the same moments.
-    this.#gossipAtMs = nowMs + Math.floor(prng.unit() * options.gossipMs);
     this.#exchangeAtMs = nowMs + Math.floor(prng.unit() * Math.min(SOON_MS, options.intervalMs));
     this.#collectAtMs = nowMs + Math.floor(prng.unit() * options.collector.intervalMs);
   }
@@ -211,17 +189,18 @@ export class Replica {
     return this.#replicaPeers.names;
   }
 
-  /** A record was accepted here and should be sent to others. */
-  spread(slot: number): void {
-    const n = this.#replicaPeers.near.size + 1;
-    const isOurs = nodeOf(this.store.table.writer(slot)) === this.store.node;
-    // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
-    // is lost.
-    if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
-    if (n < 2) return;
-    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
-    const least = isOurs || n <= SEND_TO_ALL_MAX + 1 ? times : BURST_TIMES;
-    if (!this.rumors.add(slot, least, times - least)) this.#exchangeSoon();
+  /** Equal at members whose copies are equal. u32. */
+  get checksum(): number {
+    this.store.index.sum(0, 0, sum);
+    return sum.low;
+  }
+
+  /** This member has another checksum. '': ours has changed, and our ring neighbour does not have the map. */
+  repair(nowMs: number, peer: string): void {
+    if (this.#replicaPeers.include(peer)) this.spreader.followZones();
+    if (!this.spreader.isRepaired || this.#holds > 0) return;
+    this.#next = peer === '' ? this.#replicaPeers.after(this.store.node) : undefined;
+    if (this.#replicaPeers.has(this.#next ?? peer)) this.exchange(nowMs, this.#next ?? peer);
   }
 
   /** Peers of the node have changed. */
@@ -239,7 +218,7 @@ export class Replica {
         this.store.setOwnerGone(name, false);
       } else if (this.store.isOwner(name)) this.#expireOwner(nowMs, name);
     }
-    this.#followZones();
+    this.spreader.followZones();
     if (isReunion) this.#history.noteReunion();
     // This node was alone and now has company, so its copy may be out of date.
     if (hadNobody && replicaPeers.size > 0) this.#exchangeAtMs = Math.min(this.#exchangeAtMs, nowMs);
@@ -247,20 +226,6 @@ export class Replica {
     const hasDoubled = replicaPeers.size > 2 * this.#peerCountBefore;
     if (hasDoubled) this.#exchangeSoon();
     if (hasDoubled || replicaPeers.size < this.#peerCountBefore) this.#peerCountBefore = replicaPeers.size;
-  }
-
-  /** Keeps one list of rumors for each other zone. */
-  #followZones(): void {
-    const { remoteZones } = this.#replicaPeers;
-    for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
-    for (const zone of remoteZones.keys()) {
-      if (this.#remoteZones.has(zone)) continue;
-      // Without a member that has the map, the zone could not get this node's own records when they were
-      // written.
-      const rumors = new Rumors(this.store);
-      for (const slot of this.store.group(SPACE.own, bytesOf(this.store.node))) rumors.add(slot, REMOTE_COPIES);
-      this.#remoteZones.set(zone, rumors);
-    }
   }
 
   /** A message about this map from another member. */
@@ -288,12 +253,17 @@ export class Replica {
   #handle(nowMs: number, from: string, message: Uint8Array): void {
     if (this.#replicaPeers.isUnknown(from)) return;
     const body = message.subarray(1);
+    // A slice leader need not have the map.
+    if (message[0] === RECORDS) {
+      this.#hear({ nowMs, peer: from, by: 'slices' }, body);
+      return;
+    }
     const isChange =
       message[0] === BODY.unknown ? this.#replicaPeers.exclude(nowMs, from) : this.#replicaPeers.include(from);
-    if (isChange) this.#followZones();
+    if (isChange) this.spreader.followZones();
     switch (message[0]) {
       case BODY.rumors:
-        this.#hear(nowMs, from, body);
+        this.#hear({ nowMs, peer: from, by: 'gossip' }, body);
         break;
       case BODY.want:
         this.#sendWanted(from, body);
@@ -309,6 +279,7 @@ export class Replica {
         if (!this.#history.hear(nowMs, from, body)) this.stats.messagesRefused++;
         break;
       case BODY.unknown:
+        if (from === this.#next) this.repair(nowMs, '');
         break;
       default:
         this.stats.messagesRefused++;
@@ -322,14 +293,17 @@ export class Replica {
 
   /** Does a piece of the waiting work. Returns false when there is none. */
   work(nowMs: number): boolean {
+    const peer = this.#exchanges.nextPeer;
+    this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
     const hasMore = this.#exchanges.work(nowMs);
+    this.spreader.arrival = undefined;
     return this.#catchUp.advance(nowMs, this.#replicaPeers.nearest) || hasMore;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    const gossipMs = this.#hasUpdates() ? this.#gossipAtMs : this.#gossipAtMs + SOON_MS;
-    return Math.min(gossipMs, this.#exchangeAtMs, this.#collectAtMs, this.#exchanges.dueMs, this.#history.dueMs);
+    const ownMs = Math.min(this.#tickMs + SOON_MS, this.#exchangeAtMs, this.#collectAtMs);
+    return Math.min(ownMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
   /** Does everything that is due. */
@@ -340,10 +314,10 @@ export class Replica {
     this.#exchanges.tick(nowMs, (peer) => this.#replicaPeers.has(peer));
     this.#history.tick(nowMs);
     this.#catchUp.advance(nowMs, this.#replicaPeers.nearest);
-    if (nowMs >= this.#gossipAtMs) {
-      this.#gossipAtMs = nowMs + gossipMs;
+    this.#tickMs = nowMs;
+    if (nowMs >= this.#renewedMs + gossipMs) {
+      this.#renewedMs = nowMs;
       this.#given = 0;
-      this.#gossip();
     }
     if (nowMs >= this.#collectAtMs) {
       this.#collectAtMs = nowMs + Math.max(1, Math.floor(collector.intervalMs / 4));
@@ -358,6 +332,7 @@ export class Replica {
       const peer = this.#partner();
       if (peer !== undefined) this.exchange(nowMs, peer);
     }
+    this.spreader.tick(nowMs);
   }
 
   /**
@@ -439,43 +414,23 @@ export class Replica {
   }
 
   #exchangeSoon(): void {
-    if (this.#options.intervalMs === 0 || this.#exchangeAtMs <= this.#gossipAtMs + SOON_MS) return;
-    this.#exchangeAtMs = this.#gossipAtMs + Math.floor(SOON_MS * (0.5 + this.#prng.unit()));
+    if (this.#options.intervalMs === 0 || this.#exchangeAtMs <= this.#tickMs + 2 * SOON_MS) return;
+    this.#exchangeAtMs = this.#tickMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
   }
 
-  #gossip(): void {
-    const { remoteZones, near } = this.#replicaPeers;
-    for (const [zone, rumors] of this.#remoteZones)
-      if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
-    if (this.rumors.waiting > BURST_RECORDS && this.rumors.shorten()) this.#exchangeSoon();
-    if (this.rumors.waiting === 0 || near.size === 0) return;
-    const mayWait = ++this.#busyTicks > STEADY_TICKS && !this.rumors.isUrgent && near.size > SEND_TO_ALL_MAX;
-    if (mayWait && ++this.#skippedTicks < REPEAT_TICKS) return;
-    this.#skippedTicks = 0;
-    this.#sendRumors(this.rumors, near.draw(this.#prng, this.#options.fanout));
-    if (this.rumors.waiting === 0) this.#busyTicks = 0;
-  }
-
-  #sendRumors(rumors: Rumors, peers: readonly string[]): void {
-    const { packetBytes } = this.#options;
-    rumors.pack(packetBytes, PACKETS_MAX, peers, (to, packet) => this.#say(to, BODY.rumors, packet, false, 0));
-  }
-
-  #hasUpdates(): boolean {
-    if (this.rumors.waiting > 0) return true;
-    for (const rumors of this.#remoteZones.values()) if (rumors.waiting > 0) return true;
-    return false;
-  }
-
-  #hear(nowMs: number, from: string, body: Uint8Array): void {
+  #hear(arrival: Arrival, body: Uint8Array): void {
+    const { nowMs, peer: from } = arrival;
     const rumors = readRumors(body, this.store.table);
     if (typeof rumors === 'string') {
       this.stats.messagesRefused++;
       return;
     }
     const { log } = this.store.table;
-    this.store.stats.stale += rumors.copies;
+    this.store.stats.stale += rumors.copies.length;
+    if (arrival.by === 'slices') for (const slot of rumors.copies) this.spreader.noteSent(slot);
+    this.spreader.arrival = arrival;
     if (rumors.entries.length > 0) this.stats.entriesByRumor += this.store.apply(nowMs, rumors.entries, []).applied;
+    this.spreader.arrival = undefined;
     const wanted = rumors.names.filter(
       ({ writer, sequence }) => !log.isCovered(writer, sequence) && this.#asks(nowMs, writer, sequence),
     );

@@ -20,7 +20,6 @@ interface Hot {
   /** Transmissions that are left, and how many of them a burst cancels. */
   left: number;
   spare: number;
-  isSent: boolean;
 }
 
 /** The name of a record. */
@@ -49,12 +48,6 @@ export class Rumors {
     return this.#hot.size;
   }
 
-  /** True when a record was not sent yet, or has no spare transmissions: our own, and those of a burst. */
-  get isUrgent(): boolean {
-    for (const { isSent, spare } of this.#hot.values()) if (!isSent || spare === 0) return true;
-    return false;
-  }
-
   /**
    * Adds a new record, which will be sent `times` times, and `spare` times more unless shorten() is called.
    * Returns false when too many are waiting.
@@ -64,14 +57,12 @@ export class Rumors {
       this.dropped++;
       return false;
     }
-    this.#hot.set(slot, {
-      slot,
-      sequence: this.#store.table.sequence(slot),
-      left: times + spare,
-      spare,
-      isSent: false,
-    });
+    this.#hot.set(slot, { slot, sequence: this.#store.table.sequence(slot), left: times + spare, spare });
     return true;
+  }
+
+  delete(slot: number): void {
+    this.#hot.delete(slot);
   }
 
   /** The waiting records go without their spare transmissions. Returns false when none had any. */
@@ -106,10 +97,8 @@ export class Rumors {
     for (let next = 0; next < waiting.length && packetsLeft.size > 0; ) {
       const to = [...packetsLeft.keys()].slice(0, (waiting[next] as Hot).left);
       const draft = new Draft(capacity);
-      for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next]) {
-        hot.isSent = true;
+      for (let hot = waiting[next]; hot && draft.add(store.read(hot.slot)); hot = waiting[++next])
         this.#countDown(hot, to.length);
-      }
       send(to, draft.finish());
       for (const peer of to) {
         const left = (packetsLeft.get(peer) as number) - 1;
@@ -123,6 +112,10 @@ export class Rumors {
     hot.left -= by;
     if (hot.left <= 0) this.#hot.delete(hot.slot);
   }
+}
+
+export function isSentByName(entry: StateEntry, capacity: number): boolean {
+  return entryBytesMax(entry) + entry.writer.length > capacity * LARGE_SHARE;
 }
 
 /** All drafts of a thread use these, each during one call. */
@@ -145,9 +138,8 @@ class Draft {
   /** Adds a record, or its name when it is large. Returns false when the packet is full. */
   add(entry: StateEntry): boolean {
     const { writer, sequence } = entry;
-    const bytes = entryBytesMax(entry) + writer.length;
-    const isLarge = bytes > this.#capacity * LARGE_SHARE;
-    const needed = isLarge ? NAME_BYTES + writer.length : bytes;
+    const isLarge = isSentByName(entry, this.#capacity);
+    const needed = (isLarge ? NAME_BYTES : entryBytesMax(entry)) + writer.length;
     const isEmpty = this.#entries + this.#names.length === 0;
     if (!isEmpty && draftBody.length + this.#otherBytes + needed > this.#capacity) return false;
     if (isLarge) {
@@ -188,19 +180,23 @@ export function readNames(input: MessageReader): RecordName[] {
   return names;
 }
 
-/** Reads a packet of rumors. `entries` are those that the table does not hold; most are `copies`. */
+/** Reads a packet of rumors. `entries` are those that the table does not hold; `copies` are the slots of the others. */
 export function readRumors(
   bytes: Uint8Array,
   table: Pick<RecordTable, 'hash' | 'log'>,
 ):
-  | { readonly entries: readonly StateEntry[]; readonly copies: number; readonly names: readonly RecordName[] }
+  | {
+      readonly entries: readonly StateEntry[];
+      readonly copies: readonly number[];
+      readonly names: readonly RecordName[];
+    }
   | Refused {
   const input = new MessageReader(bytes);
-  let copies = 0;
+  const copies: number[] = [];
   const entries = new EntryReader(input).entries(table.hash, (writer, sequence) => {
-    const isCopy = table.log.slotOf(writer, sequence) >= 0;
-    if (isCopy) copies++;
-    return !isCopy;
+    const slot = table.log.slotOf(writer, sequence);
+    if (slot >= 0) copies.push(slot);
+    return slot < 0;
   });
   const names = readNames(input);
   return input.isComplete() ? { entries, copies, names } : (input.refused as Refused);

@@ -348,7 +348,7 @@ export class MapStore implements ReconcileStore {
     if (isLocal) this.#writers.note(entry.writer, entry.sequence);
     this.#sets.add(put, key, entry);
     if (key.space === SPACE.counter) for (const folded of this.folds.note(entry, key)) this.#drop(folded);
-    this.#options.fresh?.(put);
+    this.#options.fresh?.(put, isLocal);
     this.#options.taken?.(entry, isLocal);
     this.#reportChange(key, entry.kind === KIND.value ? 'set' : 'delete', put, previous, entry.writer, isLocal);
   }

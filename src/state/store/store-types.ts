@@ -59,7 +59,7 @@ export interface StoreOptions {
   /** Called when a record was refused because its writer's clock is too far ahead. */
   readonly clockRefused?: (node: string, aheadMs: number) => void;
   /** Called when a record was accepted that may be new for others. */
-  readonly fresh?: (slot: number) => void;
+  readonly fresh?: (slot: number, isLocal: boolean) => void;
   /** The same with the record itself, for checkers. */
   readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
 }

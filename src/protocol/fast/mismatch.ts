@@ -1,0 +1,63 @@
+import { LONG_AGO_MS } from '../base/timers.ts';
+
+/** Digests that keep changing are repaired when they have not been equal for this long, ms. */
+export const UNSETTLED_MS = 1000;
+/** The pause between two exchanges doubles while they do not help, as behind a filter, ms. */
+const PAUSE = { firstMs: 250, longestMs: 60_000 } as const;
+
+/** Follows one digest of ours and of our successor, and tells a missed change from one that is on its way. */
+export class Mismatch {
+  theirs: number | undefined;
+  /** Repairs since the two were last equal. */
+  attempts = 0;
+  /** No exchange may begin before this time. */
+  exchangeMs = LONG_AGO_MS;
+  #ours: number | undefined;
+  /** Since when the successor's heartbeats should have our digest too. */
+  #settledMs = LONG_AGO_MS;
+  /** undefined while the two are equal. */
+  #sinceMs: number | undefined;
+  #repairedMs = LONG_AGO_MS;
+  #pauseMs: number = PAUSE.firstMs;
+
+  /** Returns true when our digest differs from theirs. `lateMs` is how late this member's timers are. */
+  compare(nowMs: number, lateMs: number, ours: number): boolean {
+    if (ours !== this.#ours) this.#settledMs = nowMs + lateMs;
+    this.#ours = ours;
+    if (ours !== this.theirs) this.#sinceMs ??= nowMs;
+    else {
+      this.#sinceMs = undefined;
+      this.attempts = 0;
+      this.#pauseMs = PAUSE.firstMs;
+      this.exchangeMs = LONG_AGO_MS;
+    }
+    return this.#sinceMs !== undefined;
+  }
+
+  /** For how long the two have differed, ms. */
+  ageMs(nowMs: number): number {
+    return nowMs - (this.#sinceMs ?? nowMs);
+  }
+
+  /** True when a repair should begin. `heartbeatMs` is when the successor's last heartbeat came. */
+  isDue(nowMs: number, heartbeatMs: number): boolean {
+    if (heartbeatMs <= this.#repairedMs) return false;
+    return heartbeatMs > this.#settledMs || Math.min(this.ageMs(nowMs), nowMs - this.#repairedMs) >= UNSETTLED_MS;
+  }
+
+  /** True when our digest has changed since the last repair began. */
+  get hasChanged(): boolean {
+    return this.#settledMs > this.#repairedMs;
+  }
+
+  onRepair(nowMs: number): void {
+    this.#repairedMs = nowMs;
+    this.attempts++;
+  }
+
+  /** Postpones the next exchange. */
+  pause(nowMs: number, hasHelped: boolean): void {
+    this.#pauseMs = hasHelped ? PAUSE.firstMs : Math.min(2 * this.#pauseMs, PAUSE.longestMs);
+    this.exchangeMs = nowMs + this.#pauseMs;
+  }
+}

@@ -1,0 +1,265 @@
+import type { Cluster } from '../../cluster/cluster.ts';
+import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
+import { Prng } from '../../util/prng.ts';
+import type { Simulation } from '../simulation.ts';
+import { stage, type TrialOptions, type TrialReport } from './play.ts';
+
+/** A cluster with default options, in which every member has a registry. */
+export interface ChangeSetting {
+  readonly members: number;
+  /** 0 = none. */
+  readonly zones: number;
+  /** Share of lost packets. */
+  readonly loss: number;
+  /** One member receives no packet while a change spreads. */
+  readonly hasGap: boolean;
+}
+
+/** What a change has cost. */
+export interface ChangeCost {
+  readonly kind: string;
+  /** Per member, beyond the idle traffic. */
+  readonly packets: number;
+  /** Until every member had it. */
+  readonly ms: number;
+}
+
+export interface ChangeReport extends TrialReport {
+  readonly costs: readonly ChangeCost[];
+  /** From the opening of all registries until the traffic was idle again, ms. */
+  readonly settleMs: number;
+  /** Per member and second. */
+  readonly idlePackets: number;
+}
+
+interface Change {
+  /** How many updates it consists of, and how long it takes until the last one is made, ms. */
+  readonly updates: number;
+  readonly lastsMs: number;
+  readonly hasPoll?: boolean;
+  make(): unknown;
+  hasArrived(cluster: Cluster): boolean;
+}
+
+/** Packets per member and update. */
+const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
+/** Packets per update and zone at any cluster size: the origin's own gossip, probes, and the second relay. */
+const ORIGIN_PACKETS = 80;
+/** A majority poll asks up to 64 members, and each costs four packets. */
+const POLL_PACKETS = 256;
+/** Until all have an update, ms, without the time between zones. */
+const ARRIVAL_MS = { plain: 250, repaired: 1000 } as const;
+const SETTLE_MS = 15_000;
+/** An idle member sends this many packets per second, and up to this many more in some. */
+const IDLE_PACKETS = { mean: 5.1, variation: 3 } as const;
+/** An idle member's probes repeat after this time, ms. */
+const WINDOW_MS = 16_000;
+const STEP_MS = 10;
+const GAP_MS = 150;
+const PAUSE_MS = 1000;
+const ZONE_DELAY_MS = 30;
+/** The members before this one make the changes. */
+const FIRST_BYSTANDER = 8;
+
+function draw(seed: number): ChangeSetting {
+  const random = new Prng(seed ^ 0x63_68_61_6e);
+  const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
+  const members = pick(12, 35, 60) + random.below(20);
+  const [loss, hasGap] = pick<[number, boolean]>([0, false], [0, true], [0.02, false]);
+  return { members, zones: members < 35 ? 0 : pick(0, 0, 3), loss, hasGap };
+}
+
+/**
+ * One run that makes each kind of change once, and checks what it costs: every member gets it soon, in about one
+ * packet. `setting` replaces drawn values.
+ */
+export async function runChangeTrial(
+  seed: number,
+  options: TrialOptions & { readonly setting?: Overrides<ChangeSetting> | undefined } = {},
+): Promise<ChangeReport> {
+  readOptions('runChangeTrial()', options, asIs(['backend', 'trace', 'setting']));
+  const setting = { ...draw(seed), ...defined(options.setting) };
+  const { simulation, outcomeOf } = stage({ seed, history: 0 }, options);
+  const trial = new ChangeTrial(simulation, setting, `m${seed}-`);
+  const error: unknown = await trial.run().catch((thrown: unknown) => thrown);
+  const { costs, idlePackets, settleMs } = trial;
+  const { members: nodes, loss } = setting;
+  return {
+    parameters: {
+      seed,
+      nodes,
+      profile: 'fast',
+      tuning: {},
+      lanNodes: [],
+      clockRates: [],
+      network: { loss },
+      faults: [],
+    },
+    details: [
+      `seed ${seed}: ${JSON.stringify(setting)}`,
+      ...costs.map(({ kind, packets, ms }) => `${kind}: ${packets.toFixed(1)} packets per member, ${ms} ms`),
+    ],
+    boundMs: SETTLE_MS,
+    costs,
+    idlePackets,
+    settleMs,
+    ...outcomeOf(error, settleMs),
+  };
+}
+
+class ChangeTrial {
+  readonly costs: ChangeCost[] = [];
+  settleMs = 0;
+  idlePackets = 0;
+  readonly #simulation: Simulation;
+  readonly #setting: ChangeSetting;
+  /** Of all names. It decides the order on the ring, and the slices. */
+  readonly #prefix: string;
+  /** The member that receives nothing, and until when. */
+  #gap = { name: '', untilMs: 0 };
+  readonly #problems: string[] = [];
+
+  constructor(simulation: Simulation, setting: ChangeSetting, prefix: string) {
+    this.#simulation = simulation;
+    this.#setting = setting;
+    this.#prefix = prefix;
+  }
+
+  async run(): Promise<void> {
+    const simulation = this.#simulation;
+    const { members, loss } = this.#setting;
+    const zoneOf = (name: string): string | undefined => this.#zoneOf(Number(name.slice(this.#prefix.length)));
+    simulation.rule(({ from, to, kind, nowMs }, random) => {
+      if (kind === 'packet' && to === this.#gap.name && nowMs < this.#gap.untilMs) return 'drop';
+      if (this.#setting.zones === 0 || zoneOf(from) === zoneOf(to)) return undefined;
+      return kind === 'packet' && random.unit() < simulation.network.options.loss ? 'drop' : { delayMs: ZONE_DELAY_MS };
+    });
+    for (let i = 0; i < members; i++) simulation.addNode(this.#name(i), { zone: this.#zoneOf(i) });
+    simulation.acquaint();
+    simulation.run(3000);
+    await this.#openRegistries();
+    simulation.network.options = { ...simulation.network.options, loss };
+    if (loss > 0) this.idlePackets = await this.#rateIn(WINDOW_MS);
+    const bystanders = Array.from({ length: members - FIRST_BYSTANDER }, (_, i) => this.#cluster(FIRST_BYSTANDER + i));
+    for (const [kind, change] of Object.entries(this.#changes())) await this.#measure(kind, change, bystanders);
+    if (this.#problems.length > 0) throw new Error(`cost: ${this.#problems.join('; ')}`);
+  }
+
+  async #openRegistries(): Promise<void> {
+    const { members } = this.#setting;
+    for (let i = 0; i < members; i++) this.#cluster(i).registry();
+    const rates: number[] = [];
+    while (rates.length * 1000 <= SETTLE_MS) rates.push(await this.#rateIn(1000));
+    this.idlePackets = await this.#rateIn(WINDOW_MS);
+    this.settleMs = 1000 * (1 + rates.findLastIndex((rate) => rate > this.idlePackets + IDLE_PACKETS.variation));
+    if (this.settleMs > SETTLE_MS) this.#problems.push(`the registries settled after ${this.settleMs} ms`);
+    // The relays of zones send heartbeats of their own.
+    if (this.#setting.zones === 0 && this.idlePackets > IDLE_PACKETS.mean)
+      this.#problems.push(`an idle member sends ${this.idlePackets.toFixed(1)} packets per second`);
+  }
+
+  #changes(): Record<string, Change> {
+    const simulation = this.#simulation;
+    const { members } = this.#setting;
+    const once = (make: Change['make'], hasArrived: Change['hasArrived']): Change => ({
+      updates: 1,
+      lastsMs: 0,
+      make,
+      hasArrived,
+    });
+    const member = (cluster: Cluster, index: number) => cluster.member(this.#name(index));
+    const offer = (index: number): Promise<unknown> =>
+      this.#cluster(index).registry().register({ name: 'web', port: 80 });
+    const offers = (cluster: Cluster, index: number): boolean =>
+      cluster.registry().instances('web')[0]?.member === this.#name(index);
+    const join = (index: number): Promise<unknown> => {
+      simulation.addNode(this.#name(index), { zone: this.#zoneOf(index) });
+      return this.#cluster(index).join([this.#name(0)]);
+    };
+    return {
+      join: once(
+        () => join(members),
+        (cluster) => member(cluster, members) !== undefined,
+      ),
+      tags: once(
+        () => this.#cluster(1).setTags({ v: '2' }),
+        (cluster) => member(cluster, 1)?.tags['v'] === '2',
+      ),
+      stall: once(
+        () => simulation.act(this.#name(7), (engine, nowMs) => engine.setStalled(nowMs, true)),
+        (cluster) => member(cluster, 7)?.stalled === true,
+      ),
+      registration: once(
+        () => offer(2),
+        (cluster) => offers(cluster, 2),
+      ),
+      'death and refutation': {
+        updates: 2,
+        lastsMs: PAUSE_MS,
+        hasPoll: true,
+        make: () => simulation.pause(this.#name(3), PAUSE_MS),
+        hasArrived: (cluster) => (member(cluster, 3)?.incarnation ?? 0) > 1,
+      },
+      leave: once(
+        () => this.#cluster(4).leave(),
+        (cluster) => member(cluster, 4)?.status !== 'alive',
+      ),
+      replacement: {
+        // A leave, a join, the announcement of maps, and a registration; some of them share a packet.
+        updates: 3,
+        lastsMs: 1000,
+        make: () => Promise.all([this.#cluster(2).leave(), join(members + 1).then(() => offer(members + 1))]),
+        hasArrived: (cluster) => offers(cluster, members + 1),
+      },
+    };
+  }
+
+  async #measure(kind: string, change: Change, bystanders: readonly Cluster[]): Promise<void> {
+    const simulation = this.#simulation;
+    const { hasGap, loss, members, zones } = this.#setting;
+    const { nowMs: fromMs, packetsSent } = simulation;
+    const victim = bystanders[this.costs.length % bystanders.length] as Cluster;
+    if (hasGap) this.#gap = { name: victim.name, untilMs: fromMs + GAP_MS };
+    Promise.resolve(change.make()).catch((error: unknown) => this.#problems.push(`${kind}: ${String(error)}`));
+    for (let waiting = bystanders; waiting.length > 0 && simulation.nowMs < fromMs + WINDOW_MS - STEP_MS; ) {
+      await simulation.runAsync(STEP_MS);
+      waiting = waiting.filter((cluster) => !change.hasArrived(cluster));
+    }
+    const ms = Math.round(simulation.nowMs - fromMs);
+    await simulation.runAsync(fromMs + WINDOW_MS - simulation.nowMs);
+    const idle = this.idlePackets * simulation.up.length * (WINDOW_MS / 1000);
+    const packets = (simulation.packetsSent - packetsSent - idle) / members;
+    this.costs.push({ kind, packets, ms });
+
+    const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
+    const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
+    if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
+    // With loss, the idle traffic varies by some packets per member over the root of their number.
+    const fixed = (ORIGIN_PACKETS * Math.max(1, zones)) / members + (loss > 0 ? 40 / Math.sqrt(members) : 0);
+    const limit =
+      change.updates * ((loss > 0 ? PACKETS_MAX.lossy : PACKETS_MAX.plain) + fixed) +
+      (change.hasPoll ? POLL_PACKETS / members : 0);
+    if (packets > limit)
+      this.#problems.push(`${kind} took ${packets.toFixed(1)} packets each, limit ${limit.toFixed(1)}`);
+  }
+
+  /** Packets per member and second. */
+  async #rateIn(ms: number): Promise<number> {
+    const simulation = this.#simulation;
+    const before = simulation.packetsSent;
+    await simulation.runAsync(ms);
+    return (simulation.packetsSent - before) / simulation.up.length / (ms / 1000);
+  }
+
+  #name(index: number): string {
+    return this.#prefix + index;
+  }
+
+  #zoneOf(index: number): string | undefined {
+    return this.#setting.zones > 0 ? `z${index % this.#setting.zones}` : undefined;
+  }
+
+  #cluster(index: number): Cluster {
+    return this.#simulation.cluster(this.#name(index));
+  }
+}

@@ -1,0 +1,190 @@
+import { bytesOf } from '../../util/bytes.ts';
+import type { Prng } from '../../util/prng.ts';
+import type { MapStore } from '../store/map-store.ts';
+import { nodeOf, SPACE } from '../store/record.ts';
+import { BODY, RECORDS } from './body.ts';
+import type { ReplicaPeers } from './replica-peers.ts';
+import { isSentByName, Rumors } from './rumors.ts';
+
+/** Most packets of rumors for one member per tick. */
+const PACKETS_MAX = 16;
+/** Up to this many members get records from their origin, and more from the slice leaders. */
+const DIRECT_MAX = 32;
+/** As a receiver: our engine, which sends to the slice leaders. */
+const SLICES = [''];
+/**
+ * How often a record is gossiped: λ log n as in SWIM, with memberlist's λ = 4. In a small cluster it is sent to
+ * everybody, up to this number of members.
+ */
+const RETRANSMIT_MULT = 4;
+const SEND_TO_ALL_MAX = 8;
+/**
+ * With more waiting records than this, those of others are passed on only so many times. That misses about
+ * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost.
+ */
+const BURST_RECORDS = 128;
+const BURST_TIMES = 3;
+/** How often a new record is sent to each other zone, to another member each time. */
+const REMOTE_COPIES = 2;
+
+export interface SpreaderOptions {
+  /** Pause between exchanges, ms; 0 = this node opens none. */
+  readonly intervalMs: number;
+  /** Interval of rumors, ms, and number of members per tick. */
+  readonly gossipMs: number;
+  readonly fanout: number;
+  readonly packetBytes: number;
+}
+
+/** The message in which records have come. */
+export interface Arrival {
+  readonly nowMs: number;
+  readonly peer: string;
+  readonly by: 'slices' | 'gossip' | 'exchange';
+}
+
+interface SpreaderPort {
+  /** `kind` is BODY.rumors or RECORDS. Must copy the packet. */
+  send(to: readonly string[], kind: number, packet: Uint8Array): void;
+  /** Records were left to anti-entropy. */
+  overflowed(): void;
+}
+
+/**
+ * Sends the new records of a map. Where the ring repairs what members miss, the origin of a record sends it to each
+ * member once (protocol §25). Otherwise every member gossips it.
+ */
+export class Spreader {
+  /** Set it while the store applies the records of a message. */
+  arrival: Arrival | undefined;
+  readonly #store: MapStore;
+  readonly #peers: ReplicaPeers;
+  readonly #options: SpreaderOptions;
+  readonly #prng: Prng;
+  readonly #port: SpreaderPort;
+  readonly #once: Rumors;
+  readonly #gossip: Rumors;
+  readonly #remoteZones = new Map<string, Rumors>();
+  /** Nothing is sent before these times. */
+  #onceMs: number;
+  #gossipMs: number;
+
+  constructor(
+    nowMs: number,
+    store: MapStore,
+    peers: ReplicaPeers,
+    options: SpreaderOptions,
+    prng: Prng,
+    port: SpreaderPort,
+  ) {
+    this.#store = store;
+    this.#peers = peers;
+    this.#options = options;
+    this.#prng = prng;
+    this.#port = port;
+    // Members drop the messages of one that has only just joined. Nodes that start together do not send together.
+    this.#onceMs = nowMs + Math.ceil(options.gossipMs * (0.25 + prng.unit() / 2));
+    this.#gossipMs = this.#onceMs;
+    this.#once = new Rumors(store);
+    this.#gossip = new Rumors(store);
+  }
+
+  get waiting(): number {
+    return this.#once.waiting + this.#gossip.waiting;
+  }
+
+  get dropped(): number {
+    return this.#once.dropped + this.#gossip.dropped;
+  }
+
+  /** True when records are sent once, and repaired by exchanges. */
+  get isRepaired(): boolean {
+    return this.#peers.areRepaired && this.#options.fanout > 0 && this.#options.intervalMs > 0;
+  }
+
+  /** The store has accepted a record. `isLocal`: this node has written it. */
+  add(slot: number, isLocal: boolean): void {
+    const { arrival } = this;
+    const writer = nodeOf(this.#store.table.writer(slot));
+    const isOurs = writer === this.#store.node;
+    // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
+    // is lost.
+    if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
+    if (this.#peers.near.size === 0) return;
+    if (!this.isRepaired) this.#addGossip(slot, isOurs);
+    else if (isLocal || (arrival && this.#peers.isRemote(arrival.peer))) {
+      // Nobody else in our zone has it. The origin could not serve the requests of all for a large one.
+      if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
+      else if (!this.#once.add(slot, 1)) this.#port.overflowed();
+    } else if (arrival?.by === 'gossip') this.#addGossip(slot, false);
+    else if (arrival?.by === 'exchange' && arrival.peer === writer) {
+      // Its writer may have reached nobody. But first wait for the copy that it may be about to send.
+      if (this.#gossip.waiting === 0) this.#gossipMs = arrival.nowMs + 2 * this.#options.gossipMs;
+      this.#addGossip(slot, false);
+    }
+  }
+
+  /** The record in this slot has come on the slices, so all members have it. */
+  noteSent(slot: number): void {
+    if (!this.isRepaired) return;
+    this.#gossip.delete(slot);
+    this.#once.delete(slot);
+  }
+
+  /** Keeps one list of rumors for each other zone. Call it when the peers have changed. */
+  followZones(): void {
+    const { remoteZones } = this.#peers;
+    for (const zone of this.#remoteZones.keys()) if (!remoteZones.has(zone)) this.#remoteZones.delete(zone);
+    for (const zone of remoteZones.keys()) {
+      if (this.#remoteZones.has(zone)) continue;
+      // Without a member that has the map, the zone could not get this node's own records when they were
+      // written.
+      const rumors = new Rumors(this.#store);
+      for (const slot of this.#store.group(SPACE.own, bytesOf(this.#store.node))) rumors.add(slot, REMOTE_COPIES);
+      this.#remoteZones.set(zone, rumors);
+    }
+  }
+
+  /** When tick() is due. */
+  get dueMs(): number {
+    const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;
+    return this.#hasGossip() ? Math.min(onceMs, this.#gossipMs) : onceMs;
+  }
+
+  tick(nowMs: number): void {
+    const { fanout, gossipMs } = this.#options;
+    const { near, remoteZones } = this.#peers;
+    if (nowMs >= this.#onceMs && this.#once.waiting > 0) {
+      this.#onceMs = nowMs + gossipMs;
+      const to = near.size > DIRECT_MAX ? SLICES : near.names;
+      this.#once.pack(this.#options.packetBytes, PACKETS_MAX, SLICES, (_, packet) =>
+        this.#port.send(to, RECORDS, packet),
+      );
+    }
+    if (nowMs < this.#gossipMs || !this.#hasGossip()) return;
+    this.#gossipMs = nowMs + gossipMs;
+    for (const [zone, rumors] of this.#remoteZones)
+      if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
+    if (this.#gossip.waiting > BURST_RECORDS && this.#gossip.shorten()) this.#port.overflowed();
+    if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
+  }
+
+  #addGossip(slot: number, isOurs: boolean): void {
+    const n = this.#peers.near.size + 1;
+    const times = Math.max(RETRANSMIT_MULT * Math.ceil(Math.log10(n + 1)), Math.min(n - 1, SEND_TO_ALL_MAX));
+    const least = isOurs || n <= SEND_TO_ALL_MAX + 1 ? times : BURST_TIMES;
+    if (!this.#gossip.add(slot, least, times - least)) this.#port.overflowed();
+  }
+
+  #sendRumors(rumors: Rumors, peers: readonly string[]): void {
+    rumors.pack(this.#options.packetBytes, PACKETS_MAX, peers, (to, packet) =>
+      this.#port.send(to, BODY.rumors, packet),
+    );
+  }
+
+  #hasGossip(): boolean {
+    if (this.#gossip.waiting > 0) return true;
+    for (const rumors of this.#remoteZones.values()) if (rumors.waiting > 0) return true;
+    return false;
+  }
+}

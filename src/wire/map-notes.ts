@@ -1,0 +1,34 @@
+import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
+
+/**
+ * A message of the layer `maps` that begins with 0 is a note, and this is its second byte. Older versions drop those
+ * that they do not know.
+ */
+export const NOTE = {
+  /** From our engine: the sender has maps in the form of the first version, without this layer. */
+  noLayer: 0,
+  clockRequest: 1,
+  clockAnswer: 2,
+  /** A whole message about a map follows. */
+  map: 3,
+  /** Records that every member gets once: hops left u8 | length of the map's name u8 | name | rumors. */
+  records: 4,
+  /** To our engine: length of the map's name u8 | name | its checksum u32 LE, or nothing when it is closed. */
+  checksum: 5,
+  /** From our engine: id of a map u32 LE. See Layer.checksumDiffers(). */
+  differs: 6,
+} as const;
+
+/** The id of a map's checksum in heartbeats. Its name follows the length at `at`. */
+export function mapIdAt(bytes: Uint8Array, at: number): number {
+  return mixBits(hashBytes(HASH_START, bytes, at + 1, Math.min(bytes.length, at + 1 + (bytes[at] ?? 0))));
+}
+
+export function wordBytes(value: number): Uint8Array {
+  return Uint8Array.of(value, value >>> 8, value >>> 16, value >>> 24);
+}
+
+/** undefined unless the bytes from `at` on are one u32 LE. */
+export function lastWord({ buffer, byteOffset, length }: Uint8Array, at: number): number | undefined {
+  return length === at + 4 ? new DataView(buffer, byteOffset).getUint32(at, true) : undefined;
+}
