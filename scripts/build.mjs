@@ -128,6 +128,7 @@ const bundles = [
   {
     ...cjs,
     entryPoints: { 'cjs/index': 'src/index.ts' },
+    isCompact: true,
     plugins: [lazyBuiltins],
     rewrite: withStaticImports,
   },
