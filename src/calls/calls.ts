@@ -17,9 +17,11 @@ export const INBOUND_BYTES_MAX = 256 * 1024 * 1024;
 const REDIAL_MS = 50;
 /**
  * Messages and requests can also travel without a link. They are given back when their link has not opened, or no
- * message has moved, for this time, ms. A link that was not used for this time is verified first.
+ * message has moved, for this time, ms. A link that was silent for this time is verified first.
  */
 const LINK_TIMEOUT_MS = 1000;
+/** A link that has not opened after this time is dialled anew, which is sooner than TCP's backoff, ms. */
+const DIAL_MS = 3000;
 const SWEEP_MS = 250;
 /** Least time between two warnings, ms. */
 const WARNING_PAUSE_MS = 10_000;
@@ -111,6 +113,7 @@ export class Calls {
       } else if (event.kind === 'closed') this.#onClosed(channel, event.why, event.isFault);
       else {
         this.#wake(channel);
+        if (channel instanceof Outbound) channel.heardMs = this.#host.clock.now();
         if (event.kind === 'data') {
           if (!channel.receive(event.data, event.credit)) this.#fault(channel, 'a frame is malformed');
         } else if (channel instanceof Outbound) {
@@ -178,10 +181,8 @@ export class Calls {
     }
     if (!link.isOpen && request.service <= SERVICE.requests && nowMs - link.progressMs >= LINK_TIMEOUT_MS)
       return 'the link does not open';
-    if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) {
-      link.progressMs = nowMs;
-      if (nowMs - link.usedMs >= LINK_TIMEOUT_MS) link.verify();
-    }
+    if (nowMs - link.usedMs >= SWEEP_MS && link.isIdle) link.progressMs = nowMs;
+    if (nowMs - link.heardMs >= LINK_TIMEOUT_MS) link.verify();
     link.usedMs = nowMs;
     link.add(request);
     return undefined;
@@ -311,8 +312,10 @@ export class Calls {
     const nowMs = clock.now();
     for (const link of [...this.#current.values()]) {
       if (nowMs - link.usedMs >= LINK_IDLE_MS && link.isIdle) this.#close(link, 'the link was idle');
+      else if (!link.isOpen && link.isWaiting && nowMs - link.heardMs >= DIAL_MS)
+        this.#close(link, 'the link does not open');
+      else if (link.isInDoubt && nowMs - link.verifiedMs >= LINK_TIMEOUT_MS) link.retire('the link does not answer');
       else if (nowMs - link.progressMs >= LINK_TIMEOUT_MS) {
-        if (link.isInDoubt) this.#close(link, 'the link does not answer');
         link.expel(SERVICE.messages, 'the link is stalled');
         if (!link.isOpen) link.expel(SERVICE.requests, 'the link does not open');
       }

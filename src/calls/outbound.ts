@@ -24,6 +24,10 @@ export class Outbound extends Channel {
   /** When it was last given a request, and when it last wrote one. */
   usedMs: number;
   progressMs: number;
+  /** When something last arrived on it, or else when it was dialled. */
+  heardMs: number;
+  /** When verify() last began. */
+  verifiedMs = 0;
   readonly #lanes: readonly Lane[] = Object.values(SERVICE).map(() => ({ waiting: new Fifo(), cancelled: 0, open: 0 }));
   readonly #open = new Map<number, Request>();
   /** Messages by the receipt that will confirm them. */
@@ -40,10 +44,11 @@ export class Outbound extends Channel {
     this.#wake = () => wake(this);
     this.usedMs = now();
     this.progressMs = this.usedMs;
+    this.heardMs = this.usedMs;
   }
 
   get isIdle(): boolean {
-    return this.#open.size === 0 && this.#unconfirmed.size === 0 && !this.isWaiting;
+    return this.#open.size === 0 && this.#unconfirmed.size <= Number(this.#proof === 'requested') && !this.isWaiting;
   }
 
   /** True when a request is in the queue. */
@@ -58,12 +63,14 @@ export class Outbound extends Channel {
   }
 
   /**
-   * Holds requests back until the other side confirms an empty record. An idle stream may have broken
+   * Holds requests back until the other side confirms an empty record. A silent stream may have broken
    * unnoticed: TCP has backed off in a partition, or a FIN was lost. A request that is written to it cannot
    * be repeated, because it may have run.
    */
   verify(): void {
-    if (this.isOpen) this.#proof ??= 'due';
+    if (!this.isOpen || this.isInDoubt) return;
+    this.#proof = 'due';
+    this.verifiedMs = this.#now();
   }
 
   get isInDoubt(): boolean {
@@ -73,6 +80,7 @@ export class Outbound extends Channel {
   flush(commands: LinkCommand[]): void {
     if (this.#proof === 'due') {
       this.#proof = 'requested';
+      this.#unconfirmed.push([]);
       this.write(commands, true);
     }
     if (!this.isOpen || this.isInDoubt) return;
