@@ -73,15 +73,8 @@ const SUITES = {
       return { SOCKADDR: buildGo('sockaddr') };
     },
   },
-  postgres: {
-    prepare() {
-      findProgram('pg_ctlcluster', 'postgresql');
-      return {
-        POSTGRES: installPackages('postgres'),
-        FIRST_ACTORS: optional('actors beside their first release', () => buildVersion('d7fbcc63')),
-      };
-    },
-  },
+  postgres: { prepare: preparePostgres },
+  'actors-upgrade': { prepare: () => ({ ...preparePostgres(), FIRST_ACTORS: buildVersion('d7fbcc63') }) },
   ecosystem: {
     wrapper: isolation,
     prepare: () => ({ HASHICORP: installFromConda('hashicorp', ECOSYSTEM), HAPROXY: unpackHaproxy() }),
@@ -287,6 +280,11 @@ function unpackDebian(name, program, libraries = '') {
   run('sh', ['-c', `(${fetch}) || { apt-get update -qq && ${fetch}; }`], { cwd: folder, stdio: 'ignore' });
   if (!existsSync(join(folder, program))) throw new Unavailable(`Debian's ${name} could not be fetched`);
   return folder;
+}
+
+function preparePostgres() {
+  findProgram('pg_ctlcluster', 'postgresql');
+  return { POSTGRES: installPackages('postgres') };
 }
 
 /** The folder with prometheus and promtool. */

@@ -11,6 +11,7 @@ import { whyNoNamespaces } from './namespace.ts';
 import { NamespaceTestbed } from './namespace-testbed.ts';
 import { makeProject, pack, packWithBug, ROOT } from './project.ts';
 import { randomScenario, type Scenario } from './scenario.ts';
+import { ACTORS } from './scenarios/actors.ts';
 import { ADDRESSES } from './scenarios/addresses.ts';
 import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
@@ -36,6 +37,7 @@ const FIXED: readonly Scenario[] = [
   ...DETECTOR,
   ...SHARD_CONTENTS,
   ...SHARDS,
+  ...ACTORS,
 ];
 const RANDOM_DEFAULT = 2;
 /** Only ends a scenario that hangs, ms. */

@@ -1,9 +1,13 @@
 // The process of one member. It is bundled into a project that has installed the package. It reads Requests
 // from standard input and writes Replies to standard output, one line of JSON each.
 import { appendFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as hearsay from 'hearsay';
+import { actors, CallRefused, postgresStore } from 'hearsay/actors';
+import type { ActorSetup } from '../../src/sim/chaos/actors/ledger.ts';
+import { ActorProgram } from '../../src/sim/chaos/actors/program.ts';
 import type { ProcessId, Report } from '../../src/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/sim/chaos/program.ts';
 import type { ShardSetup } from '../../src/sim/chaos/shards/ledger.ts';
@@ -16,9 +20,10 @@ export interface Scope {
   readonly cluster: hearsay.Cluster;
   readonly program: Program;
   counters(call: Parameters<typeof perform>[1]): unknown;
-  /** Starts `lists`, which appends its entries to the file `ledger`. */
+  /** These start `host`, which appends its entries to the file `ledger`. */
   hostLists(setup: ShardSetup, ledger: string): void;
-  lists?: ShardProgram;
+  hostAccounts(setup: ActorSetup, ledger: string, database: { readonly url: string; readonly packages: string }): void;
+  host?: ShardProgram | ActorProgram;
 }
 
 export type Request =
@@ -31,6 +36,11 @@ export type Reply =
   | { readonly id: number; readonly result?: unknown; readonly error?: string };
 
 const reply = (line: Reply): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
+
+const portOf = (ledger: string) => ({
+  record: (entry: object): void => appendFileSync(ledger, `${JSON.stringify(entry)}\n`),
+  sleep,
+});
 
 async function evaluate(scope: Scope, id: number, source: string, argument: unknown): Promise<void> {
   try {
@@ -56,8 +66,14 @@ const scope: Scope = {
   program,
   counters: (call) => perform(counters, call),
   hostLists(setup, ledger) {
-    const record = (entry: object): void => appendFileSync(ledger, `${JSON.stringify(entry)}\n`);
-    scope.lists = new ShardProgram(cluster, setup, { record, sleep });
+    scope.host = new ShardProgram(cluster, setup, portOf(ledger));
+  },
+  hostAccounts(setup, ledger, { url, packages }) {
+    const { Pool } = createRequire(packages)('pg');
+    const store = postgresStore(
+      new Pool({ connectionString: url, connectionTimeoutMillis: 4000 }).on('error', () => {}),
+    );
+    scope.host = new ActorProgram(cluster, setup, { ...portOf(ledger), store, actors, CallRefused });
   },
 };
 process.once('SIGTERM', () => void cluster.leave().then(() => process.exit(0)));

@@ -77,6 +77,13 @@ export class NamespaceTestbed implements Testbed {
     return this.#hosts.get(name) as Host;
   }
 
+  /** Unplugs a host. The next one of this name has the same address. */
+  async removeHost(name: string): Promise<void> {
+    const host = this.#hosts.get(name);
+    this.#hosts.delete(name);
+    if (host) await this.lan.removeHost(host);
+  }
+
   member(name: string): MemberProcess {
     const member = this.#members.get(name);
     if (!member) throw new Error(`no member with the name ${name} runs`);
@@ -110,7 +117,7 @@ export class NamespaceTestbed implements Testbed {
     const { name, seeds, isMoved, isBehindNat, key } = placement;
     for (const seed of seeds) this.#seeds.add(seed);
     if (isMoved) {
-      await this.#removeHost(name);
+      await this.removeHost(name);
       this.#numbers.delete(name);
     }
     const host = await this.host(name, isBehindNat);
@@ -128,7 +135,7 @@ export class NamespaceTestbed implements Testbed {
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
     await this.member(name).stop(how);
     this.#members.delete(name);
-    if (!this.#seeds.has(name)) await this.#removeHost(name);
+    if (!this.#seeds.has(name)) await this.removeHost(name);
   }
 
   pause(name: string, ms: number): void {
@@ -190,11 +197,5 @@ export class NamespaceTestbed implements Testbed {
   #numberOf(name: string): number {
     if (!this.#numbers.has(name)) this.#numbers.set(name, ++this.#lastNumber);
     return this.#numbers.get(name) as number;
-  }
-
-  async #removeHost(name: string): Promise<void> {
-    const host = this.#hosts.get(name);
-    this.#hosts.delete(name);
-    if (host) await this.lan.removeHost(host);
   }
 }

@@ -40,7 +40,7 @@ export async function makeProject(scratch: string, tarball: string): Promise<str
     outdir: project,
     outExtension: { '.js': '.mjs' },
     bundle: true,
-    external: ['hearsay'],
+    external: ['hearsay', 'hearsay/actors'],
     platform: 'node',
     format: 'esm',
     logLevel: 'error',

@@ -37,6 +37,7 @@ const SUBJECTS = {
   changes: 'each kind of change is made once, and must reach every member soon, in about one packet',
   chaos: 'up to 200 programs with default options that restart and are replaced',
   shards: 'hosts of shards, whose contents are followed through faults',
+  actors: 'durable actors that move money while hosts and their database fail',
 } as const;
 const FLAGS = Object.keys(SUBJECTS) as (keyof typeof SUBJECTS)[];
 

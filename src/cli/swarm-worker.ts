@@ -1,3 +1,4 @@
+import { runActorTrial } from '../sim/trial/actor-trial.ts';
 import { runChangeTrial } from '../sim/trial/change-trial.ts';
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runCutTrial } from '../sim/trial/cut-trial.ts';
@@ -17,6 +18,7 @@ export const TRIALS = {
   cuts: runCutTrial,
   changes: runChangeTrial,
   shards: runShardTrial,
+  actors: runActorTrial,
 } as const;
 
 /** Runs one trial in a thread of the swarm. */

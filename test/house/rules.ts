@@ -110,7 +110,19 @@ const ROOMS: Readonly<Record<string, Allowed>> = {
   'socket-io': { rooms: ['util', 'root'], modules: ['node:crypto', 'socket.io-adapter'] },
   // A simulated node has the Cluster of production, with a simulated clock and network.
   sim: {
-    rooms: [...ALL_KERNELS, 'wire', ...ENGINE, 'layers', 'leaf', 'state', 'shards', 'driver', ...IO_PORTS, 'cluster'],
+    rooms: [
+      ...ALL_KERNELS,
+      'wire',
+      ...ENGINE,
+      'layers',
+      'leaf',
+      'state',
+      'shards',
+      'driver',
+      ...IO_PORTS,
+      'cluster',
+      'actors',
+    ],
     modules: [],
   },
   loadtest: {

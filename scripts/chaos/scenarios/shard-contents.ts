@@ -1,50 +1,25 @@
 // The program and the checker of the shard trials, on real processes.
-import { appendFileSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import type { ShardSetup } from '../../../src/sim/chaos/shards/ledger.ts';
-import { type ShardFault, ShardRun, type ShardTestbed } from '../../../src/sim/chaos/shards/run.ts';
+import type { HostFault } from '../../../src/sim/chaos/shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from '../../../src/sim/chaos/shards/ledger.ts';
+import type { ShardProgram } from '../../../src/sim/chaos/shards/program.ts';
+import { ShardRun } from '../../../src/sim/chaos/shards/run.ts';
+import { hostTestbedOf } from '../host-testbed.ts';
 import type { Scenario } from '../scenario.ts';
 
 interface Plan {
   readonly setup: ShardSetup;
-  /** True: each host is a zone. */
+  /** True: each of the first hosts is a zone. */
   readonly hasZones: boolean;
   readonly hosts: readonly string[];
-  readonly episodes: readonly (readonly ShardFault[])[];
+  readonly episodes: readonly (readonly HostFault[])[];
 }
 
 function playOf({ setup, hasZones, hosts, episodes }: Plan): Scenario['play'] {
   return (run, testbed) => {
-    // All processes append to one file, so its lines are in the order of the events.
-    const ledger = join(testbed.folderOf('conductor'), 'ledger');
-    const fleet: ShardTestbed = {
-      get nowMs() {
-        return testbed.nowMs;
-      },
-      wait: (ms) => testbed.wait(ms),
-      async start(name, seeds) {
-        testbed.setUp(name, { options: hasZones ? { zone: name } : {} });
-        await run.start({ name, seeds });
-        await testbed.member(name).evaluate(({ hostLists }, given) => hostLists(...given), [setup, ledger] as const);
-      },
-      stop: (name, how) => run.stop(name, how),
-      pause: (name, ms) => run.pause(name, ms),
-      block: (name, ms) =>
-        void testbed
-          .member(name)
-          .evaluate((_, waitMs) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, waitMs), ms)
-          // The next call to a process that has ended reports that.
-          .catch(() => undefined),
-      setNetwork: (faults) => run.setNetwork(faults),
-      call: (name, method) =>
-        testbed.member(name).evaluate(({ lists }, key) => lists?.[key](), method) as Promise<never>,
-      record: (entry) => appendFileSync(ledger, `${JSON.stringify(entry)}\n`),
-      ledger: () =>
-        readFileSync(ledger, 'utf8')
-          .split('\n')
-          .slice(0, -1)
-          .map((line) => JSON.parse(line)),
-    };
+    if (hasZones) for (const name of hosts) testbed.setUp(name, { options: { zone: name } });
+    const fleet = hostTestbedOf<ShardProgram, LedgerEntry>(run, testbed, (member, ledger) =>
+      member.evaluate(({ hostLists }, given) => hostLists(...given), [setup, ledger] as const),
+    );
     return new ShardRun(fleet, setup).play(hosts, episodes);
   };
 }

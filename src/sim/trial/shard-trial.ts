@@ -1,7 +1,9 @@
 import { Prng } from '../../util/prng.ts';
-import type { ShardSetup } from '../chaos/shards/ledger.ts';
-import { SHARDS_SETTLE_MS, type ShardFault, ShardRun } from '../chaos/shards/run.ts';
-import { SimulatedShardTestbed } from '../chaos/shards/simulated-testbed.ts';
+import { describeFault, type HostFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from '../chaos/shards/ledger.ts';
+import { ShardProgram } from '../chaos/shards/program.ts';
+import { ShardRun } from '../chaos/shards/run.ts';
+import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
 /** Most hosts at once, and a quorum above half of them. */
@@ -13,7 +15,7 @@ interface Plan {
   readonly setup: ShardSetup;
   readonly hosts: readonly string[];
   readonly zones: number;
-  readonly episodes: readonly (readonly ShardFault[])[];
+  readonly episodes: readonly (readonly HostFault[])[];
 }
 
 /** Each episode has one or two disturbances, and mostly a change of hosts that overlaps them. */
@@ -33,14 +35,14 @@ function drawPlan(seed: number): Plan {
   const newHosts = (count: number): string[] => Array.from({ length: count }, () => `h${started++}`);
   const hosts = newHosts(quorum + random.below(3));
   let running = hosts;
-  const drawEpisode = (): ShardFault[] => {
+  const drawEpisode = (): HostFault[] => {
     const [first, second] = [pick(running), pick(running)];
     const side = zones
       ? running.filter((name) => zoneOf(name, zones) === zoneOf(first, zones))
       : [first, pick(running)];
     const kind = pick(['cut', 'cut', 'pause', 'block'] as const);
     const [atMs, ms] = [random.below(500), 500 + random.below(pick([3000, 8000]))];
-    const faults: ShardFault[] = [{ kind, hosts: kind === 'cut' ? side : [first], atMs, ms }];
+    const faults: HostFault[] = [{ kind, hosts: kind === 'cut' ? side : [first], atMs, ms }];
     if (random.below(3) === 0)
       faults.push({ kind: kind === 'block' ? 'pause' : 'block', hosts: [second], atMs: random.below(ms), ms });
     const change = pick([
@@ -64,15 +66,16 @@ function zoneOf(host: string, zones: number): string | undefined {
   return zones > 0 ? `z${Number(host.slice(1)) % zones}` : undefined;
 }
 
-function describe({ kind, hosts, atMs, ms }: ShardFault): string {
-  return `${kind} ${[...new Set(hosts)].join('+')} at ${atMs} ms${ms ? ` for ${ms} ms` : ''}`;
-}
-
 /** One to five hosts of shards under faults. Seeds 1, 5, 9 and so on have default options. */
 export async function runShardTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const { setup, hosts, zones, episodes } = drawPlan(seed);
   const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
-  const run = new ShardRun(new SimulatedShardTestbed(simulation, setup, (name) => zoneOf(name, zones)), setup);
+  const testbed = new SimulatedHostTestbed<ShardProgram, LedgerEntry>(
+    simulation,
+    (cluster, port) => new ShardProgram(cluster, setup, port),
+    (name) => zoneOf(name, zones),
+  );
+  const run = new ShardRun(testbed, setup);
   const error: unknown = await run.play(hosts, episodes).catch((thrown: unknown) => thrown);
   for (const { name } of simulation.up) simulation.crash(name);
   const nodes = hosts.length;
@@ -80,9 +83,9 @@ export async function runShardTrial(seed: number, options: TrialOptions = {}): P
     parameters: { seed, nodes, profile: 'fast', tuning: {}, lanNodes: [], clockRates: [], network: {}, faults: [] },
     details: [
       `seed ${seed}: ${nodes} hosts, ${zones} zones, ${JSON.stringify(setup)}`,
-      ...episodes.map((faults) => faults.map(describe).join(', ')),
+      ...episodes.map((faults) => faults.map(describeFault).join(', ')),
     ],
     boundMs: SHARDS_SETTLE_MS,
-    ...outcomeOf(error, run.slowestSettleMs),
+    ...outcomeOf(error, run.hosts.slowestSettleMs),
   };
 }

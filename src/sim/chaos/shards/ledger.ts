@@ -1,4 +1,5 @@
 import type { ShardLoss } from '../../../shards/types.ts';
+import type { HostEvent } from './hosts.ts';
 
 /** What the processes of a run and its conductor record, in the order of the events. */
 export type LedgerEntry =
@@ -11,9 +12,7 @@ export type LedgerEntry =
       readonly reason: ShardLoss['reason'];
       readonly writes: readonly string[];
     }
-  | { readonly type: 'killed'; readonly host: string }
-  /** Some host was cut off, paused or declared dead. */
-  | { readonly type: 'split' }
+  | HostEvent
   /** The faults are over, and these are the contents of all shards. */
   | { readonly type: 'settled'; readonly writes: readonly string[] };
 

@@ -4,29 +4,28 @@ import { textOf } from '../../../util/bytes.ts';
 import type { HearsayError } from '../../../util/errors.ts';
 import { Prng } from '../../../util/prng.ts';
 import { hashOf } from '../../../util/rendezvous.ts';
+import type { ProgramPort } from './hosts.ts';
 import type { LedgerEntry, ShardSetup } from './ledger.ts';
 
 const KEYS = Array.from({ length: 16 }, (_, i) => `key-${i}`);
-
-/** What the program needs from its process. */
-export interface ShardProgramPort {
-  record(entry: LedgerEntry): void;
-  sleep(ms: number): Promise<void>;
-}
 
 const parse = (state: Uint8Array | undefined): string[] => (state ? JSON.parse(textOf(state)) : []);
 
 /** A host whose shards are lists of uniquely named writes. It uses only the public API. */
 export class ShardProgram {
   readonly #cluster: Cluster;
-  readonly #port: ShardProgramPort;
+  readonly #port: ProgramPort<LedgerEntry>;
   readonly #shards: Shards;
   readonly #prng: Prng;
   readonly #running = new Set<Promise<unknown>>();
   #writes = 0;
   #isLoaded = false;
 
-  constructor(cluster: Cluster, { options, hasMerge, callbackMs, writeMs }: ShardSetup, port: ShardProgramPort) {
+  constructor(
+    cluster: Cluster,
+    { options, hasMerge, callbackMs, writeMs }: ShardSetup,
+    port: ProgramPort<LedgerEntry>,
+  ) {
     const { record, sleep } = port;
     const host = cluster.name;
     const work = () => callbackMs > 0 && sleep(this.#prng.below(callbackMs + 1));

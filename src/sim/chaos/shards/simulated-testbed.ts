@@ -1,21 +1,24 @@
+import type { Cluster } from '../../../cluster/cluster.ts';
 import { silentLogger } from '../../../cluster/events/logger.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { NetworkFaults } from '../testbed.ts';
-import type { LedgerEntry, ShardSetup } from './ledger.ts';
-import { ShardProgram } from './program.ts';
-import { SHARDS_SETTLE_MS, type ShardTestbed } from './run.ts';
+import { type HostTestbed, type ProgramPort, type ResultOf, SHARDS_SETTLE_MS } from './hosts.ts';
 
-/** Runs the hosts of a shard run in a simulation. */
-export class SimulatedShardTestbed implements ShardTestbed {
+/** Runs hosts in a simulation. */
+export class SimulatedHostTestbed<Program, Entry> implements HostTestbed<Program, Entry> {
   readonly #simulation: Simulation;
-  readonly #setup: ShardSetup;
+  readonly #create: (cluster: Cluster, port: ProgramPort<Entry>) => Program;
   readonly #zoneOf: (name: string) => string | undefined;
-  readonly #programs = new Map<string, ShardProgram>();
-  readonly #ledger: LedgerEntry[] = [];
+  readonly #programs = new Map<string, Program>();
+  readonly #ledger: Entry[] = [];
 
-  constructor(simulation: Simulation, setup: ShardSetup, zoneOf: (name: string) => string | undefined) {
+  constructor(
+    simulation: Simulation,
+    create: (cluster: Cluster, port: ProgramPort<Entry>) => Program,
+    zoneOf: (name: string) => string | undefined = () => undefined,
+  ) {
     this.#simulation = simulation;
-    this.#setup = setup;
+    this.#create = create;
     this.#zoneOf = zoneOf;
   }
 
@@ -39,7 +42,7 @@ export class SimulatedShardTestbed implements ShardTestbed {
     if (isKnown) while (!(await cluster.join(seeds).catch(() => 0))) await this.wait(500);
     if (seeds.length > 0) await simulation.untilAsync(() => node.engine.aliveCount > 1, SHARDS_SETTLE_MS);
     const sleep = (ms: number) => new Promise<void>((resolve) => node.link?.clock.after(ms, resolve));
-    this.#programs.set(name, new ShardProgram(cluster, this.#setup, { record: (entry) => this.record(entry), sleep }));
+    this.#programs.set(name, this.#create(cluster, { record: (entry) => this.record(entry), sleep }));
   }
 
   async stop(name: string, how: 'leave' | 'kill'): Promise<void> {
@@ -61,15 +64,16 @@ export class SimulatedShardTestbed implements ShardTestbed {
     if (isCut) this.#simulation.rule(({ from, to }) => (isCut(from, to) ? 'drop' : undefined));
   }
 
-  async call<M extends keyof ShardProgram>(name: string, method: M): Promise<Awaited<ReturnType<ShardProgram[M]>>> {
-    return (await this.#programs.get(name)?.[method]()) as Awaited<ReturnType<ShardProgram[M]>>;
+  async call<Method extends keyof Program>(name: string, method: Method): Promise<ResultOf<Program, Method>> {
+    const program = this.#programs.get(name) as Record<Method, () => unknown>;
+    return (await program[method]()) as ResultOf<Program, Method>;
   }
 
-  record(entry: LedgerEntry): void {
+  record(entry: Entry): void {
     this.#ledger.push(entry);
   }
 
-  ledger(): readonly LedgerEntry[] {
+  ledger(): readonly Entry[] {
     return this.#ledger;
   }
 }

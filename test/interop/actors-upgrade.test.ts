@@ -12,7 +12,7 @@ const COUNTERS = { init: () => ({ n: 0 }), methods: { add: (state) => ++state.n 
 const KEYS = Array.from({ length: 100 }, (_, i) => `é🙂${i}`);
 const OPTIONS = { bind: '127.0.0.1:0', profile: 'lan', logger: { debug() {}, info() {}, warn() {}, error() {} } };
 
-test.skipIf(!process.env['INTEROP_FIRST_ACTORS']).each(['with', 'without'])(
+test.each(['with', 'without'])(
   'a rolling upgrade and its rollback %s a store fail no call, and an odd host is refused',
   { timeout: 300_000 },
   async (kind) => {

@@ -1,0 +1,45 @@
+import { appendFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ChaosRun } from '../../src/sim/chaos/run.ts';
+import type { HostTestbed } from '../../src/sim/chaos/shards/hosts.ts';
+import type { MemberProcess } from './member-process.ts';
+import type { NamespaceTestbed } from './namespace-testbed.ts';
+
+/** Real processes as hosts. `open` makes a member a host, whose program appends its entries to the file `ledger`. */
+export function hostTestbedOf<Program, Entry>(
+  run: ChaosRun,
+  testbed: NamespaceTestbed,
+  open: (member: MemberProcess, ledger: string) => Promise<unknown>,
+): HostTestbed<Program, Entry> {
+  // All processes append to one file, so its lines are in the order of the events.
+  const ledger = join(testbed.folderOf('conductor'), 'ledger');
+  return {
+    get nowMs() {
+      return testbed.nowMs;
+    },
+    wait: (ms) => testbed.wait(ms),
+    async start(name, seeds) {
+      await run.start({ name, seeds });
+      await open(testbed.member(name), ledger);
+    },
+    stop: (name, how) => run.stop(name, how),
+    pause: (name, ms) => run.pause(name, ms),
+    block: (name, ms) =>
+      void testbed
+        .member(name)
+        .evaluate((_, waitMs) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, waitMs), ms)
+        // The next call to a process that has ended reports that.
+        .catch(() => undefined),
+    setNetwork: (faults) => run.setNetwork(faults),
+    call: (name, method) =>
+      testbed
+        .member(name)
+        .evaluate(({ host }, key) => Reflect.get(host as object, key).call(host), String(method)) as Promise<never>,
+    record: (entry) => appendFileSync(ledger, `${JSON.stringify(entry)}\n`),
+    ledger: () =>
+      readFileSync(ledger, 'utf8')
+        .split('\n')
+        .slice(0, -1)
+        .map((line) => JSON.parse(line)),
+  };
+}

@@ -1,0 +1,48 @@
+import type { HostEvent } from '../shards/hosts.ts';
+
+/** Each wallet pays one shop, so a fault touches such a pair or does not. */
+export const PAIRS = 8;
+export const OPENING_CENTS = 50;
+
+export const walletKey = (pair: number): string => `wallet-${pair}`;
+export const shopKey = (pair: number): string => `shop-${pair}`;
+
+/** The state of a wallet or a shop. */
+export interface Account {
+  cents: number;
+  /** The ids of transfers of one cent: those that a wallet has yet to deliver, or that a shop has received. */
+  transfers: string[];
+}
+
+/** What the processes of a run and its conductor record, in the order of the events. */
+export type ActorEntry =
+  | HostEvent
+  | { readonly type: 'began'; readonly id: string }
+  /** A reservation or a delivery. `code` is that of its error. */
+  | {
+      readonly type: 'ended';
+      readonly id: string;
+      readonly host: string;
+      readonly pair: number;
+      readonly isReservation: boolean;
+      readonly code?: string;
+      readonly message?: string;
+    }
+  /** Faults begin. They may fail the calls of these pairs, and all calls that these hosts make. */
+  | { readonly type: 'faults'; readonly pairs: readonly number[]; readonly hosts: readonly string[] }
+  /** The faults are over. A call that was sent into them may still end at its timeout. */
+  | { readonly type: 'over' }
+  /** The shards have settled since, so no call that begins from now on may fail. */
+  | { readonly type: 'settled' }
+  /** The faults ended HEALING_MS ago, so no call that has begun since may fail any more. */
+  | { readonly type: 'healed' }
+  /** All accounts, after each transfer was delivered. */
+  | { readonly type: 'audit'; readonly wallets: readonly Account[]; readonly shops: readonly Account[] };
+
+/** What all hosts of a run have in common. */
+export interface ActorSetup {
+  /** Absent options have their defaults. */
+  readonly options: { readonly count?: number; readonly quorum?: number; readonly idleMs?: number };
+  /** Pause between the payments of each host, ms. */
+  readonly payMs: number;
+}

@@ -1,0 +1,88 @@
+import { type HostFault, Hosts, type HostTestbed } from '../shards/hosts.ts';
+import { checkActorLedger } from './check-ledger.ts';
+import { type ActorEntry, walletKey } from './ledger.ts';
+import type { ActorProgram } from './program.ts';
+
+/** No call that begins after a fault has ended fails later than this, ms. */
+export const HEALING_MS = 5000;
+/** The load goes on for this long after that, ms. */
+const HEALED_LOAD_MS = 1500;
+/** The key whose row the fault `lock` holds. */
+export const LOCKED_KEY = walletKey(0);
+
+export interface DatabaseFault extends Omit<HostFault, 'kind'> {
+  /** `databaseCut` drops all packets between the database and `hosts`. The others have no hosts. */
+  readonly kind: 'databaseCut' | 'powerLoss' | 'lock';
+}
+
+export type ActorFault = HostFault | DatabaseFault;
+
+/** The database of all hosts. */
+export interface Database {
+  /** Resolves with the function that ends the fault. */
+  begin(fault: DatabaseFault): Promise<() => Promise<void>>;
+}
+
+/** Plays episodes of faults under load, and checks the calls and the money after each. */
+export class ActorRun {
+  readonly hosts: Hosts;
+  readonly #testbed: HostTestbed<ActorProgram, ActorEntry>;
+  readonly #database: Database;
+
+  constructor(testbed: HostTestbed<ActorProgram, ActorEntry>, database: Database) {
+    this.hosts = new Hosts(testbed);
+    this.#testbed = testbed;
+    this.#database = database;
+  }
+
+  async play(names: readonly string[], episodes: readonly (readonly ActorFault[])[]): Promise<void> {
+    const { hosts } = this;
+    for (const name of names) await hosts.start(name);
+    await hosts.settle();
+    for (const faults of episodes) await this.#playEpisode(faults);
+  }
+
+  async #playEpisode(faults: readonly ActorFault[]): Promise<void> {
+    const { hosts } = this;
+    const testbed = this.#testbed;
+    const struck = faults.flatMap((fault) => (isOfDatabase(fault) ? [] : fault.hosts));
+    testbed.record({ type: 'faults', pairs: await this.#touchedPairs(faults), hosts: struck });
+    await hosts.startLoad();
+    await Promise.all(faults.map((fault) => (isOfDatabase(fault) ? this.#inflict(fault) : hosts.inflict(fault))));
+    testbed.record({ type: 'over' });
+    await Promise.all([
+      // The status cannot know of an operation that still hangs on a connection to the database.
+      hosts.settle().then(() => faults.some(isOfDatabase) || testbed.record({ type: 'settled' })),
+      testbed.wait(HEALING_MS).then(() => testbed.record({ type: 'healed' })),
+    ]);
+    await testbed.wait(HEALED_LOAD_MS);
+    await Promise.all([...hosts.names].map((name) => testbed.call(name, 'stopLoad')));
+    await hosts.settle();
+    await testbed.call(hosts.oldest, 'audit');
+    checkActorLedger(testbed.ledger());
+  }
+
+  async #inflict(fault: DatabaseFault): Promise<void> {
+    await this.#testbed.wait(fault.atMs ?? 0);
+    const end = await this.#database.begin(fault);
+    await this.#testbed.wait(fault.ms ?? 0);
+    await end();
+  }
+
+  /** Overlapping faults move shards to each other's victims, so they touch all pairs. */
+  async #touchedPairs([fault, ...more]: readonly ActorFault[]): Promise<number[]> {
+    const pairs = await this.#testbed.call(this.hosts.oldest, 'placement');
+    const lockedShard = pairs[0]?.shards[0] as number;
+    const isTouched = ({ shards, owners }: (typeof pairs)[number]): boolean => {
+      if (!fault || more.length > 0 || fault.kind === 'cut' || fault.kind === 'powerLoss') return true;
+      if (fault.kind === 'lock') return shards.includes(lockedShard);
+      const isPlanned = fault.kind === 'join' || fault.kind === 'leave' || fault.kind === 'restart';
+      return !isPlanned && owners.some((owner) => fault.hosts.includes(owner));
+    };
+    return pairs.flatMap((pair, i) => (isTouched(pair) ? i : []));
+  }
+}
+
+function isOfDatabase(fault: ActorFault): fault is DatabaseFault {
+  return fault.kind === 'databaseCut' || fault.kind === 'powerLoss' || fault.kind === 'lock';
+}

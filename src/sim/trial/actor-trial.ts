@@ -1,0 +1,87 @@
+import { actors, CallRefused } from '../../actors/index.ts';
+import { Prng } from '../../util/prng.ts';
+import type { ActorEntry, ActorSetup } from '../chaos/actors/ledger.ts';
+import { ActorProgram } from '../chaos/actors/program.ts';
+import { type ActorFault, ActorRun } from '../chaos/actors/run.ts';
+import { SimulatedDatabase } from '../chaos/actors/simulated-database.ts';
+import { describeFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
+import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
+import { stage, type TrialOptions, type TrialReport } from './play.ts';
+
+/** Most hosts at once, and a quorum above half of them. */
+const HOSTS_MAX = 5;
+const QUORUM = 3;
+const EPISODES = 2;
+/** Simulated streams never retransmit, so a shorter cut would lose the calls that TCP delivers after it, ms. */
+const CUT_MIN_MS = 1000;
+const DISTURBANCES = ['cut', 'pause', 'block', 'databaseCut', 'powerLoss', 'lock'] as const;
+
+interface Plan {
+  readonly setup: ActorSetup;
+  readonly latencyMs: number;
+  readonly hosts: readonly string[];
+  readonly episodes: readonly (readonly ActorFault[])[];
+}
+
+/** Most episodes have one fault, so that some keys stay untouched. */
+function drawPlan(seed: number, random: Prng): Plan {
+  const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
+  const isDefault = seed % 4 === 1;
+  const quorum = isDefault ? 1 : pick([1, QUORUM]);
+  const options = isDefault ? {} : { count: pick([4, 24]), quorum, idleMs: pick([0, 500]) };
+  // The quorum survives the loss of one host.
+  const least = quorum + 1;
+  let started = 0;
+  const hosts = Array.from({ length: least + random.below(2) }, () => `h${started++}`);
+  let running = hosts;
+  const disturbance = (kind: (typeof DISTURBANCES)[number]): ActorFault => ({
+    kind,
+    hosts: kind === 'powerLoss' || kind === 'lock' ? [] : [pick(running)],
+    atMs: 500 + random.below(1000),
+    ms: (kind === 'cut' ? CUT_MIN_MS : 200) + random.below(pick([3000, 12_000])),
+  });
+  const change = (): ActorFault => {
+    const kind = pick([
+      'restart',
+      ...(running.length < HOSTS_MAX ? (['join'] as const) : []),
+      ...(running.length > least ? (['leave', 'kill', 'kill'] as const) : []),
+    ] as const);
+    const host = kind === 'join' ? `h${started++}` : pick(running);
+    if (kind !== 'restart') running = kind === 'join' ? [...running, host] : running.filter((name) => name !== host);
+    return { kind, hosts: [host], atMs: 500 + random.below(3000) };
+  };
+  const drawEpisode = (): ActorFault[] => {
+    const roll = random.below(8);
+    if (roll === 0) return [change()];
+    const first = disturbance(pick(DISTURBANCES));
+    if (roll > 2) return [first];
+    return [first, roll === 1 ? change() : disturbance(pick(DISTURBANCES.filter((kind) => kind !== first.kind)))];
+  };
+  const setup = { options, payMs: pick([100, 400, 1500]) + random.below(50) };
+  return { setup, latencyMs: pick([1, 20]), hosts, episodes: Array.from({ length: EPISODES }, drawEpisode) };
+}
+
+/** Durable actors that move money under faults. Seeds 1, 5, 9 and so on have default options. */
+export async function runActorTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
+  const random = new Prng(seed ^ 0x61_63_74_6f);
+  const { setup, latencyMs, hosts, episodes } = drawPlan(seed, random);
+  const { simulation, outcomeOf } = stage({ seed, history: 0, shareKernels: false }, options);
+  const database = new SimulatedDatabase(random, latencyMs);
+  const testbed = new SimulatedHostTestbed<ActorProgram, ActorEntry>(simulation, (cluster, port) => {
+    const store = database.storeOf(cluster.name, port.sleep);
+    return new ActorProgram(cluster, setup, { ...port, store, actors, CallRefused });
+  });
+  const run = new ActorRun(testbed, database);
+  const error: unknown = await run.play(hosts, episodes).catch((thrown: unknown) => thrown);
+  for (const { name } of simulation.up) simulation.crash(name);
+  const nodes = hosts.length;
+  return {
+    parameters: { seed, nodes, profile: 'fast', tuning: {}, lanNodes: [], clockRates: [], network: {}, faults: [] },
+    details: [
+      `seed ${seed}: ${nodes} hosts, up to ${latencyMs} ms to the database, ${JSON.stringify(setup)}`,
+      ...episodes.map((faults) => faults.map(describeFault).join(', ')),
+    ],
+    boundMs: SHARDS_SETTLE_MS,
+    ...outcomeOf(error, run.hosts.slowestSettleMs),
+  };
+}
