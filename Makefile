@@ -180,7 +180,8 @@ native: $(INSTALLED) ## Build the addon: cmake-js, else node-gyp, else the TypeS
 prebuilds: $(INSTALLED) ## Cross-compile the addon for every platform that the package serves (installs a compiler below out/)
 	@node scripts/prebuilds.mjs $(ARGS)
 
-record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash)
+record-release: $(INSTALLED) ## Record the public names and stored files of a released commit in test/released (COMMIT=hash; installs PostgreSQL)
+	@node scripts/interop.mjs --prepare postgres
 	@$(NODE_TS) scripts/release/record.ts $(COMMIT)
 
 clean: ## Remove everything that was built (node_modules stays)

@@ -10,10 +10,11 @@ import { newestChange } from './newest.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(root);
 const OUT = join(root, 'out', 'interop');
-/** The commit that settled the wire, the release without links and topics, and the last release. */
+/** The commit that settled the wire, the releases without links and without actors, and the last release. */
 const SETTLED = 'eecc2c65a3';
 const EARLIER = '2382bf0';
-const RELEASED = '8f92703';
+const PREVIOUS = '8f92703';
+const RELEASED = 'd7fbcc63';
 /** The exit code of scripts/release/build.ts when the history lacks the commit. */
 const EXIT_NO_COMMIT = 3;
 /** From conda-forge. docs/consul.md names these versions. */
@@ -41,6 +42,7 @@ const SUITES = {
     prepare: () => ({
       SETTLED: buildVersion(SETTLED),
       EARLIER: buildVersion(EARLIER),
+      PREVIOUS: buildVersion(PREVIOUS),
       RELEASED: buildVersion(RELEASED),
     }),
   },
@@ -82,7 +84,7 @@ const SUITES = {
   adapters: {
     prepare: () => ({
       ADAPTERS: installPackages('adapters'),
-      RELEASED: optional('adapters beside the last release', () => buildVersion(RELEASED)),
+      PREVIOUS: optional('adapters beside an earlier release', () => buildVersion(PREVIOUS)),
       // The other tests of the suite run without Redis, but its absence is reported.
       REDIS: attempt('adapters', findRedis) ?? '',
     }),

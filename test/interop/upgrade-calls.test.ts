@@ -35,7 +35,7 @@ test('questions, reliable messages and shards work beside a member of release 23
   expect((await old.stats()).engine.streamsRejected).toBe(0);
 });
 
-test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
+test.each(['INTEROP_EARLIER', 'INTEROP_PREVIOUS', 'INTEROP_RELEASED'])(
   'members and leaves of %s and ours reach each other',
   async (variable) => {
     const released = await importRelease(variable);
@@ -58,7 +58,7 @@ test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
   },
 );
 
-test.each(['INTEROP_EARLIER', 'INTEROP_RELEASED'])(
+test.each(['INTEROP_EARLIER', 'INTEROP_PREVIOUS', 'INTEROP_RELEASED'])(
   'a member of %s that we met through memberlist answers our questions',
   async (variable) => {
     const released = await importRelease(variable);

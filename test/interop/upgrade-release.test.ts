@@ -1,4 +1,4 @@
-// A cluster of the last two releases, with programs and agents, is upgraded member by member while all of
+// A cluster of the last three releases, with programs and agents, is upgraded member by member while all of
 // them write maps and KV, offer services and broadcast.
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { afterAll, expect, it, vi } from 'vitest';
 import { freePort, stopChild } from './children.ts';
 
 const PRESENT = fileURLToPath(new URL('../..', import.meta.url));
-const { INTEROP_EARLIER: EARLIER = '', INTEROP_RELEASED: RELEASED = '' } = process.env;
+const { INTEROP_EARLIER: EARLIER = '', INTEROP_PREVIOUS: PREVIOUS = '', INTEROP_RELEASED: RELEASED = '' } = process.env;
 const PROGRAM = fileURLToPath(new URL('upgrade/loaded-member.mjs', import.meta.url));
 const POLL = { timeout: 30_000, interval: 200 };
 /** Writes that the cluster makes between two steps of the upgrade. */
@@ -160,7 +160,7 @@ class Agent {
 }
 
 // Guarantee release-3
-it('an upgrade from the last two releases under load loses no member, write, instance or broadcast', async () => {
+it('an upgrade from the last three releases under load loses no member, write, instance or broadcast', async () => {
   const programs: Program[] = [];
   const agents: Agent[] = [];
   for (const name of ['p0', 'p1', 'p2']) programs.push(new Program(name, await freePort()));
@@ -188,7 +188,8 @@ it('an upgrade from the last two releases under load loses no member, write, ins
     await vi.waitUntil(() => history.writes >= goal, POLL);
   };
 
-  for (const [i, member] of all.entries()) await member.start(i < 3 ? RELEASED : EARLIER, seedsOf(all.slice(0, i)));
+  const versions = [RELEASED, RELEASED, PREVIOUS, EARLIER, EARLIER];
+  for (const [i, member] of all.entries()) await member.start(versions[i] as string, seedsOf(all.slice(0, i)));
   await untilWhole();
   for (const member of all) {
     await member.leave();

@@ -5,11 +5,15 @@ import { bench, importRelease } from './harness.ts';
 const { cleanup } = bench();
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-test.each([1, 3])(
-  'a rolling upgrade of shard hosts and its rollback lose no state (quorum %i)',
+test.each([
+  ['INTEROP_PREVIOUS', 1],
+  ['INTEROP_PREVIOUS', 3],
+  ['INTEROP_RELEASED', 3],
+] as const)(
+  'a rolling upgrade of shard hosts and its rollback lose no state (%s, quorum %i)',
   { timeout: 120_000 },
-  async (quorum) => {
-    const released = await importRelease('INTEROP_RELEASED');
+  async (variable, quorum) => {
+    const released = await importRelease(variable);
     const options = { bind: '127.0.0.1:0', profile: 'lan' } as const;
     const client: Cluster = await released.Cluster.start({ name: 'client', ...options });
     cleanup.add(() => client.stop());

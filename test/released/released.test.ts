@@ -6,6 +6,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../../scripts/release/build.ts';
 import { jsonFieldsOf } from '../../scripts/release/json-fields.ts';
 import { namesOf } from '../../scripts/release/names.ts';
+import { readHandoff } from '../../scripts/release/stored-actors.ts';
 import { readAgent } from '../../scripts/release/stored-agent.ts';
 import { readMap } from '../../scripts/release/stored-map.ts';
 import { PublicTypes } from '../../scripts/release/types.ts';
@@ -25,7 +26,7 @@ beforeAll(async () => {
 });
 
 it('all releases are recorded, and a name that does not exist is missed', () => {
-  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0', '8f92703']));
+  expect(RELEASES).toEqual(expect.arrayContaining(['83dd618', '2382bf0', '8f92703', 'd7fbcc63']));
   const stats = 'hearsay Cluster # stats ()';
   expect(
     [`${stats} engine inboxFull`, `${stats} engine absent`, 'hearsay Absent'].map((path) => types.has(path)),
@@ -51,6 +52,13 @@ describe.each(RELEASES)('release %s', (commit) => {
   it('its map snapshot opens whole', async () => {
     expect(await readMap(ROOT, pathOf('map.snapshot'))).toEqual(JSON.parse(read('map.expected.json')));
   });
+
+  // Guarantee release-2. test/interop/postgres-released.test.ts opens its tables.
+  if (existsSync(pathOf('actors.handoff'))) {
+    it('the handoff of its actors opens whole', async () => {
+      expect(await readHandoff(ROOT, pathOf('actors.handoff'))).toEqual(JSON.parse(read('actors.expected.json')));
+    });
+  }
 
   if (existsSync(pathOf('agent'))) {
     // Guarantee release-1

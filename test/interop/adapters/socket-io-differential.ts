@@ -187,20 +187,17 @@ export function describeSocketIoDifferential(project: Project): void {
       expect(warnings.at(-1)).toMatch(/connectionStateRecovery/);
     });
 
-    it.runIf(process.env['INTEROP_RELEASED'])(
-      'works in both directions with a server of the last release',
-      async () => {
-        const released = createRequire(join(process.env['INTEROP_RELEASED'] as string, 'package.json'));
-        const seeds: string[] = [];
-        const pair = [await serve({ adapter: await hearsayAdapter(seeds, released) })];
-        pair.push(await serve({ adapter: await hearsayAdapter(seeds) }));
-        for (const [i, io] of pair.entries()) {
-          const { received } = await play([io, pair[1 - i]], [STEPS['room']]);
-          expect(received).toEqual(Array(2).fill([[0], 'end']));
-          expect(await io.of(`/doc-${namespaces - 1}`).fetchSockets()).toHaveLength(2);
-          expect(await io.of(`/only-${i}`).fetchSockets()).toEqual([]);
-        }
-      },
-    );
+    it.runIf(process.env['INTEROP_PREVIOUS'])('works in both directions with a server of release 8f92703', async () => {
+      const released = createRequire(join(process.env['INTEROP_PREVIOUS'] as string, 'package.json'));
+      const seeds: string[] = [];
+      const pair = [await serve({ adapter: await hearsayAdapter(seeds, released) })];
+      pair.push(await serve({ adapter: await hearsayAdapter(seeds) }));
+      for (const [i, io] of pair.entries()) {
+        const { received } = await play([io, pair[1 - i]], [STEPS['room']]);
+        expect(received).toEqual(Array(2).fill([[0], 'end']));
+        expect(await io.of(`/doc-${namespaces - 1}`).fetchSockets()).toHaveLength(2);
+        expect(await io.of(`/only-${i}`).fetchSockets()).toEqual([]);
+      }
+    });
   });
 }
