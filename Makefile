@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -120,6 +120,14 @@ attack: build ## Attack a working cluster: what each attacker spends, what the c
 
 sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their full form
 	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
+
+smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer (half a minute)
+	@for kind in '' --maps --zones --cuts --chaos --shards; do node dist/cli/main.js sim-swarm --from 1001 --seeds 3 --threads 1 --quiet $$kind; done
+	@node scripts/plant-bugs.mjs --seeds 10 --only weak-refutation,believed-accusations
+	@node scripts/fuzz.mjs --count 100000 --seed 1
+
+coverage: build ## Report in coverage/ which lines of src/ the tests run in their own process (ARGS picks tests)
+	@$(VITEST) --coverage $(ARGS)
 
 test-all-nodes: build ## Run the tests on Node 20, 22 and 24
 	@node scripts/test-all-nodes.mjs $(ARGS)

@@ -31,6 +31,8 @@ const SEPARATE = [
 
 /** `make sweeps`: see test/helpers/sweep.ts. */
 const isSweeping = process.env['HEARSAY_SWEEPS'] === '1';
+/** `make coverage`. Vitest can attribute code only to the sources that it has loaded itself. */
+const isCovering = process.argv.includes('--coverage');
 
 /** Vitest has to import a file to see its tags. Reading it is much cheaper. */
 function filesWithoutSweeps(): string[] {
@@ -58,7 +60,9 @@ export default defineConfig({
     ],
     // Tests need no public certificates, and loading them triples the start of each process.
     env: { NODE_EXTRA_CA_CERTS: '' },
-    experimental: { viteModuleRunner: false, nodeLoader: false },
+    experimental: { viteModuleRunner: isCovering, nodeLoader: false },
+    coverage: { include: ['src/**/*.ts'], reporter: ['text-summary', 'html'], reportOnFailure: true },
+    server: { deps: { external: [/\/(dist|modules)\//] } },
     setupFiles: ['test/helpers/setup.ts'],
     // These only end tests that hang, so they are long enough for a machine that is busy with other things.
     testTimeout: isSweeping ? 3_600_000 : 120_000,

@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as Actors from '../../src/actors/index.ts';
 import type * as Hearsay from '../../src/index.ts';
+import type { Resolved } from '../../src/util/options.ts';
 import { startPostgres } from '../postgres.ts';
 
 /** Keys that each format has to escape or hash. The last actor is deleted again. */
@@ -67,7 +68,7 @@ async function read(notes: ReturnType<Notes>): Promise<unknown[]> {
   return states;
 }
 
-type Callbacks = Required<Pick<Hearsay.ShardsOptions<unknown>, 'gain' | 'lose'>>;
+type Callbacks = Resolved<Pick<Hearsay.ShardsOptions<unknown>, 'gain' | 'lose'>>;
 
 /** A cluster whose shards() lets `change` replace the callbacks of the actors. */
 function intercepted(cluster: Hearsay.Cluster, change: (options: Callbacks) => Partial<Callbacks>): Host {
