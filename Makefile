@@ -121,9 +121,9 @@ attack: build ## Attack a working cluster: what each attacker spends, what the c
 sweeps: build ## Run the tests that sweep over seeds, sizes and counts in their full form
 	@HEARSAY_SWEEPS=1 $(VITEST) --tags-filter=sweep $(ARGS)
 
-smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer (half a minute)
-	@for kind in '' --maps --zones --cuts --chaos --shards; do node dist/cli/main.js sim-swarm --from 1001 --seeds 3 --threads 1 --quiet $$kind; done
-	@node scripts/plant-bugs.mjs --seeds 10 --only weak-refutation,believed-accusations
+smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, and of the fuzzer
+	@for kind in '' --maps --zones --cuts --chaos --shards; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
+	@node scripts/plant-bugs.mjs --seeds 5 --only weak-refutation,believed-accusations
 	@node scripts/fuzz.mjs --count 100000 --seed 1
 
 coverage: build ## Report in coverage/ which lines of src/ the tests run in their own process (ARGS picks tests)

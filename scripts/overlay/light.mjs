@@ -2,7 +2,7 @@
 // share one list of members, and a packet is a function call after some virtual time. There are no probes and
 // no gossip.
 import { broadcast } from '../../modules/layers/broadcast/index.js';
-import { ringPosition } from '../../modules/protocol/base/ring.js';
+import { ringPosition } from '../../modules/util/ring.js';
 import { EventHeap } from '../../modules/sim/time/event-heap.js';
 import { bytesOf } from '../../modules/util/bytes.js';
 import { mixBits } from '../../modules/util/hash.js';

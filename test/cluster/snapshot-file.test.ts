@@ -1,6 +1,6 @@
 // Snapshots of replicated maps on full disks, and beside files and links of other programs.
 import { execFile } from 'node:child_process';
-import { readdir, readFile, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ClusterMap } from 'hearsay';
@@ -90,4 +90,12 @@ describe('a snapshot', () => {
     await (await filledMap('a')).snapshot(file);
     expect((await readdir(directory)).sort()).toEqual(['m.map', ...names.slice(1)].sort());
   });
+});
+
+it('restore() refuses 3 GiB that are no snapshot by their first bytes', async () => {
+  const file = join(directory, 'sparse');
+  await writeFile(file, '');
+  await truncate(file, 3 * 2 ** 30);
+  const map = (await startNode('a', { thread: 'inline' })).map('m');
+  await expect(map.restore(file)).rejects.toThrow('it does not begin like a snapshot');
 });

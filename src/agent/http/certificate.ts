@@ -1,6 +1,7 @@
-import { readFileSync, unwatchFile, watchFile } from 'node:fs';
+import { unwatchFile, watchFile } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { HearsayError } from '../../util/errors.ts';
+import { readBytes } from '../input/text.ts';
 import type { Certificate, ServerFace } from './server-face.ts';
 
 /** How often the files are looked at, ms. Certificates are renewed weeks before they end. */
@@ -45,7 +46,7 @@ export class CertificateRenewal {
 /** The contents of both files. Throws ERR_CONFIG_INVALID when they cannot be used. */
 export function readCertificate({ certFile, keyFile }: Certificate): string {
   try {
-    const [cert, key] = [readFileSync(certFile, 'utf8'), readFileSync(keyFile, 'utf8')];
+    const [cert, key] = [readBytes(certFile).toString(), readBytes(keyFile).toString()];
     createSecureContext({ cert, key });
     return `${cert}\0${key}`;
   } catch (error) {

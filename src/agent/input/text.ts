@@ -48,6 +48,13 @@ export function readText(path: string): Text {
   return decodeText(path, readStart(path));
 }
 
+/** Reads a file as it is, such as a certificate. Throws an InputError. */
+export function readBytes(path: string): Buffer {
+  const bytes = readStart(path);
+  if (bytes.length > FILE_BYTES_MAX) throw new InputError(`${path} is larger than ${FILE_BYTES_MAX / 2 ** 20} MiB`);
+  return bytes;
+}
+
 /** At most one byte above the limit. A pipe or a device does not report its size. */
 function readStart(path: string): Buffer {
   const bytes = Buffer.allocUnsafe(FILE_BYTES_MAX + 1);

@@ -14,7 +14,8 @@ import type {
 } from '../../state/replicated-map.ts';
 import type { ExchangeReport } from '../../state/replication/exchanges.ts';
 import type { RestoredSnapshot } from '../../state/store/snapshot.ts';
-import { MAGIC_BYTES_MAX, newerVersionProblem } from '../../state/store/snapshot-version.ts';
+import { MAGIC, MAGIC_BYTES_MAX, newerVersionProblem } from '../../state/store/snapshot-version.ts';
+import { bytesEqual } from '../../util/bytes.ts';
 import type { Clock } from '../../util/clock.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { EventBuffer } from '../../util/event-buffer.ts';
@@ -360,7 +361,10 @@ export class ClusterMap extends EventEmitter<ClusterMapEvents> {
   async #read(file: string): Promise<RestoredSnapshot> {
     let bytes: Uint8Array;
     try {
-      bytes = await readFile(file);
+      // The start is enough to refuse a file that is no snapshot, however large it is. A pipe shows none.
+      const start = await readStart(file, MAGIC_BYTES_MAX);
+      const isForeign = start.length > 0 && !bytesEqual(start.subarray(0, MAGIC.length), MAGIC);
+      bytes = isForeign ? start : await readFile(file);
     } catch (cause) {
       throw failed('read', file, cause);
     }

@@ -314,6 +314,8 @@ export function httpServerContract(name: string, choice: Pick<ListenOptions, 'se
         expect([await names(), server.renewCertificate()]).toEqual(['localhost', false]);
         writeFileSync(pem, 'half a fi');
         expect(() => server.renewCertificate()).toThrow('the certificate is unusable');
+        writeFileSync(pem, Buffer.alloc(5 * 2 ** 20));
+        expect(() => server.renewCertificate()).toThrow('is larger than 4 MiB');
         expect(await names()).toBe('localhost');
         copyFileSync(new URL('../renewed.pem', import.meta.url), pem);
         expect([server.renewCertificate(), await names()]).toEqual([true, 'renewed']);
