@@ -20,6 +20,8 @@ export function currentChain(): readonly Frame[] {
 /** What a call that is made now must wait for. It rejects when the call must not be made. */
 export function outputGate(): Promise<unknown> | undefined {
   const run = synchronous ?? storage.getStore();
+  // One that hangs beyond its timeout must not hold up all calls of the process.
+  for (const one of untracked) if (one.isOver) untracked.delete(one);
   if (synchronous || untracked.size === 0) return run?.isHeld ? run.confirmed() : undefined;
   return Promise.all([run, ...untracked].map((one) => one?.isHeld && one.confirmed()));
 }

@@ -15,7 +15,12 @@ import { decodeRequest, describeRequest } from './wire.ts';
 /** The part of a Cluster that actors use. */
 export type ActorsCluster = Pick<Cluster, 'shards' | 'self'>;
 
-const HOOKS: HostHooks<ActorShard> = { describe: describeRequest, release: (shard) => shard.release(), countActors };
+const HOOKS: HostHooks<ActorShard> = {
+  describe: describeRequest,
+  release: (shard) => shard.release(),
+  distrust: ({ states }) => states.distrust?.(),
+  countActors,
+};
 
 export function hostActors(cluster: ActorsCluster, definition: Definition): Shards {
   const { name, store, timeoutMs, placement } = definition;

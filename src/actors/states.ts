@@ -13,6 +13,8 @@ export interface Session {
 export interface States {
   /** The session for a call that starts now. */
   session(): Session | Promise<Session>;
+  /** Another host may have written them. */
+  distrust?(): void;
   /** The shard has closed. */
   close(): void;
 }

@@ -43,6 +43,10 @@ export class StoredStates implements States {
     return this.#opening;
   }
 
+  distrust(): void {
+    if (this.#current) this.#current.confirmedMs = Number.NEGATIVE_INFINITY;
+  }
+
   close(): void {
     this.#current?.close();
   }
@@ -88,12 +92,13 @@ interface Failure {
 /** What is known while no other host acquires the shard. One commit runs at a time, and later calls share the next. */
 class FencedSession implements Session {
   readonly acquiredMs: number;
+  /** When the token was last known to be current. */
+  confirmedMs: number;
   /** Why nothing that this session has read can be trusted any more. */
   failure: Failure | undefined;
   readonly #shard: StoredShard;
   readonly #cache: StateCache;
   #token: number;
-  #confirmedMs: number;
   #next: Batch | undefined;
   #isCommitting = false;
 
@@ -102,11 +107,11 @@ class FencedSession implements Session {
     this.#token = token;
     this.#cache = new StateCache(shard.clock, shard.idleMs, (key) => !shard.isBusy(key));
     this.acquiredMs = shard.clock.now();
-    this.#confirmedMs = this.acquiredMs;
+    this.confirmedMs = this.acquiredMs;
   }
 
   get isTrusted(): boolean {
-    return !this.failure && this.#shard.clock.now() - this.#confirmedMs < TRUSTED_MS;
+    return !this.failure && this.#shard.clock.now() - this.confirmedMs < TRUSTED_MS;
   }
 
   read(key: string): StoredState | undefined | Promise<StoredState | undefined> {
@@ -148,7 +153,7 @@ class FencedSession implements Session {
       const failure = await this.#commit(batch.changes);
       if (failure) this.#fail(batch, failure);
       else {
-        this.#confirmedMs = this.#shard.clock.now();
+        this.confirmedMs = this.#shard.clock.now();
         batch.resolve();
       }
     }

@@ -26,6 +26,25 @@ export type ActorStub<Methods> = {
     : never;
 };
 
+/**
+ * `never` for a state that is certainly not JSON, and otherwise `unknown`. It marks the result of actors() and not
+ * `init`, where it would reject every generic state too.
+ */
+export type IfJson<State> = true extends HasNonJson<State> ? never : unknown;
+
+/** It looks four levels deep, because a state may be recursive. The first test finds `any` and `never`. */
+type HasNonJson<T, Depth extends unknown[] = []> = [T] extends [{ readonly isAnyOrNever: true }]
+  ? false
+  : [T] extends [ReadonlySet<unknown> | ReadonlyMap<unknown, unknown> | Date | RegExp | ArrayBufferView | bigint]
+    ? true
+    : Depth['length'] extends 4
+      ? false
+      : T extends readonly (infer Item)[]
+        ? HasNonJson<Item, [...Depth, 0]>
+        : T extends object
+          ? { [Key in keyof T]: HasNonJson<T[Key], [...Depth, 0]> }[keyof T]
+          : false;
+
 /** The definition of actors, which makes a member one of their hosts. All hosts need the same `count`. */
 export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'count' | 'quorum' | 'minUptimeMs'> {
   /** The state of a new actor: a JSON object or array. It is stored once a method has changed it. */

@@ -198,6 +198,11 @@ export class Copies {
     this.onChange(copy.id);
   }
 
+  /** The copy has met another, which may have taken its fencing token. */
+  distrust({ phase, tenure }: Copy): void {
+    if (phase === 'open') this.#callbacks[ACTOR_HOOKS]?.distrust(tenure?.value);
+  }
+
   /** Keeps a copy from being offered for a while. */
   keep(copy: Copy, ms: number): void {
     copy.isStaying = true;

@@ -9,7 +9,6 @@ import { isSameStorage } from './storage.ts';
 /** What offers need from their host. */
 export interface OfferPort {
   readonly hasLease: boolean;
-  readonly hasStore: boolean;
   mayServe(): boolean;
 }
 
@@ -95,9 +94,8 @@ export class Offers {
     if (isSuspended && !offered.isDoubt) own.revive(offered.epoch);
     // A survey that is running must notice that the offered copy has come here.
     copies.put(own);
-    // The other copy may have taken the fencing token, which a shard that opens again acquires anew.
-    if (this.#port.hasStore && own.phase === 'open') await copies.close(own);
-    if (!state) return copies.has(own);
+    copies.distrust(own);
+    if (!state) return true;
     if (own.phase === 'open' && (!keepsOwn || (isConflict && copies.canMerge))) await copies.close(own);
     if (!copies.has(own)) return false;
     const isOwnKept = keepsOwn && (own.phase === 'open' || own.state !== undefined);

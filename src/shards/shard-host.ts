@@ -91,7 +91,7 @@ export class ShardHost {
     this.#lease = lease;
     this.#presence = presence;
     this.claims = new Claims(context, copies, { takeoverMs, lease, presence, discovery, mayServe });
-    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, hasStore: !!this.#store, mayServe });
+    this.#offers = new Offers(context, copies, presence, { hasLease: quorum > 1, mayServe });
     this.#handoffs = new Handoffs(context, copies, presence, {
       wake: (isForAll) => this.#wake(isForAll),
       onHandedOver: (id, receiver) => {

@@ -30,6 +30,8 @@ export interface HostHooks<Shard = unknown> {
   describe(key: string, data: string): string;
   /** The shard is about to close, so the calls that have not begun should be redirected. */
   release(shard: Shard): void;
+  /** Another host has served the shard too. */
+  distrust(shard: Shard): void;
   /** The number of actors in what `lose` has returned. */
   countActors(state: Uint8Array): number;
 }

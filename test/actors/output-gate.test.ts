@@ -23,6 +23,7 @@ async function start(hosts) {
       if (spend(wallet)) await credit();
     },
     chaining: (wallet) => spend(wallet) && Promise.resolve().then(credit),
+    hanging: () => new Promise(() => {}),
     forgetting(wallet) {
       if (spend(wallet)) void codeOf(credit());
     },
@@ -73,6 +74,14 @@ test.each(WAYS)('%s: a deposit whose commit fails is not spent', async (pay) => 
   expect(await Promise.all([deposit, codeOf(wallet[pay]())])).toEqual(['ERR_OUTCOME_UNKNOWN', 'ERR_STORE_FAILED']);
   await sim.runAsync(1000);
   expect(paid).toEqual([]);
+});
+
+test('a method that hangs on state that was never confirmed holds up no other call', async () => {
+  const { caller, faults } = await start(1);
+  faults.commit = () => Promise.reject(new Error('cancelled'));
+  expect(await codeOf(caller.get('k').hanging())).toBe('ERR_STORE_FAILED');
+  faults.commit = undefined;
+  expect(await caller.get('other').set(1)).toBe(1);
 });
 
 test('wallets that were emptied during a cut of 4 s do not pay after it', async () => {

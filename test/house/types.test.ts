@@ -53,3 +53,19 @@ test("the README's first program compiles under the checks of tsc --init, and ev
   const checks = types.map((type, i) => `export type Check${i} = None<Refusing<${type}>>;`);
   expect(complaintsOf('typescript', INIT, 'mts', [first, REFUSING, ...checks].join('\n'))).toBe('');
 });
+
+test('actors whose state is not JSON cannot be used, and a generic or recursive state can', () => {
+  const program = `
+    import type { Cluster } from 'hearsay';
+    import { actors } from 'hearsay/actors';
+    declare const cluster: Cluster;
+    interface Tree { name?: string; children: Tree[]; any: any; unknown: unknown; byId: Record<string, number> }
+    const methods = { ping: () => 1 };
+    export const generic = <S extends object>(init: () => S) => actors(cluster, 'a', { init, methods }).get('k').ping();
+    export const tree = (init: () => Tree) => actors(cluster, 'a', { init, methods }).get('k').ping();
+    actors(cluster, 'a', { init: () => ({ items: [] }), methods }).get('k');
+    actors(cluster, 'a', { init: () => ({ users: new Set() }), methods }).get('k');
+    actors(cluster, 'a', { init: () => ({ bids: [] as { at: Date }[] }), methods }).get('k');`;
+  const lines = complaintsOf('typescript', INIT, 'mts', program).match(/(?<=main\.mts\()\d+/g);
+  expect(lines).toEqual(['10', '11']);
+});

@@ -128,7 +128,10 @@ export class Batcher {
     const isLate = ({ due }: Operation): boolean => due.sendMs <= nowMs;
     if (batch.operations.some(isLate)) {
       this.#close(batch);
-      rejectUnchanged(batch.operations.filter(isLate), batch.error ?? new Error('no connection was free in time'));
+      rejectUnchanged(
+        batch.operations.filter(isLate),
+        batch.error ?? new Error('no connection to the database was available in time'),
+      );
       batch.operations = batch.operations.filter((operation) => !isLate(operation));
     }
     if (batch.operations.length === 0) this.#unsent.delete(batch);
