@@ -158,6 +158,8 @@ export class Handoffs {
       if (outcome === 'accepted') return true;
       copy.phase = phase;
       if (outcome === undefined) copies.suspend(copy);
+      // The rival may be offering its copy to this host, which refuses that for as long as this one is busy.
+      else if (phase === 'doubt' && !context.isDraining) return false;
       else if (outcome === 'refused' && context.clock.now() - beganMs < REFUSALS_MS) continue;
       else if (phase === 'packed' || context.isDraining) this.#onTurnedDown(copy, receiver.host.name);
       return false;

@@ -182,3 +182,14 @@ test('a burst of cold keys on a slow store is served at its full rate, and the r
   // A call takes a load and a commit, so 4 s have room for 800.
   expect(results.filter((result) => result === 1).length).toBeGreaterThan(800);
 });
+
+test('two copies that are offered to each other after a pause become one at once', async () => {
+  const { sim, caller } = await startActors(2, { ...COUNTERS, count: 8, store: memoryStore() });
+  await addAll(caller);
+  sim.pause('h1', 3000);
+  await sim.runAsync(3500);
+  expect(await addAll(caller)).toEqual([2]);
+  await sim.runAsync(500);
+  const { isSettled, hosts } = await caller.shards.status();
+  expect([isSettled, hosts.length, sim.nowMs < 6500]).toEqual([true, 2, true]);
+});
