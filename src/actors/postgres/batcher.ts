@@ -9,6 +9,8 @@ const BATCH_CHARACTERS = 4 * 1024 * 1024;
 const SEND_WITHIN = 0.75;
 /** How often waiting operations are checked, ms. */
 const TICK_MS = 50;
+/** Statements at a time while they are quick. Fewer and larger ones cost both sides less; slow ones do not count. */
+const LANES = 2;
 /** A conflict is retried at once this often, and then after a pause that doubles up to the limit, ms. */
 const QUICK_TRIES = 3;
 const PAUSE_MAX_MS = 400;
@@ -67,7 +69,8 @@ export class Batcher {
   readonly #unsent = new Set<Batch>();
   /** The batches that take more operations. */
   #open: Batch[] = [];
-  #connections = 0;
+  /** The batches that hold a connection, and since when. */
+  readonly #running = new Map<Batch, number>();
   #isPlanned = false;
   #tick: ReturnType<typeof setTimeout> | undefined;
 
@@ -114,13 +117,21 @@ export class Batcher {
     const nowMs = performance.now();
     for (const batch of this.#unsent) {
       if (!this.#expire(batch, nowMs) || batch.isConnecting || batch.notBeforeMs > nowMs) continue;
-      if (this.#connections < connectionsMax(this.#pool)) void this.#send(batch);
+      if (this.#hasRoom(batch, nowMs)) void this.#send(batch);
     }
     if (this.#unsent.size === 0) return;
     this.#tick ??= setTimeout(() => {
       this.#tick = undefined;
       this.#dispatch();
     }, TICK_MS);
+  }
+
+  #hasRoom(batch: Batch, nowMs: number): boolean {
+    if (this.#running.size >= connectionsMax(this.#pool)) return false;
+    const quick = [...this.#running].filter(
+      ([{ statement }, ms]) => statement === batch.statement && nowMs - ms < TICK_MS,
+    );
+    return quick.length < LANES || !this.#open.includes(batch);
   }
 
   /** Rejects the operations that are too late to be sent. Returns false when none is left. */
@@ -141,7 +152,7 @@ export class Batcher {
   async #send(batch: Batch): Promise<void> {
     const endMs = Math.max(...batch.operations.map(({ due }) => due.endMs));
     this.#close(batch);
-    this.#connections++;
+    this.#running.set(batch, performance.now());
     batch.isConnecting = true;
     const connecting = connect(this.#pool);
     const connection = await until(endMs, connecting).catch((error) => {
@@ -150,7 +161,7 @@ export class Batcher {
     });
     this.#unsent.delete(batch);
     if (connection) connection.release(!(await this.#query(batch, connection, endMs)));
-    this.#connections--;
+    this.#running.delete(batch);
     if (this.#unsent.size > 0) this.#plan();
   }
 
