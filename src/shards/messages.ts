@@ -110,6 +110,8 @@ export interface StatusReply {
   /** False also while it checks whether it was declared dead. */
   readonly isServing?: boolean;
   readonly isFailing?: boolean;
+  /** It suspects a host, whose calls would fail if it declared that one dead. */
+  readonly isSuspecting?: boolean;
   readonly storeError?: string | undefined;
   /** Its store has not just worked, so it should get no shards yet. */
   readonly isProbing?: boolean;
@@ -336,12 +338,13 @@ export function isStatusReply(fields: Fields): fields is Fields & StatusReply {
     isServing = false,
     isFailing = false,
     isProbing = false,
+    isSuspecting = false,
     storeError = '',
   } = fields;
   const isCopy = (copy: unknown): boolean => Array.isArray(copy) && isId(copy[0]) && PHASES.includes(copy[1]);
   return (
     [digest, generation, stableMs].every(isCounter) &&
-    [hasQuorum, isServing, isFailing, isProbing].every(isFlag) &&
+    [hasQuorum, isServing, isFailing, isProbing, isSuspecting].every(isFlag) &&
     typeof storeError === 'string' &&
     storeError.length <= STORE_ERROR_CHARACTERS &&
     isListOf(hosts, isHost) &&

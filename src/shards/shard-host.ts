@@ -191,12 +191,14 @@ export class ShardHost {
   }
 
   #status({ digest, isBrief }: StatusRequest): StatusReply {
-    const { hosts, clock } = this.#context;
+    const { hosts, clock, port } = this.#context;
+    const isSuspecting = !isBrief && hosts.view.hosts.some(({ name }) => port.member(name)?.isSuspect);
     return {
       digest: hosts.view.digest,
       hasQuorum: this.hasQuorum,
       isServing: this.#mayServe,
       isFailing: this.copies.isFailing,
+      ...(isSuspecting && { isSuspecting }),
       storeError: this.standby.storeError,
       // A brief request precedes each handoff.
       ...(isBrief && this.#store?.check() === false && { isProbing: true }),

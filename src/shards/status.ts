@@ -20,7 +20,9 @@ export async function surveyStatus(context: Context, isRepeated = false): Promis
   const open = hosts.flatMap((host) => host.open);
   const unavailable = hosts.length > 0 || last?.stage === STAGE.host ? size - new Set(open).size : 0;
   const losses = context.hosts.losses.filter(({ at }) => context.clock.wallMs() - at < LOSS_SHOWN_MS);
-  const isAgreed = view.all.every((host, i) => !view.matches(host) || replies[i]?.digest === view.digest);
+  const isAgreed = view.all.every(
+    (host, i) => !view.matches(host) || (replies[i]?.digest === view.digest && !replies[i].isSuspecting),
+  );
   const isAtRest =
     open.length === size && hosts.every(({ state, moving }) => state !== 'noQuorum' && moving.length === 0);
   return {

@@ -164,7 +164,7 @@ export interface ShardsStatus {
   readonly isSingleton: boolean;
   /** Number of shards. */
   readonly count: number;
-  /** All hosts see the same hosts, and each shard is open only at its target, unless that is failing. */
+  /** All hosts see the same hosts and suspect none, and each shard is open only at its target, unless that is failing. */
   readonly isSettled: boolean;
   /** Number of shards that are open nowhere. */
   readonly unavailable: number;
