@@ -27,19 +27,26 @@ const FUNCTION_MS = 10_000;
 
 /** Reads the option `seeds`. */
 export function readSeeds(given: unknown): SourceResult & { readonly lookUp: SeedLookup } {
-  const lookUp: SeedLookup = (source) => ask(source, given as SeedFunction);
-  if (typeof given === 'function') return { seeds: [SEED_FUNCTION], problems: [], lookUp };
+  if (typeof given === 'function')
+    return {
+      seeds: [SEED_FUNCTION],
+      problems: [],
+      lookUp: (source) => ask(source, () => inTime(given as SeedFunction)),
+    };
   const problems = Array.isArray(given)
     ? seedProblems(given, (seed) => splitSource(seed) !== undefined)
     : [invalidValue('seeds', given, 'an array of "host:port", or a function that returns one')];
-  return { seeds: problems.length > 0 ? [] : [...(given as string[])], problems, lookUp };
+  return { seeds: problems.length > 0 ? [] : [...(given as string[])], problems, lookUp: askPrefixed };
 }
 
-async function ask(source: string, find: SeedFunction): Promise<SourceResult> {
+function askPrefixed(source: string): Promise<SourceResult> {
+  return ask(source, async () => (await import('./sources.ts')).parseSource(source)?.find());
+}
+
+async function ask(source: string, find: () => Promise<unknown>): Promise<SourceResult> {
   const problem = (text: string): string => `${source}: ${printable(text)}`;
   try {
-    const found: unknown =
-      source === SEED_FUNCTION ? await inTime(find) : await (await import('./sources.ts')).parseSource(source)?.find();
+    const found = await find();
     if (!Array.isArray(found)) throw new Error(invalidValue('result', found, 'an array of "host:port"'));
     if (found.length === 0) throw new Error('it lists no address');
     const seeds = found.filter((seed) => seedProblems([seed]).length === 0);
