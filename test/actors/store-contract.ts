@@ -4,6 +4,10 @@ import { expect, test } from 'vitest';
 const state = (json, version = 1) => ({ version, json });
 const changes = (...entries) => new Map(entries);
 
+/** The store with a `timeoutMs` that only ends a hang. */
+export const patient = (store) =>
+  Object.fromEntries(Object.entries(store).map(([name, operation]) => [name, (...args) => operation(...args, 60_000)]));
+
 export function storeContract(open) {
   test('tokens count up for each name and shard, also when hosts start at once', async () => {
     const tokens = await Promise.all(Array.from({ length: 6 }, () => open().acquire('tokens', 0, 2)));

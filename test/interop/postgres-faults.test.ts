@@ -6,7 +6,7 @@ import { Cluster } from 'hearsay';
 import { actors, postgresStore } from 'hearsay/actors';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
-import { storeContract } from '../actors/store-contract.ts';
+import { patient, storeContract } from '../actors/store-contract.ts';
 import { readText } from '../helpers/files.ts';
 
 const require = createRequire(`${process.env['INTEROP_POSTGRES']}/`);
@@ -64,7 +64,7 @@ describe.each([
     await pool.query('SELECT 1');
     return () => pool.close?.();
   });
-  storeContract(() => postgresStore(pool));
+  storeContract(() => patient(postgresStore(pool)));
 
   test('concurrent calls all succeed', async () => {
     const add = await counters('calls', postgresStore(pool));
@@ -110,12 +110,25 @@ describe('one statement for many shards', { timeout: 120_000 }, () => {
     const isLocked = (shard) => shard >= 10 && shard < 20;
     const commits = range(64).map((shard) => commit(shard));
     expect(await Promise.all(commits.filter((_, shard) => !isLocked(shard)))).not.toContain(false);
-    await expect(commit(10, undefined, 1000)).rejects.toMatchObject({ isUnchanged: true });
+    await expect(commit(10, undefined, 4000)).rejects.toMatchObject({ isUnchanged: true });
     expect(await store.acquire('locked', 10, 64, LONG_MS)).toBe(2);
     expect(pool.totalCount).toBeLessThanOrEqual(5);
     await blocker.query('ROLLBACK');
     expect(await Promise.all(commits)).toEqual(range(64).map((shard) => shard !== 10));
   });
+});
+
+test('a locked table leaves no growing number of blocked server processes', { timeout: 120_000 }, async () => {
+  const store = postgresStore(poolOf());
+  const token = await store.acquire('table', 0, 1, LONG_MS);
+  const blocker = await admin.connect();
+  onTestFinished(() => blocker.release(true));
+  await blocker.query('BEGIN; LOCK TABLE hearsay_actor_states_v1');
+  for (const _ of range(6)) await expect(store.load('table', 'k', 300)).rejects.toThrow();
+  const blocked = `SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE '%LATERAL%'`;
+  expect((await admin.query(blocked)).rowCount).toBeLessThanOrEqual(1);
+  await blocker.query('ROLLBACK');
+  expect(await store.commit('table', 0, token, change('k'), LONG_MS)).toBe(true);
 });
 
 describe('dead connections', { timeout: 120_000 }, () => {

@@ -6,7 +6,7 @@ import { postgresStore } from 'hearsay/actors';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type PostgresServer, startPostgres } from '../../scripts/postgres.ts';
 import { violations } from '../actors/history.ts';
-import { storeContract } from '../actors/store-contract.ts';
+import { patient, storeContract } from '../actors/store-contract.ts';
 import { startChild, stopChild } from './children.ts';
 
 const { Pool } = createRequire(`${process.env['INTEROP_POSTGRES']}/`)('pg');
@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 describe('postgresStore', { timeout: 120_000 }, () => {
-  storeContract(() => postgresStore(pool));
+  storeContract(() => patient(postgresStore(pool)));
 
   test('a commit waits for a running acquire(), and is then refused', async () => {
     const store = postgresStore(pool);

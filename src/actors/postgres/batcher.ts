@@ -1,6 +1,14 @@
 import { errorMessage } from '../../util/error-message.ts';
 import { unchanged } from '../store.ts';
-import { type Connection, connect, connectionsMax, isUnsent, type PostgresPool, rollbackCode } from './pool.ts';
+import {
+  CHECK_TABLES,
+  type Connection,
+  connect,
+  connectionsMax,
+  isUnsent,
+  type PostgresPool,
+  rollbackCode,
+} from './pool.ts';
 
 /** Most operations of one statement, and the length of their states from which it takes no more. */
 export const BATCH_OPERATIONS_MAX = 256;
@@ -56,6 +64,8 @@ interface Batch {
   isConnecting: boolean;
 }
 
+class Overdue extends Error {}
+
 export function dueIn(timeoutMs: number): Due {
   const nowMs = performance.now();
   return { sendMs: nowMs + SEND_WITHIN * timeoutMs, endMs: nowMs + timeoutMs };
@@ -71,6 +81,8 @@ export class Batcher {
   #open: Batch[] = [];
   /** The batches that hold a connection, and since when. */
   readonly #running = new Map<Batch, number>();
+  /** A statement has run into its deadline, perhaps because of a locked table. */
+  #hasHung = false;
   #isPlanned = false;
   #tick: ReturnType<typeof setTimeout> | undefined;
 
@@ -170,12 +182,15 @@ export class Batcher {
     if (!this.#expire(batch, performance.now())) return true;
     const { statement, name, operations } = batch;
     try {
+      if (this.#hasHung) await until(endMs, connection.query(CHECK_TABLES));
+      this.#hasHung = false;
       const items = operations.map(({ item }) => item);
       const { rows } = await until(endMs, connection.query(statement.text, statement.values(name, items)));
       const byNumber = new Map((rows as Row[]).map((row) => [Number(row['i'] ?? 0), row]));
       for (const [i, { resolve }] of operations.entries()) resolve(byNumber.get(i + 1) ?? byNumber.get(0));
       return true;
     } catch (error) {
+      this.#hasHung ||= error instanceof Overdue;
       this.#onError(batch, error);
       return rollbackCode(error) !== undefined;
     }
@@ -207,7 +222,7 @@ function rejectUnchanged(operations: readonly Operation[], cause: unknown): void
 
 function until<T>(endMs: number, promise: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const giveUp = (): void => reject(new Error('the database has not replied in time'));
+    const giveUp = (): void => reject(new Overdue('the database has not replied in time'));
     const timer = setTimeout(giveUp, Math.max(0, endMs - performance.now()));
     void promise.then(resolve, reject).then(() => clearTimeout(timer));
   });

@@ -1,4 +1,4 @@
-// The program's pool, and what its errors say about a statement.
+// The connections of the program's pool, and what their errors say about a statement.
 
 /** The part of a `pg` Pool that the store needs. A PGlite instance has it too. */
 export interface PostgresPool {
@@ -22,6 +22,17 @@ interface LendingPool extends PostgresPool {
 const POOL_SIZE = 10;
 /** SQLSTATE classes of errors that may follow a commit: connection, shutdown, I/O, internal, completion unknown. */
 const INCONCLUSIVE = /^(08|57P|58|XX|40003)/;
+
+/**
+ * Fails while a table is locked. A statement waits for that before it can set a timeout, and its server process
+ * goes on waiting when the connection is closed.
+ */
+export const CHECK_TABLES = `DO $$ BEGIN
+  SET LOCAL lock_timeout = 20;
+  IF to_regclass('hearsay_actor_states_v1') IS NOT NULL THEN
+    LOCK hearsay_actor_sets_v1, hearsay_actor_tokens_v1, hearsay_actor_states_v1 IN ROW EXCLUSIVE MODE;
+  END IF;
+  END $$`;
 
 /** The store leaves half of the pool to the program. */
 export function connectionsMax(pool: PostgresPool): number {
