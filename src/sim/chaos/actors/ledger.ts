@@ -2,7 +2,8 @@ import type { HostEvent } from '../shards/hosts.ts';
 
 /** Each wallet pays one shop, so a fault touches such a pair or does not. */
 export const PAIRS = 8;
-export const OPENING_CENTS = 50;
+/** It lasts through most runs, because the calls of an empty wallet write nothing. */
+export const OPENING_CENTS = 200;
 
 export const walletKey = (pair: number): string => `wallet-${pair}`;
 export const shopKey = (pair: number): string => `shop-${pair}`;
