@@ -18,10 +18,15 @@ export function insertBetweenMarkers(document, name, text) {
   return `${document.slice(0, from + start.length)}\n\n${text.trimEnd()}\n\n${document.slice(to)}`;
 }
 
-/** The same for a file of the repository, with an array of lines. */
+/** Puts `lines` between the markers of a file of the repository. The README follows docs/performance.md. */
 export function writeBetween(file, name, lines) {
   const path = `${root}${file}`;
   writeFileSync(path, insertBetweenMarkers(readFileSync(path, 'utf8'), name, lines.join('\n')));
+  // In a child process, because not every caller can load TypeScript.
+  if (file === 'docs/performance.md')
+    execFileSync(process.execPath, ['--import', './scripts/typescript.mjs', 'scripts/headline-figures.ts'], {
+      cwd: root,
+    });
 }
 
 /** The measured commit, with "-dirty" when files were changed. */

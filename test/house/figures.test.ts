@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { headlineFigures } from '../../scripts/headline-figures.ts';
+import { readText } from '../helpers/files.ts';
+
+const page = readText('docs/performance.md');
+
+test("the README's figures are those of docs/performance.md", () => {
+  const table = /<!-- figures:start -->(.*)<!-- figures:end -->/s.exec(readText('README.md'))?.[1];
+  expect(table?.trim().split('\n')).toEqual(headlineFigures(page));
+});
+
+test('a new measurement changes the headline figure, and a missing row is an error', () => {
+  const row = /^\| 1 of 1,000 \|.*/m;
+  const measured = page.replace(row, '| 1 of 1,000 | 1,111 / 2,222 | 333 | 4,444 | 0 | 1 GiB |');
+  expect(headlineFigures(measured)).toContain(
+    '| silent failure of 1 of 1,000 load test nodes, p99 | 1,111 ms | 4,444 ms |',
+  );
+  expect(() => headlineFigures(page.replace(row, ''))).toThrow('1 of 1,000');
+});
