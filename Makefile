@@ -3,7 +3,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help prebuilds test-arm gossip membership anti-entropy services shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
+.PHONY: help prebuilds test-arm gossip membership anti-entropy services chat shards founding datacenters loadtest sim sim-swarm sim-diff sim-mixed sim-bugs sim-speed quick test test-pure test-system sweeps smoke coverage test-all-nodes check format build native bench calls actors papers fast changes detection fast-sockets overlay leaves zones reference diagrams fuzz fuzz-native fuzz-long attack interop chaos record-release clean
 
 ARGS ?=
 SEED ?= 1
@@ -79,6 +79,9 @@ ifdef ARGS
 else
 	@node examples/services/main.mjs
 endif
+
+chat: build ## The example application: three chat servers with discovery, actors and WebSockets
+	@$(NODE_TS) examples/chat/main.ts
 
 shards: build ## Five processes serve counters through a rolling restart, a kill -9 and a partition: guarantees beside results
 	@$(NODE_TS) scripts/shards/main.ts

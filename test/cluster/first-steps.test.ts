@@ -84,8 +84,8 @@ it("the README's counter goes on when the process that holds it is stopped", asy
   expect(new Set(all).size).toBe(all.length);
 });
 
-it('the programs of docs/start.md: calls go on while instances stop, crash and come back', async () => {
-  for (const [file, text] of Object.entries(programsOf('docs/start.md'))) folder.write(file, text);
+it("the README's calls go on while instances stop, crash and come back", async () => {
+  for (const [file, text] of Object.entries(programsOf('README.md'))) folder.write(file, text);
   const nameOf = ({ output }: { readonly output: string }) => /^(.*) offers web$/m.exec(output)?.[1];
   const first = folder.node(['web.mjs', `${await freePort()}`]);
   await first.until('offers web');

@@ -39,8 +39,8 @@ const PAGES = readdirSync(repoPath('docs'))
   .filter((name) => name.endsWith('.md') && name !== 'recipes.md')
   .map((name) => `docs/${name}`);
 
-/** Their snippets run in test/cluster/first-steps.test.ts, test/cluster/transcripts.test.ts, and below. */
-const RUN_APART = ['docs/start.md', 'docs/warnings.md', 'docs/dns.md'];
+/** Their snippets run in test/cluster/transcripts.test.ts, and below. */
+const RUN_APART = ['docs/warnings.md', 'docs/dns.md'];
 
 test('every snippet of the README and the manual compiles under strict', () => {
   const recipes = snippetsOf('docs/recipes.md').filter(([, code]) => !/ from '(?!hearsay|node:)/.test(code));

@@ -1,0 +1,71 @@
+// A chat server. Each room is an actor, a topic carries new lines to all servers, and clients find the servers
+// in the registry. docs/start.md walks through it.
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { Cluster } from 'hearsay';
+import { actors } from 'hearsay/actors';
+import { type WebSocket, WebSocketServer } from 'ws';
+
+export interface Line {
+  readonly room: string;
+  readonly id: string;
+  readonly number: number;
+  readonly text: string;
+}
+
+const [name, ...seeds] = process.argv.slice(2);
+const cluster = await Cluster.start({ name, bind: '127.0.0.1:0', seeds });
+
+const rooms = actors(cluster, 'rooms', {
+  init: () => ({ lines: [] as Line[] }),
+  methods: {
+    history: ({ lines }) => lines,
+    say({ lines }, id: string, text: string): Line {
+      // A client repeats a line whose outcome it does not know, so this method is idempotent.
+      const known = lines.find((line) => line.id === id);
+      if (known) return known;
+      const line = { room: this.key, id, number: (lines.at(-1)?.number ?? 0) + 1, text };
+      if (lines.push(line) > 100) lines.shift();
+      return line;
+    },
+  },
+});
+await rooms.shards.ready();
+
+const roomOf = new WeakMap<WebSocket, string>();
+const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: 1024 });
+
+function deliver(line: Line): void {
+  for (const socket of server.clients) if (roomOf.get(socket) === line.room) socket.send(JSON.stringify(line));
+}
+cluster.subscribe('lines', ({ data }) => deliver(JSON.parse(Buffer.from(data).toString())));
+
+async function say(room: string, message: string): Promise<void> {
+  const { id, text } = JSON.parse(message);
+  if (typeof id !== 'string' || typeof text !== 'string') throw new TypeError('expected { id, text }');
+  const line = await rooms.get(room).say(id, text);
+  deliver(line); // the sender does not receive its own broadcast
+  await cluster.broadcast(JSON.stringify(line), { topic: 'lines', ack: false });
+}
+
+async function replay(room: string, socket: WebSocket): Promise<void> {
+  for (const line of await rooms.get(room).history()) socket.send(JSON.stringify(line));
+}
+
+server.on('connection', (socket, { url: room = '/' }) => {
+  // After any failure the client reconnects, and repeats what was not confirmed.
+  const fail = (): void => socket.close(1011);
+  roomOf.set(socket, room);
+  socket.on('error', fail).on('message', (message) => say(room, String(message)).catch(fail));
+  replay(room, socket).catch(fail);
+});
+await once(server, 'listening');
+const { port } = server.address() as AddressInfo;
+await cluster.registry().register({ name: 'chat', port });
+
+function dismissClients(): void {
+  for (const socket of server.clients) socket.close(1001);
+}
+process.once('SIGTERM', () => cluster.shutdown({ close: [dismissClients, server] }).then(() => process.exit()));
+process.once('disconnect', () => process.exit()); // main.ts has ended
+process.send?.(`ws://127.0.0.1:${port}`);
