@@ -1,4 +1,5 @@
 import type { GossipEngine } from '../protocol/engine.ts';
+import type { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { AcceptedStream } from './accepted-stream.ts';
@@ -7,6 +8,7 @@ import { type LinkOwner, PeerLinks } from './links/peer-links.ts';
 import { NodeStreams } from './node-streams.ts';
 import { OpenedStream } from './opened-stream.ts';
 import { STREAM_BYTES_MAX } from './stream-budget.ts';
+import { TendedBoard } from './tended-board.ts';
 import type { NodeWorld } from './world.ts';
 
 /**
@@ -26,6 +28,7 @@ export class NodeDriver {
   /** Set it where the end of a process closes its connections. */
   watchesForCrashes = false;
   #watch: CrashWatch | undefined;
+  readonly #tended: TendedBoard | undefined;
   /** The time of the last wakeAt() call. */
   #dueMs: number | undefined;
   #isStopped = false;
@@ -35,6 +38,18 @@ export class NodeDriver {
     this.engine = engine;
     this.#world = world;
     this.#streamBytesMax = streamBytesMax;
+    if (engine.config.heartbeats !== undefined || engine.config.ringIntervalMs === 0) return;
+    const tended = new TendedBoard(world, () => this.onAlarm(tended.board));
+    this.#tended = tended;
+    engine.useKeeper(tended.board.keeper(0));
+  }
+
+  /** A board with one row has missed a heartbeat, or was tended late. */
+  onAlarm(board: HeartbeatBoard): void {
+    this.turn((nowMs) => {
+      board.endSilence(0, nowMs);
+      this.engine.handleSilence(nowMs, Math.min(nowMs, board.alarmMs));
+    });
   }
 
   /** The engine's time: whole ms. */
@@ -60,7 +75,8 @@ export class NodeDriver {
    * between.
    */
   addPacket(from: Address, bytes: Uint8Array): void {
-    this.engine.addPacket(this.nowMs, from, bytes);
+    const { nowMs } = this;
+    if (!this.#tended?.board.take(0, nowMs, from, bytes)) this.engine.addPacket(nowMs, from, bytes);
   }
 
   /** Handles the datagrams from addPacket(). */
@@ -119,6 +135,7 @@ export class NodeDriver {
     this.#openStreams?.stop();
     this.#links?.stop();
     this.#watch?.stop();
+    this.#tended?.stop();
   }
 
   #followWatchTarget(): void {

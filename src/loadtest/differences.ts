@@ -10,6 +10,7 @@ export function differencesOf(run: Pick<LoadTestReport, 'packets' | 'start'>, wa
     'events: only suspect, alive, dead and leave',
     'crashes: no watch connections, so every failure is silent',
     'pauses: not announced',
+    'rejoining: failed members are sought once per interval, without quick rounds and return notices',
     'scheduling: slice leaders and awaited timers run first; under load, the longest silences are probed first',
     'compression: off',
     'digests: all nodes start with the same hash key',

@@ -1,4 +1,5 @@
 import type { EngineKernels } from '../kernels/contract.ts';
+import type { HeartbeatKeeper } from '../transport/heartbeat-keeper.ts';
 import type { Address } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import { bytesOf } from '../util/bytes.ts';
@@ -66,6 +67,11 @@ export class GossipEngine {
   }
 
   // Events from outside
+
+  /** Call this before start() when `config.heartbeats` is not set. Without a keeper no heartbeat is sent. */
+  useKeeper(keeper: HeartbeatKeeper): void {
+    this.#parts.ring.heartbeats.keeper = keeper;
+  }
 
   /** Starts the periodic work. The engine is then the only member of its own cluster. */
   start(nowMs: number): void {

@@ -99,7 +99,6 @@ export class Inbox {
       this.#reject(plain, from);
       return;
     }
-    if (this.#parts.ring.takeRepeatedHeartbeat(nowMs, plain, from, bytes)) return;
     this.#context.zoneTraffic?.count(from, 0, bytes.length);
     const index = this.#count++;
     codec.u8.set(plain, codec.inboxOffset + this.#top);
@@ -215,12 +214,12 @@ export class Inbox {
     this.#context.rejectedFrom[Math.abs(code)] = from;
   }
 
-  #rememberHeartbeat(nowMs: number, slot: number, ext: number, packet: number): void {
+  #expectRepeats(nowMs: number, slot: number, packet: number): void {
     const { codec } = this.#context.kernels;
     const datagram = this.#pings[packet];
     if (datagram === undefined || recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
     const from = this.#froms[packet] as Address;
-    this.#parts.ring.rememberHeartbeat(nowMs, slot, ext, packetBytes(codec, packet), from, datagram);
+    this.#parts.ring.expectRepeats(nowMs, slot, from, datagram);
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {
@@ -229,9 +228,8 @@ export class Inbox {
     const from = this.#froms[packet] as Address;
     switch (record.kind) {
       case MESSAGE.ping: {
-        const { ext } = record;
         const slot = responder.ping(nowMs, record, from);
-        if (slot >= 0) this.#rememberHeartbeat(nowMs, slot, ext, packet);
+        if (slot >= 0) this.#expectRepeats(nowMs, slot, packet);
         break;
       }
       case MESSAGE.indirectPing:

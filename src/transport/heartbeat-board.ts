@@ -2,7 +2,6 @@ import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
 import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
-import type { PacketStats } from './packet-socket.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const COUNTERS = ['packetsSent', 'bytesSent', 'packetsReceived', 'bytesReceived', 'packetsDropped'] as const;
@@ -75,7 +74,7 @@ export class HeartbeatBoard {
   }
 
   /** Adds what the addon has sent and taken since the last call. */
-  moveCounters(stats: PacketStats): void {
+  moveCounters(stats: Record<(typeof COUNTERS)[number], number>): void {
     for (const counter of COUNTERS) {
       stats[counter] += this.#get(BOARD[counter]);
       this.#set(BOARD[counter], 0);

@@ -270,16 +270,12 @@ export class NodeRuntime {
     if (!this.#shared && !this.#isBatched) this.#driver.handlePackets();
   }
 
-  /** With the program's own transport the engine sends each heartbeat itself. */
+  /** With the program's own transport the driver tends a board. */
   #keepHeartbeats(): HeartbeatKeeper | undefined {
     if (this.#hooks.transport) return undefined;
     const board = new HeartbeatBoard(ONE_ROW);
     board.setClock(performance.now() - this.#startedMs);
-    const alarm = (): void =>
-      this.#driver.turn((now) => {
-        board.endSilence(0, now);
-        this.#engine.handleSilence(now, board.alarmMs);
-      });
+    const alarm = (): void => this.#driver.onAlarm(board);
     (this.#transport as NetTransport).keepHeartbeats({ board, now: () => this.#now(), alarm });
     return board.keeper(0);
   }

@@ -107,7 +107,7 @@ export interface EngineConfig extends TuningValues {
    * updates from all to all at the same moment.
    */
   readonly sharesProcess: boolean;
-  /** Deals with heartbeats of the fast profile without the engine. Not used with keys. Default none. */
+  /** Sends and takes the heartbeats of the fast profile. Default: the driver provides one. */
   readonly heartbeats: HeartbeatKeeper | undefined;
   /** Takes the events about members in place of objects. The engine emits 'logged' for them. Default none. */
   readonly memberLog?: MemberLog | undefined;

@@ -101,14 +101,10 @@ export class RingProber {
     this.#watchAt(nowMs + 1 + prng.below(config.ringIntervalMs), 0);
   }
 
-  /** Sends a heartbeat, or has the keeper of heartbeats send the right ones. */
+  /** Has the keeper of heartbeats send the right ones. */
   tick(nowMs: number): void {
     this.#tickToken = 0;
     if (this.#sleeps(nowMs)) return;
-    if (!this.heartbeats.isKept) {
-      this.#tickAt(nowMs + this.#context.config.ringIntervalMs);
-      this.#walked = 0;
-    }
     if (this.#isStale) this.findNeighbours();
     if (this.#predecessor.slot < 0) this.heartbeats.rest();
     else this.heartbeats.send(nowMs, this.#predecessor);
@@ -123,7 +119,7 @@ export class RingProber {
 
   /** Gives the keeper of heartbeats new bytes, if their content has changed. */
   refreshHeartbeat(nowMs: number): void {
-    if (this.heartbeats.isKept && this.#tickToken === 0) this.tick(nowMs);
+    if (this.#context.self.isFast && this.#tickToken === 0) this.tick(nowMs);
   }
 
   /** Call this in each turn. */
@@ -189,8 +185,8 @@ export class RingProber {
   checkSuccessor(nowMs: number, timer: Timer): void {
     if (this.#sleeps(nowMs)) return;
     const { awareness, config } = this.#context;
-    const { graceMs, isKept } = this.heartbeats;
-    if (isKept) this.#walked = 0;
+    const { graceMs } = this.heartbeats;
+    this.#walked = 0;
     this.#heardMs = Math.max(this.#heardMs, this.heartbeats.heardMs);
     const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
     const dueMs = this.#heardMs + intervalMs + graceMs;
@@ -222,26 +218,9 @@ export class RingProber {
     awareness.apply(-1);
   }
 
-  /** Remembers the packet of a heartbeat that contained nothing else. `datagram` is its sealed form. */
-  rememberHeartbeat(
-    nowMs: number,
-    slot: number,
-    ext: number,
-    packet: Uint8Array,
-    from: Address,
-    datagram: Uint8Array,
-  ): void {
-    if (slot !== this.#successor.slot) return;
-    this.heartbeats.remember(this.#successor, ext, packet);
-    this.heartbeats.listen(nowMs, from, datagram);
-  }
-
-  /** Handles a packet if it equals the last heartbeat of our successor. Then it need not be decoded. */
-  takeRepeatedHeartbeat(nowMs: number, packet: Uint8Array, from: Address, datagram: Uint8Array): boolean {
-    if (!this.heartbeats.isRepeated(packet, this.#successor)) return false;
-    this.onHeartbeat(nowMs, this.#successor.slot);
-    this.heartbeats.listen(nowMs, from, datagram);
-    return true;
+  /** A datagram contained nothing but a heartbeat of this member. */
+  expectRepeats(nowMs: number, slot: number, from: Address, datagram: Uint8Array): void {
+    if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, datagram);
   }
 
   /** Probes the next successor without waiting for the next interval. */
@@ -276,7 +255,7 @@ export class RingProber {
     // The keeper would have reported a silent successor.
     if (this.heartbeats.isTaken) this.#watchAt(timers.nowMs + config.ringIntervalMs, 0);
     this.heartbeats.forget();
-    if (this.heartbeats.isKept && this.#tickToken === 0) this.#tickAt(timers.nowMs);
+    if (this.#context.self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);
   }
 
   #scheduleNext(nowMs: number): void {
@@ -372,13 +351,14 @@ export class RingProber {
     if (probe === undefined) return;
     const { awareness, config, stats, unverified } = this.#context;
     const isSame = this.#isSame(probe);
+    const isUnanswered = probe.relaysAsked > 0 && probe.nacks === 0 && !this.#isOnlyPeer();
     const isTcpOnly = probe.slot === this.#tcpOnly?.slot && probe.generation === this.#tcpOnly.generation;
     const asksByStream = !config.disableTcpPings && (isTcpOnly || this.#isBeating(nowMs, probe));
     if (isSame && (probe.nacks > 0 || this.#isOnlyPeer()) && !probe.isDoubted && !asksByStream) {
       this.#doubt(nowMs, probe);
       return;
     }
-    if (isSame && probe.relaysAsked > 0 && probe.nacks === 0 && !probe.isRepeated) {
+    if (isSame && isUnanswered && !probe.isRepeated && !probe.isDoubted) {
       // The others may be busy or dead. A late answer of theirs still counts.
       probe.isRepeated = true;
       this.#endAt(nowMs + config.ringIntervalMs, probe);
@@ -386,7 +366,7 @@ export class RingProber {
       return;
     }
     // The suspicion takes over the poll.
-    const poll = isSame && !asksByStream ? probe.poll : undefined;
+    const poll = isSame && !asksByStream && !isUnanswered ? probe.poll : undefined;
     if (poll) probe.poll = undefined;
     this.#endProbe(probe);
     if (!isSame) {
@@ -396,7 +376,7 @@ export class RingProber {
     const isUnverified = unverified.isUnverified(probe.slot);
     const wasFlooded = unverified.isFlooded;
     unverified.onSilence(probe.slot);
-    if (probe.relaysAsked > 0 && probe.nacks === 0) {
+    if (isUnanswered) {
       // Nobody answered at all. The fault is probably ours, or the others do not know this unverified member.
       stats.ringProbesDoubted++;
       if (probe.isSkipped) this.forgetNeighbours();
@@ -431,6 +411,7 @@ export class RingProber {
    */
   #doubt(nowMs: number, probe: RingProbe): void {
     probe.isDoubted = true;
+    probe.isRepeated = false;
     // The acks of far or busy members need more time than the suspicion has.
     probe.poll = this.#polls.open(nowMs, probe.slot);
     this.#endAt(nowMs + doubtMs(this.#context.config.fastSuspicionMs), probe);

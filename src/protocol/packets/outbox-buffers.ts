@@ -11,8 +11,6 @@ const KEPT_BYTES_MAX = 65536;
 export class OutboxBuffer {
   bytes = new Uint8Array(8192);
   readonly addresses: Address[] = [];
-  /** Messages that are not in `bytes`. */
-  readonly kept: Uint8Array[] = [];
   readonly starts: number[] = [];
   readonly lengths: number[] = [];
   readonly flags: number[] = [];

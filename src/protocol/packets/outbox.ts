@@ -32,8 +32,6 @@ const PACKET_SLACK_BYTES = 16;
 const EMPTY = new Uint8Array(0);
 /** Peers with this protocol version or a higher one check a CRC (protocol §16). */
 const CRC_VERSION = 5;
-/** Marks a message that is not in `bytes` but in OutboxBuffer.kept. */
-const KEPT = -1;
 
 /**
  * Datagrams to send. The protocol encodes its messages into one buffer. Updates are added later, when the
@@ -94,15 +92,6 @@ export class Outbox {
   commit(end: number, to: Address, flags: number): void {
     this.#push(to, this.top, end - this.top, flags);
     this.top = end;
-  }
-
-  /**
-   * Sends a message that its owner keeps and sends again and again. Its bytes must never change. `flags`
-   * consists of SEND bits.
-   */
-  commitKept(message: Uint8Array, to: Address, flags: number): void {
-    this.#messages.kept[this.#size] = message;
-    this.#push(to, KEPT, message.length, flags);
   }
 
   /** The packet in which a message travels alone. */
@@ -249,7 +238,6 @@ export class Outbox {
 
 function messageOn(buffer: OutboxBuffer, index: number): Uint8Array {
   const start = buffer.starts[index] as number;
-  if (start === KEPT) return buffer.kept[index] as Uint8Array;
   const length = buffer.lengths[index] as number;
   return length === 0 ? EMPTY : buffer.bytes.subarray(start, start + length);
 }

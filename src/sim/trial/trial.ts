@@ -28,7 +28,7 @@ import { type Playable, play, type TrialOptions, type TrialReport } from './play
 
 /** The checkers check everything this often, in periods. */
 const LOOK_PERIODS = 1;
-/** A node that misses another one tries to join it again this often, like a driver, in periods. */
+/** The rejoin interval, in periods. */
 const REJOIN_PERIODS = 10;
 /** Time until all updates have been sent and the health scores are low again, in periods. */
 const SETTLE_PERIODS = 20;
@@ -48,8 +48,14 @@ export function runTrial(seed: number, options: TrialOptions = {}): TrialReport 
   const parameters = drawTrial(seed);
   const { profile, tuning, network } = parameters;
   const { trial, outcome } = play(
-    // A trial lets nodes join again itself, and earlier.
-    { seed, profile, tuning, network, history: 0, rejoinIntervalMs: 0 },
+    {
+      seed,
+      profile,
+      tuning,
+      network,
+      history: 0,
+      rejoinIntervalMs: REJOIN_PERIODS * tuningOf(profile).probeIntervalMs,
+    },
     options,
     (simulation) => new Trial(simulation, parameters),
   );
@@ -80,9 +86,11 @@ class Trial implements Playable {
     const { nodes, clockRates, lanNodes } = this.#parameters;
     const simulation = this.#simulation;
     const { ringIntervalMs, urgentNews } = tuningOf('lan');
+    // Any node may be the only one that is left on its side.
+    const seeds = Array.from({ length: nodes }, (_, i) => `n${i}`);
     for (let i = 0; i < nodes; i++) {
       const tuning = lanNodes.includes(`n${i}`) ? { ringIntervalMs, urgentNews } : {};
-      simulation.addNode(`n${i}`, { clockRate: clockRates[i] ?? 1, tuning });
+      simulation.addNode(`n${i}`, { clockRate: clockRates[i] ?? 1, tuning, seeds });
     }
     const { config } = simulation.node('n0').engine;
     const periodMs = config.probeIntervalMs;
@@ -142,23 +150,10 @@ class Trial implements Playable {
           `agreement: ${simulation.up.length} nodes did not agree within ${Math.round(this.boundMs)} ms (${missing.join(', ')})`,
         );
       }
-      this.#rejoin();
-      const untilMs = Math.min(simulation.nowMs + REJOIN_PERIODS * periodMs, startMs + this.boundMs);
-      while (!agree() && simulation.nowMs < untilMs) simulation.run(Math.min(periodMs / 4, untilMs - simulation.nowMs));
+      simulation.run(Math.min(periodMs / 4, startMs + this.boundMs - simulation.nowMs));
     }
     this.healMs = simulation.nowMs - startMs;
     this.#tombstones.bury([...simulation.nodes.values()].filter((node) => !node.isUp).map(({ name }) => name));
-  }
-
-  /** Does the same as a driver: nodes join the members that they miss. */
-  #rejoin(): void {
-    const simulation = this.#simulation;
-    const { up } = simulation;
-    for (const node of up) {
-      const seen = new Set(aliveNames(node.engine));
-      const missed = up.filter((other) => !seen.has(other.name)).map(({ address }) => address);
-      if (missed.length > 0) simulation.act(node.name, (engine, now) => engine.join(now, missed));
-    }
   }
 
   #rest(periodMs: number): void {

@@ -5,7 +5,6 @@ import { Prng } from '../../util/prng.ts';
 import { encodeTags } from '../../wire/tags.ts';
 import { zoneTags } from '../../wire/zone.ts';
 import type { Rule } from '../network/network.ts';
-import type { SimNode } from '../node/sim-node.ts';
 import type { Simulation } from '../simulation.ts';
 import type { TrialOptions, TrialReport } from './play.ts';
 import { type Playable, play } from './play.ts';
@@ -98,13 +97,14 @@ class ZoneTrial implements Playable {
     const { sizes, withoutZone } = this.#parameters;
     const simulation = this.#simulation;
     simulation.rule(this.#line);
+    const seeds = sizes.flatMap((size, i) => Array.from({ length: size }, (_, n) => `z${i}-${n}`));
     for (const [i, size] of [...sizes, withoutZone].entries()) {
       const zone = i < sizes.length ? `z${i}` : '';
       for (let n = 0; n < size; n++) {
         const name = `${zone || 'none'}-${n}`;
         const clockRate = this.#prng.below(2) === 0 ? 1 : 0.99 + 0.02 * this.#prng.unit();
         this.#zones.set(name, zone);
-        simulation.addNode(name, { clockRate, ...(zone && { zone }) });
+        simulation.addNode(name, { clockRate, seeds, ...(zone && { zone }) });
       }
     }
     simulation.joinAll();
@@ -222,14 +222,8 @@ class ZoneTrial implements Playable {
     const simulation = this.#simulation;
     this.#loss = 0;
     const startMs = simulation.nowMs;
-    // A join fails when it meets a cut line, and a driver then tries again.
     while (!this.#agrees()) {
       if (simulation.nowMs - startMs >= HEAL_BOUND_MS) throw new Error(this.#disagreement());
-      for (const node of simulation.up)
-        if (node.engine.aliveCount === 1 && simulation.up.length > 1) {
-          const other = simulation.up.find((one) => one !== node) as SimNode;
-          simulation.act(node.name, (engine, nowMs) => engine.join(nowMs, [other.address]));
-        }
       simulation.run(1000);
     }
     this.healMs = simulation.nowMs - startMs;
