@@ -2,6 +2,7 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
 import { MESSAGE, META_BYTES_MAX, STATUS } from '../wire/constants.ts';
+import type { Walk } from './detector/walk.ts';
 import type { Layers } from './layer-runner/layers.ts';
 import { type Cause, causeOf } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
@@ -10,7 +11,6 @@ import type { Mail } from './packets/mail.ts';
 import { type Outbox, SEND } from './packets/outbox.ts';
 import type { NameClaim } from './probe/name-claim.ts';
 import type { Pings } from './probe/pings.ts';
-import type { Prober } from './probe/prober.ts';
 import type { PushPull } from './sync/push-pull.ts';
 import type { Context } from './table/context.ts';
 import { markLeaving } from './table/table-fields.ts';
@@ -21,7 +21,7 @@ export interface CommandParts {
   readonly nameClaim: NameClaim;
   readonly direct: DirectUpdates;
   readonly outbox: Outbox;
-  readonly prober: Prober;
+  readonly walk: Walk;
   readonly pushPull: PushPull;
   readonly pings: Pings;
   readonly mail: Mail;
@@ -181,12 +181,12 @@ export class Commands {
     return request;
   }
 
-  probe(nowMs: number, name: string): number {
+  probe(name: string): number {
     const slot = this.#known(name);
     const request = ++this.#lastRequest;
     if (this.#context.members.isSelf(slot) || this.#context.members.status(slot) > STATUS.suspect) {
       this.#done(request, false, 'only other members that are alive or suspect are probed');
-    } else this.#parts.prober.probe(nowMs, slot, request);
+    } else this.#parts.walk.probe(slot, request);
     return request;
   }
 

@@ -80,7 +80,7 @@ export class GossipEngine {
     this.#advance(nowMs);
     this.#parts.membership.announce(nowMs);
     this.#parts.kernels.table.setOwnExt(this.#parts.self.ext);
-    this.#parts.prober.start(nowMs);
+    this.#parts.probing.pace.start(nowMs);
     this.#parts.ring.start(nowMs);
     this.#parts.rumors.start();
     this.#parts.ticks.start(nowMs);
@@ -158,7 +158,7 @@ export class GossipEngine {
    */
   handleUnreachable(nowMs: number, address: Address): void {
     this.#advance(nowMs);
-    this.#parts.prober.onUnreachable(nowMs, address);
+    this.#parts.walk.onUnreachable(nowMs, address);
     this.#parts.responder.onUnreachable(address);
   }
 
@@ -173,7 +173,7 @@ export class GossipEngine {
   /** `config.heartbeats` has not received the successor's heartbeat by `dueMs`, or could not run at that time. */
   handleSilence(nowMs: number, dueMs: number): void {
     this.#advance(nowMs);
-    this.#parts.ring.onSilence(dueMs);
+    this.#parts.ring.watchAt(dueMs);
     this.handleTimeout(nowMs);
   }
 
@@ -181,7 +181,7 @@ export class GossipEngine {
   handleWatchRefused(nowMs: number, name: string): void {
     this.#advance(nowMs);
     const slot = this.#parts.members.find(bytesOf(name));
-    if (slot >= 0) this.#parts.crashProbe.start(nowMs, slot);
+    if (slot >= 0) this.#parts.watchTargets.onRefused(slot);
   }
 
   // Commands
@@ -260,7 +260,7 @@ export class GossipEngine {
   /** Probes a member now, with all consequences (indirect probes, suspicion). Throws ERR_MEMBER_UNKNOWN. */
   forceProbe(nowMs: number, name: string): number {
     this.#advance(nowMs);
-    return this.#parts.commands.probe(nowMs, name);
+    return this.#parts.commands.probe(name);
   }
 
   /** Exchanges state with a member now, as a delta exchange if both can. Throws ERR_MEMBER_UNKNOWN. */
@@ -304,7 +304,7 @@ export class GossipEngine {
   /** The next datagram to send. */
   pollTransmit(): Transmit | undefined {
     this.#parts.layers.reportChanges(this.#parts.timers.nowMs);
-    this.#parts.ring.renewOutdatedHeartbeats();
+    if (this.#parts.ring.heartbeats.isOutdated) this.#parts.ring.forgetHeartbeats();
     return this.#parts.outbox.poll();
   }
 
@@ -447,7 +447,7 @@ export class GossipEngine {
 
   /** The running suspicion of a member: its confirmations and its end. */
   suspicion(name: string): Readonly<Suspicion> | undefined {
-    return this.#parts.membership.suspicion(this.#parts.members.find(bytesOf(name)));
+    return this.#parts.membership.suspicions.get(this.#parts.members.find(bytesOf(name)));
   }
 
   /** The suspicions of the last hour, the latest first. */

@@ -1,4 +1,5 @@
 import { TIMER, type Timer } from './base/timers.ts';
+import type { Ping } from './detector/ping.ts';
 import type { EngineParts } from './parts.ts';
 
 /** Hands a timer that is due to the part of the engine that has set it. */
@@ -8,8 +9,10 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
   switch (timer.kind) {
     case TIMER.probeTick:
       if (parts.context.config.phiThreshold > 0) parts.phi.tick(nowMs, lateMs);
-      else parts.prober.tick(nowMs, lateMs);
-      parts.ring.beginPeriod(nowMs);
+      else parts.walk.tick(nowMs, lateMs);
+      parts.ring.wake(nowMs);
+      parts.probing.polls.noteSize(nowMs);
+      parts.ring.refreshHeartbeat(nowMs);
       parts.fast?.beginPeriod();
       break;
     case TIMER.gossipTick:
@@ -19,31 +22,25 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.ring.tick(nowMs);
       break;
     case TIMER.ringWatch:
-      parts.ring.checkSuccessor(nowMs, timer);
-      break;
-    case TIMER.ringTimeout:
-      parts.ring.onTimeout(nowMs, timer);
-      break;
-    case TIMER.ringEnd:
-      parts.ring.onEnd(nowMs, timer);
+      parts.ring.checkSuccessor(nowMs, lateMs, timer.subject === 1);
       break;
     case TIMER.ringWalk:
-      parts.ring.probeNext(nowMs);
+      parts.ring.probeNext();
       break;
     case TIMER.urgentNews:
       parts.fast?.tick(nowMs, lateMs);
       break;
     case TIMER.remind:
-      parts.membership.remind(nowMs, timer);
+      parts.probing.suspicions.onStep(nowMs, timer);
       break;
     case TIMER.pushPullTick:
       parts.pushPull.tick(nowMs);
       break;
-    case TIMER.probeTimeout:
-      parts.prober.onTimeout(nowMs, timer);
+    case TIMER.pingStep:
+      (parts.probing.sequences.get(timer.subject) as Ping).onStep(nowMs, lateMs);
       break;
-    case TIMER.probeEnd:
-      parts.prober.onEnd(nowMs, timer);
+    case TIMER.pingEnd:
+      (parts.probing.sequences.get(timer.subject) as Ping).onEnd(nowMs, lateMs);
       break;
     case TIMER.relayNack:
       parts.responder.sendNack(timer.subject);
@@ -52,15 +49,9 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.responder.endRelay(timer.subject);
       break;
     case TIMER.suspicion:
-      parts.membership.onSuspicionTimeout(
-        nowMs,
-        timer.subject,
-        timer.token,
-        lateMs,
-        parts.context.config.probeTimeoutMs,
-      );
+      parts.probing.suspicions.onEnd(nowMs, timer);
       break;
-    case TIMER.pingEnd:
+    case TIMER.addressPing:
       parts.pings.end(nowMs, timer.subject);
       break;
     case TIMER.earlyExchange:
@@ -70,7 +61,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.pushPull.mergeTurn(nowMs);
       break;
     case TIMER.pausesForgotten:
-      parts.pauses.forget();
+      parts.pauses.announce(0);
       break;
     case TIMER.nameClaim:
       parts.nameClaim.onTimer(nowMs, timer.token);
@@ -91,10 +82,7 @@ export function fireTimer(parts: EngineParts, nowMs: number, timer: Timer): void
       parts.fast?.lists.tick(nowMs);
       break;
     case TIMER.accusationCheck:
-      parts.checks.onTimer(nowMs, timer);
-      break;
-    case TIMER.crashProbe:
-      parts.crashProbe.step(nowMs, lateMs);
+      parts.checks.onTimer(nowMs, timer.subject, lateMs);
       break;
     case TIMER.repair:
       parts.repair.tick(nowMs, lateMs);

@@ -1,11 +1,13 @@
 import type { PacketCodec } from '../kernels/contract.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
+import { decodeDigests } from '../wire/digests.ts';
 import type { PacketSeal } from '../wire/packet.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
-import type { Sequences } from './base/sequences.ts';
+import { HEARTBEAT, type Sequences } from './base/sequences.ts';
 import { countReject } from './base/stats.ts';
-import type { RingProber } from './fast/ring-prober.ts';
+import type { Ring } from './detector/ring.ts';
+import type { RingRepair } from './fast/ring-repair.ts';
 import type { Rumors } from './gossip/rumors.ts';
 import type { Layers } from './layer-runner/layers.ts';
 import type { Membership } from './membership/membership.ts';
@@ -38,7 +40,8 @@ export interface InboxParts {
   readonly responder: Responder;
   readonly sequences: Sequences;
   readonly layers: Layers;
-  readonly ring: RingProber;
+  readonly ring: Ring;
+  readonly repair: RingRepair;
 }
 
 /** By datagram in the codec: its sender, and for a ping its bytes as they arrived. */
@@ -214,12 +217,17 @@ export class Inbox {
     this.#context.rejectedFrom[Math.abs(code)] = from;
   }
 
-  #expectRepeats(nowMs: number, slot: number, packet: number): void {
+  /** `slot` is that of its sender, -1 = unknown. */
+  #onHeartbeat(nowMs: number, slot: number, record: RecordView, packet: number): void {
     const { codec } = this.#context.kernels;
+    const { repair, ring } = this.#parts;
+    ring.onHeartbeat(nowMs, slot);
+    if (slot < 0) return;
+    const digests = decodeDigests(record.data);
+    if (digests) repair.onDigests(nowMs, slot, digests);
     const datagram = this.#pings[packet];
-    if (datagram === undefined || recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
-    const from = this.#froms[packet] as Address;
-    this.#parts.ring.expectRepeats(nowMs, slot, from, datagram);
+    if (datagram !== undefined && recordCountOf(codec, packet) === 1 && skippedParts(codec) === 0)
+      ring.expectRepeats(nowMs, slot, this.#froms[packet] as Address, datagram);
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {
@@ -228,8 +236,10 @@ export class Inbox {
     const from = this.#froms[packet] as Address;
     switch (record.kind) {
       case MESSAGE.ping: {
-        const slot = responder.ping(nowMs, record, from);
-        if (slot >= 0) this.#expectRepeats(nowMs, slot, packet);
+        const slot = responder.hear(nowMs, record, from);
+        if (slot === undefined) break;
+        if (record.ext !== 0 && record.number === HEARTBEAT) this.#onHeartbeat(nowMs, slot, record, packet);
+        else responder.answer(nowMs, record, from, slot);
         break;
       }
       case MESSAGE.indirectPing:

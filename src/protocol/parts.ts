@@ -3,7 +3,6 @@ import type { Address } from '../util/address.ts';
 import { bytesOf } from '../util/bytes.ts';
 import { Prng } from '../util/prng.ts';
 import { MESSAGE } from '../wire/constants.ts';
-import { decodeDigests } from '../wire/digests.ts';
 import { PacketSeal } from '../wire/packet.ts';
 import { RUMOR_ORIGIN_BYTES_MAX } from '../wire/rumor.ts';
 import { StreamSeal } from '../wire/stream.ts';
@@ -17,9 +16,17 @@ import { createStats } from './base/stats.ts';
 import { Timers } from './base/timers.ts';
 import { type GossipEvent, STREAM_REFUSED } from './base/types.ts';
 import { Commands } from './commands.ts';
-import { CrashProbe } from './fast/crash-probe.ts';
+import { AccusationChecks } from './detector/accusation-checks.ts';
+import { Accusations } from './detector/accusations.ts';
+import { MajorityPolls } from './detector/majority-poll.ts';
+import type { ProbeParts } from './detector/parts.ts';
+import { Pauses } from './detector/pauses.ts';
+import type { PingPort } from './detector/ping.ts';
+import { ProbePace } from './detector/probe-pace.ts';
+import { Ring } from './detector/ring.ts';
+import { Suspicions } from './detector/suspicions.ts';
+import { Walk } from './detector/walk.ts';
 import { FastPath } from './fast/fast-path.ts';
-import { RingProber } from './fast/ring-prober.ts';
 import { RingRepair } from './fast/ring-repair.ts';
 import { WatchTargets } from './fast/watch-targets.ts';
 import { Dissemination } from './gossip/dissemination.ts';
@@ -28,11 +35,8 @@ import { Rumors } from './gossip/rumors.ts';
 import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
-import { AccusationChecks } from './membership/accusation-checks.ts';
-import { MajorityPolls } from './membership/majority-poll.ts';
 import { MemberEvents } from './membership/member-events.ts';
 import { Membership } from './membership/membership.ts';
-import { Pauses } from './membership/pauses.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
 import { Mail } from './packets/mail.ts';
@@ -43,9 +47,6 @@ import { AddressValidation } from './probe/address-validation.ts';
 import { NameClaim } from './probe/name-claim.ts';
 import { PhiMonitor } from './probe/phi-monitor.ts';
 import { Pings } from './probe/pings.ts';
-import { ProbePace } from './probe/probe-pace.ts';
-import type { ProbeParts } from './probe/probe-parts.ts';
-import { Prober, type StreamPing } from './probe/prober.ts';
 import { Responder } from './probe/responder.ts';
 import { Acceptor } from './sync/acceptor.ts';
 import { DeltaSync } from './sync/delta-sync.ts';
@@ -151,10 +152,30 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const zoneUpdates = zones && new ZoneUpdates(context, outbox, zones);
   const updates = new Dissemination(context, queue, ticks, urgent, zoneUpdates?.pass.bind(zoneUpdates));
   const rumors = new Rumors(context, queue, ticks, () => packetSeal.gossipOverheadBytes);
-  const polls = new MajorityPolls(context, direct, outbox, sequences);
-  const checks = new AccusationChecks(context, direct, sequences, polls);
-  const membership = new Membership(context, queue, updates, direct, urgent, events, checks);
+  const membership = new Membership(context, queue, updates, direct, urgent, events);
   const streams = new Streams(context, streamSeal);
+  const port: PingPort = {
+    context,
+    outbox,
+    sequences,
+    streamPing: (to, ping, seqNo, deadlineMs, report) =>
+      streams.start({
+        to,
+        expectsReply: true,
+        deadlineMs,
+        message: () => ping,
+        finish: (_, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error === STREAM_REFUSED),
+      }),
+  };
+  const polls = new MajorityPolls(port);
+  const checks = new AccusationChecks(port, polls);
+  const suspicions = new Suspicions(context, membership, direct, checks);
+  membership.suspicions = suspicions;
+  membership.accusations = new Accusations(context, checks, membership);
+  const pace = new ProbePace(context);
+  const probing: ProbeParts = { ...port, membership, direct, polls, pace, suspicions };
+  const ring = new Ring(probing);
+  const watchTargets = new WatchTargets(probing, ring);
   const mail = new Mail(context, outbox, streams, overheadBytes);
   const carrier: LayerCarrier = {
     exchange: (slot) => pushPull.exchangeWith(timers.nowMs, slot, () => {}),
@@ -197,46 +218,19 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     if (isJoin && self.isFast && !scope.has(slot)) updates.announceSelf(URGENCY.own);
     else if (isJoin && urgent.route(nowMs, URGENCY.passedOn) & ROUTE.slice) updates.announceSelf(URGENCY.passedOn);
   });
-  const acceptor = new Acceptor(context, pushPull, sync, layers);
-  const streamPing: StreamPing = (_, to, ping, seqNo, deadlineMs, report) =>
-    streams.start({
-      to,
-      expectsReply: true,
-      deadlineMs,
-      message: () => ping,
-      finish: (__, reply, error) => report(reply !== undefined && ackSeqNo(reply) === seqNo, error === STREAM_REFUSED),
-    });
-  const onHeartbeat = (nowMs: number, slot: number, encoded: Uint8Array): void => {
-    ring.onHeartbeat(nowMs, slot);
-    const digests = slot < 0 ? undefined : decodeDigests(encoded);
-    if (digests) repair.onDigests(nowMs, slot, digests);
-  };
-  const responder = new Responder(
-    context,
-    membership,
-    direct,
-    gate,
-    outbox,
-    sequences,
-    layers,
-    streamPing,
-    onHeartbeat,
-  );
+  const acceptor = new Acceptor(context, pushPull, sync, layers, watchTargets.ackPayload);
+  const responder = new Responder(probing, gate, layers);
   const pings = new Pings(context, outbox, sequences);
   const reconnect = new Reconnect(context, membership, direct, pings, pushPull);
   responder.onUnknownPeer((...peer) => reconnect.onUnknownPeer(...peer));
-  const pace = new ProbePace(context);
-  const probing: ProbeParts = { context, membership, outbox, pace, polls, sequences, direct };
-  const prober = new Prober(probing, streamPing, layers, () => ring.predecessor);
-  const nameClaim = new NameClaim(probing, streamPing, (nowMs) => pushPull.onJoined(nowMs));
+  const walk = new Walk(probing, layers, ring);
+  const nameClaim = new NameClaim(probing, (nowMs) => pushPull.onJoined(nowMs));
   const moves = new Moves(context, membership, pings, pushPull);
   membership.nameConflicts.watcher = {
     onOwnName: (...claim) => nameClaim.onContested(...claim),
     onMoved: (...move) => moves.check(...move),
   };
   const phi = new PhiMonitor(probing);
-  const ring = new RingProber(probing, streamPing);
-  const crashProbe = new CrashProbe(probing);
   const repair = new RingRepair({ context, outbox, ring, checks, pushPull, layers, leaders: fast?.leaders });
   const forgetPlaces = (): void => {
     ring.forgetNeighbours();
@@ -279,6 +273,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     sequences,
     layers,
     ring,
+    repair,
   });
   const commands = new Commands({
     context,
@@ -286,7 +281,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     nameClaim,
     direct,
     outbox,
-    prober,
+    walk,
     pushPull,
     pings,
     mail,
@@ -302,14 +297,13 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     streams,
     pauses,
     phi,
-    prober,
+    walk,
     // All others.
     acceptor,
     awareness,
     checks,
     commands,
     context,
-    crashProbe,
     fast,
     gate,
     kernels,
@@ -317,6 +311,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     nameClaim,
     validation,
     pings,
+    probing,
     pushPull,
     reconnect,
     rejectedFrom,
@@ -330,7 +325,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     stats,
     streamSeal,
     ticks,
-    watchTargets: new WatchTargets(context, ring),
+    watchTargets,
     zoneUpdates,
   };
 }

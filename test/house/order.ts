@@ -9,6 +9,7 @@ const PROTOCOL_FOLDERS = [
   'gossip',
   'membership',
   'layer-runner',
+  'detector',
   'probe',
   'sync',
   'zones',

@@ -1,7 +1,7 @@
 // @module-tag slow
 import { describe, expect, it } from 'vitest';
 import { WATCHERS_MAX } from '../../src/driver/accepted-stream.ts';
-import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/membership/accusation-checks.ts';
+import { ACCUSATION_CHECKS_MAX } from '../../src/protocol/detector/accusation-checks.ts';
 import { partition, Simulation } from '../../src/sim/index.ts';
 import { rejectAt, stopProxy } from '../../src/sim/network/middleboxes.ts';
 import { atOnce } from '../../src/util/sliced-task.ts';

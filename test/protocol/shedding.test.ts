@@ -1,6 +1,6 @@
 // When timers are late, a node postpones work that can wait (protocol §24.6).
 import { describe, expect, it } from 'vitest';
-import { Shedding } from '../../src/protocol/packets/shedding.ts';
+import { Shedding } from '../../src/protocol/table/shedding.ts';
 import type { Context } from '../../src/protocol/table/context.ts';
 import { acquainted } from '../helpers/simulations.ts';
 

@@ -1,23 +1,22 @@
 import { assert } from '../../util/assert.ts';
 
-/** The meaning of a timer. Append only. */
+/** The meaning of a timer. */
 export const TIMER = {
   /** Start of the next protocol period. */
   probeTick: 0,
   gossipTick: 1,
   pushPullTick: 2,
-  /** A direct ping was not answered in time; `subject` is its sequence number. */
-  probeTimeout: 3,
-  /** The time of a probe is over; `subject` is its sequence number. */
-  probeEnd: 4,
+  /** The two timers of a Ping; `subject` is its sequence number. */
+  pingStep: 3,
+  pingEnd: 4,
   /** A ping on behalf of another member: send the nack now. `subject` is our sequence number. */
   relayNack: 5,
   /** A ping on behalf of another member: forget it. */
   relayEnd: 6,
   /** A suspicion ends; `subject` is the slot. */
   suspicion: 7,
-  /** A ping command got no answer. */
-  pingEnd: 8,
+  /** A ping to an address got no answer. */
+  addressPing: 8,
   /** The driver has not reported on a stream exchange in time. */
   streamEnd: 9,
   /** An exchange of state before the next regular one, after a join. */
@@ -26,10 +25,6 @@ export const TIMER = {
   mergeTurn: 11,
   /** Start of the next interval of ring probing. */
   ringTick: 13,
-  /** A ring probe was not answered in time; `subject` is its sequence number. */
-  ringTimeout: 14,
-  /** The time of a ring probe is over. */
-  ringEnd: 15,
   /** The successor is gone: probe the next one. */
   ringWalk: 16,
   /** Send urgent updates, or end the pause after them. */
@@ -43,7 +38,7 @@ export const TIMER = {
   ringWatch: 19,
   /** The next step of claiming our own name. */
   nameClaim: 20,
-  /** Our process has not been paused for an hour. */
+  /** Withdraw the announcement of our pauses. */
   pausesForgotten: 21,
   /** The timer of a layer; `subject` is the layer's id. */
   layer: 22,
@@ -57,8 +52,6 @@ export const TIMER = {
   joinList: 26,
   /** The next step of the check of an accusation; `subject` is the id of the check. */
   accusationCheck: 27,
-  /** The next step of the probe of a member whose host refuses connections. */
-  crashProbe: 28,
   /** Compare our member list with that of our successor. */
   repair: 29,
 } as const;
@@ -70,12 +63,9 @@ const URGENT_KINDS = [
   TIMER.mergeTurn,
   TIMER.joinList,
   TIMER.ringTick,
-  TIMER.ringTimeout,
-  TIMER.ringEnd,
   TIMER.ringWalk,
   TIMER.ringWatch,
   TIMER.urgentNews,
-  TIMER.crashProbe,
   TIMER.accusationCheck,
 ].reduce<number>((bits, kind) => bits | (1 << kind), 0);
 

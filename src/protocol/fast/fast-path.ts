@@ -1,7 +1,7 @@
 import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
 import { type DeathReport, ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import type { Context } from '../table/context.ts';
+import { areBothFast, type Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { type DeathGossip, Deaths } from './deaths.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
@@ -50,6 +50,10 @@ export class FastPath implements UrgentPath {
 
   get isRepaired(): boolean {
     return this.#isOn && this.leaders.areAllRepaired && !this.#context.unverified.isFlooded;
+  }
+
+  covers(slot: number): boolean {
+    return areBothFast(this.#context, slot);
   }
 
   route(nowMs: number, urgency: number, count = 1): number {

@@ -1,17 +1,17 @@
 import { bytesOf } from '../../util/bytes.ts';
 import type { Digests } from '../../wire/digests.ts';
 import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
+import type { AccusationChecks } from '../detector/accusation-checks.ts';
+import { encodeHeartbeat } from '../detector/heartbeats.ts';
+import type { Ring } from '../detector/ring.ts';
 import type { Layers } from '../layer-runner/layers.ts';
-import type { AccusationChecks } from '../membership/accusation-checks.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { Shedding } from '../packets/shedding.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import type { PushPull } from '../sync/push-pull.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { encodeHeartbeat } from './heartbeats.ts';
+import { Shedding } from '../table/shedding.ts';
 import { Mismatch, UNSETTLED_MS } from './mismatch.ts';
-import type { RingProber } from './ring-prober.ts';
 import type { SliceLeaders } from './slice-leaders.ts';
 
 /** Time for an update to reach both neighbours, ms. Until then different digests mean nothing. */
@@ -28,7 +28,7 @@ const SHED_MAX = 40;
 interface RepairParts {
   readonly context: Context;
   readonly outbox: Outbox;
-  readonly ring: RingProber;
+  readonly ring: Ring;
   readonly checks: AccusationChecks;
   readonly pushPull: PushPull;
   readonly layers: Layers;

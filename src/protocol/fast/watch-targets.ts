@@ -1,23 +1,38 @@
+import type { Address } from '../../util/address.ts';
+import { encodeEndpoints } from '../../wire/endpoints.ts';
+import { HEARTBEAT } from '../base/sequences.ts';
 import type { WatchTarget } from '../base/types.ts';
-import type { Context } from '../table/context.ts';
-import { encodeHeartbeat } from './heartbeats.ts';
-import type { RingProber } from './ring-prober.ts';
+import { CrashProbe } from '../detector/crash-probe.ts';
+import { encodeHeartbeat } from '../detector/heartbeats.ts';
+import type { ProbeParts } from '../detector/parts.ts';
+import type { Ring } from '../detector/ring.ts';
 
 /** Selects the target of the driver's watch connection: our successor, if it accepts one (protocol §24.10). */
 export class WatchTargets {
-  readonly #context: Context;
-  readonly #ring: RingProber;
+  readonly #parts: ProbeParts;
+  readonly #ring: Ring;
   #slot = -1;
   #generation = 0;
   #target: WatchTarget | undefined;
+  #probe: CrashProbe | undefined;
 
-  constructor(context: Context, ring: RingProber) {
-    this.#context = context;
+  constructor(parts: ProbeParts, ring: Ring) {
+    this.#parts = parts;
     this.#ring = ring;
   }
 
+  /** The host of this member has closed our watch connection, and has refused a new one. */
+  onRefused(slot: number): void {
+    this.#probe?.close();
+    this.#probe = new CrashProbe(this.#parts, slot);
+  }
+
+  /** The payload of our ack to a ping over a stream. A heartbeat opens a watch connection. */
+  readonly ackPayload = (seqNo: number, from: Address, local: Address | undefined): Uint8Array | null =>
+    local && this.#parts.context.self.isFast && seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;
+
   get current(): WatchTarget | undefined {
-    const { config, members } = this.#context;
+    const { config, members } = this.#parts.context;
     // While the ring searches for its neighbours, the successor is probably the same.
     if (!this.#ring.knowsNeighbours) return this.#target;
     const slot = this.#ring.successor;
@@ -26,7 +41,11 @@ export class WatchTargets {
       this.#slot = slot;
       this.#generation = members.generation(slot);
       this.#target = members.canWatch(slot)
-        ? { name: members.name(slot), address: members.address(slot), hello: encodeHeartbeat(this.#context, slot) }
+        ? {
+            name: members.name(slot),
+            address: members.address(slot),
+            hello: encodeHeartbeat(this.#parts.context, slot),
+          }
         : undefined;
     }
     return this.#target;

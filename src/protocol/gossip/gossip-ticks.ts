@@ -1,9 +1,9 @@
 import { PICK } from '../../kernels/contract.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { Shedding } from '../packets/shedding.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import type { Context } from '../table/context.ts';
+import { Shedding } from '../table/shedding.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 import type { UrgentPath } from './urgent-path.ts';
 

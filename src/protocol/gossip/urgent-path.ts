@@ -19,10 +19,12 @@ export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 /** Gets the slot of a member that an update declared dead. */
 export type DeathReport = (nowMs: number, slot: number) => void;
 
-/** A way to send each update to everybody once. SWIM has none; the fast profile plugs in here. */
+/** A way to send each update to everybody once. SWIM has none. */
 export interface UrgentPath {
   /** True when gossip only speeds up what would be repaired anyway. */
   readonly isRepaired: boolean;
+  /** True when updates about this member may take it. */
+  covers(slot: number): boolean;
   /** The ROUTE bits of `count` new updates with this URGENCY. */
   route(nowMs: number, urgency: number, count?: number): number;
   /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
@@ -39,6 +41,7 @@ export interface UrgentPath {
 
 export const GOSSIP_ONLY: UrgentPath = {
   isRepaired: false,
+  covers: () => false,
   route: () => ROUTE.gossip,
   send: () => true,
   takeJoin: () => false,

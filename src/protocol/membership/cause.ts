@@ -1,5 +1,4 @@
 import { URGENCY } from '../gossip/urgent-path.ts';
-import type { MajorityPoll } from './majority-poll.ts';
 
 /** Where records come from. This decides who announces the members that we learn from them. */
 export const SOURCE = {
@@ -33,16 +32,14 @@ export interface Cause {
    * everybody else hears of it when the member is declared dead (protocol §24.3).
    */
   readonly isWitnessed: boolean;
-  /** Of a suspicion on the ring, which closes it. */
-  readonly poll: MajorityPoll | undefined;
   /** EVIDENCE bits of a dead declaration. */
   readonly evidence: number;
 }
 
 /** All causes have one hidden class, so that a rare one does not deoptimize the code that applies changes. */
 export function causeOf(some: Partial<Cause>): Cause {
-  const { source = SOURCE.packets, token = 0, isWitnessed = false, poll, evidence = 0 } = some;
-  return { source, token, isWitnessed, poll, evidence };
+  const { source = SOURCE.packets, token = 0, isWitnessed = false, evidence = 0 } = some;
+  return { source, token, isWitnessed, evidence };
 }
 
 /** The causes of records from others, by SOURCE. */

@@ -4,7 +4,6 @@ import { assert } from '../../util/assert.ts';
 import { EVIDENCE, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeDead } from '../../wire/messages.ts';
 import { countReject } from '../base/stats.ts';
-import type { Timer } from '../base/timers.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
 import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
@@ -12,18 +11,15 @@ import type { UpdateQueue } from '../packets/update-queue.ts';
 import { JOINS, slotsOfRun, UPDATES } from '../table/change-runs.ts';
 import { ChangeView } from '../table/change-view.ts';
 import { addPacket } from '../table/codec-fields.ts';
-import { areBothFast, type Context } from '../table/context.ts';
+import type { Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
-import type { Suspicion } from '../table/suspicion.ts';
 import { listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
 import { UPDATES_KEPT } from '../table/update-memory.ts';
-import type { AccusationChecks } from './accusation-checks.ts';
-import { Accusations } from './accusations.ts';
-import { type Cause, causeOf, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
 import { isGone, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
-import { Suspicions } from './suspicions.ts';
 
 /** The other reasons for a higher incarnation. */
 const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self;
@@ -46,7 +42,9 @@ export interface TableWatcher {
  */
 export class Membership {
   readonly nameConflicts: NameConflicts;
-  readonly accusations: Accusations;
+  /** The failure detector sets these two. */
+  accusations!: AccusationScreen;
+  suspicions!: SuspicionTimers;
   /**
    * Runs of slots that the last merge() took from a list. Nobody needs to hear of these members from us.
    */
@@ -57,8 +55,6 @@ export class Membership {
   readonly #direct: DirectUpdates;
   readonly #changes = new ChangeView();
   readonly #records = new RecordView();
-  readonly #suspicions: Suspicions;
-  readonly #checks: AccusationChecks;
   readonly #urgent: UrgentPath;
   readonly #events: MemberEvents;
   #watcher!: TableWatcher;
@@ -72,13 +68,9 @@ export class Membership {
     direct: DirectUpdates,
     urgent: UrgentPath,
     events: MemberEvents,
-    checks: AccusationChecks,
   ) {
     this.#direct = direct;
     this.nameConflicts = new NameConflicts(context, updates);
-    this.#suspicions = new Suspicions(context, direct, checks);
-    this.accusations = new Accusations(context, checks, this);
-    this.#checks = checks;
     this.#urgent = urgent;
     this.#events = events;
     this.#context = context;
@@ -92,10 +84,6 @@ export class Membership {
 
   watch(watcher: TableWatcher): void {
     this.#watcher = watcher;
-  }
-
-  suspicion(slot: number): Suspicion | undefined {
-    return this.#suspicions.get(slot);
   }
 
   /** Reserves capacity before merging a list of `nodes` states: for the new members, and for the updates about them. */
@@ -263,11 +251,6 @@ export class Membership {
       this.#applyChanges(nowMs, cause);
   }
 
-  /** The timer for a reminder to a suspect fired. */
-  remind(nowMs: number, timer: Timer): void {
-    this.#suspicions.remind(nowMs, timer);
-  }
-
   /** We heard from the member itself: it answered, or sent something from its own address. */
   onHeard(slot: number): void {
     const { members, unverified, timers } = this.#context;
@@ -302,7 +285,7 @@ export class Membership {
   nextProbe(nowMs: number, steps = 1, isProbed: (slot: number) => boolean = () => false): number {
     const { kernels, members, scope, unverified } = this.#context;
     // Skip members that are not in our scope. While we are flooded with unverified members, skip them too:
-    // Prober probes some of them separately. These may be nearly all, so go round the whole list, but only
+    // the walk probes some of them separately. These may be nearly all, so go round the whole list, but only
     // once.
     const isSparse = unverified.isFlooded || scope.isPart;
     for (let left = isSparse ? members.count + 1 : steps; left > 0; left--) {
@@ -320,16 +303,6 @@ export class Membership {
     suspicionLog.keepNames();
     updateMemory.keepNames();
     return kernels.table.nextProbe(nowMs, Math.max(config.gossipToTheDeadMs, config.keepGoneMs));
-  }
-
-  /** The timer of a suspicion fired (protocol §9.6). */
-  onSuspicionTimeout(nowMs: number, slot: number, token: number, lateMs: number, graceMs: number): void {
-    if (!this.#suspicions.isOver(nowMs, slot, token, lateMs, graceMs)) return;
-    const poll = this.#suspicions.poll(slot);
-    const evidence = poll?.isWon ? EVIDENCE.confirmed : 0;
-    this.accuse(nowMs, slot, MESSAGE.dead, this.#context.members.incarnation(slot), causeOf({ evidence }));
-    // A lost poll suggests that many leaders have failed too. The witnesses are known to be alive.
-    if (evidence === 0) poll?.announce();
   }
 
   /**
@@ -404,14 +377,14 @@ export class Membership {
   }
 
   #urgency(source: number, record: RecordView | undefined, { kind, flags, prevStatus, slot }: ChangeView): number {
-    if (!areBothFast(this.#context, slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
+    if (!this.#urgent.covers(slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
     // Our zone hears of other zones only from its relays.
     const isEntry = scope.isRelay && !scope.has(slot);
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
     // A second-hand suspicion expires at many members at once. They must not all notify everybody.
-    const isOwn = record === undefined && this.#suspicions.get(slot)?.isOwn !== false;
+    const isOwn = record === undefined && this.suspicions.get(slot)?.isOwn !== false;
     if (isOwn || isEntry || (flags & CHANGE_FLAG.self) !== 0) return URGENCY.own;
     // No digest covers a suspicion, or a change of a member that was gone already.
     if (kind === CHANGE_KIND.suspect || isGone(prevStatus)) return URGENCY.none;
@@ -430,7 +403,7 @@ export class Membership {
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { stats, unverified, suspicionLog } = this.#context;
     const updates = this.#updates;
-    const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.#suspicions.end(slot) : undefined;
+    const ended = (flags & CHANGE_FLAG.suspicionEnded) !== 0 ? this.suspicions.end(slot) : undefined;
     switch (kind) {
       case CHANGE_KIND.alive:
         if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
@@ -438,14 +411,11 @@ export class Membership {
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
-        if ((flags & NO_REFUTATION) === 0) {
-          this.#checks.noteRefutation(nowMs);
-          if (prevStatus === STATUS.dead) this.#suspicions.noteReturn(nowMs);
-        }
+        if ((flags & NO_REFUTATION) === 0) this.suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
         this.#events.onAlive(nowMs, change, isOneOfMany);
         break;
       case CHANGE_KIND.suspect: {
-        this.#suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause);
+        this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
         // This member may not exist, or may be alive, so notify only the suspect.
         if (unverified.isLikelyFake(slot)) {
           if (record === undefined) this.#direct.sendSuspect(slot, incarnation, this.#accuser(record, slot));
@@ -454,7 +424,7 @@ export class Membership {
         break;
       }
       case CHANGE_KIND.confirm:
-        if (this.#suspicions.confirm(nowMs, slot, this.#accuserName(record, slot)))
+        if (this.suspicions.confirm(nowMs, slot, this.#accuserName(record, slot)))
           this.#passOn(MESSAGE.suspect, record, change, URGENCY.none);
         break;
       case CHANGE_KIND.dead: {
@@ -522,14 +492,11 @@ export class Membership {
     this.#updates.announceAccusation(kind, slot, incarnation, this.#accuser(record, slot), urgency, token, received);
   }
 
-  /**
-   * Sends our refutation directly to the accuser if it runs the fast profile. It may be the only one that
-   * waits for it.
-   */
+  /** Sends our refutation directly to an accuser that may be the only one that waits for it. */
   #answerAccuser(name: Uint8Array): void {
     const { members } = this.#context;
     const slot = members.find(name);
-    if (slot >= 0 && !members.isSelf(slot) && areBothFast(this.#context, slot) && members.hasAddress(slot))
+    if (slot >= 0 && !members.isSelf(slot) && this.#urgent.covers(slot) && members.hasAddress(slot))
       this.#direct.sendAlive(slot);
   }
 

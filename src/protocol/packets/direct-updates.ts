@@ -33,15 +33,6 @@ export class DirectUpdates {
     this.#notify(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
-  /** Pings a member without updates. With `suspectedAt` it also learns that this incarnation is suspected. */
-  sendPing(slot: number, seqNo: number, suspectedAt?: number): void {
-    const { members, self } = this.#context;
-    const node = members.nameBytes(slot);
-    const ping: Encode = (out, at) => self.encodePing(out, at, seqNo, node);
-    if (suspectedAt === undefined) this.#notify(slot, ping);
-    else this.#notifyWithSuspicion(slot, suspectedAt, ping);
-  }
-
   /** The next datagrams are handled. They may cause some warnings. */
   allowWarnings(): void {
     this.#warningsLeft = ANSWERS_MAX;
@@ -71,7 +62,9 @@ export class DirectUpdates {
    */
   requestAlive(slot: number): void {
     const { members, self } = this.#context;
-    this.#notifyWithSuspicion(slot, 0, (out, at) => self.encodeAlive(out, at, members.incarnation(members.selfSlot)));
+    const middle = self.encodeAlive(parts, 0, members.incarnation(members.selfSlot));
+    const end = encodeSuspect(parts, middle, { incarnation: 0, node: members.nameBytes(slot), from: self.name });
+    this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
   }
 
   /** Sends a member our state of another one. */
@@ -104,14 +97,6 @@ export class DirectUpdates {
       if (!members.hasAddress(slot)) continue;
       this.#notify(slot, (out, at) => encodeDead(out, at, { incarnation, node: self.name, from: self.name }));
     }
-  }
-
-  /** Sends a member a message, and in the same packet our suspicion of it at this incarnation. */
-  #notifyWithSuspicion(slot: number, incarnation: number, encode: Encode): void {
-    const { members, self } = this.#context;
-    const middle = encode(parts, 0);
-    const end = encodeSuspect(parts, middle, { incarnation, node: members.nameBytes(slot), from: self.name });
-    this.#notify(slot, (out, at) => encodeCompound(out, at, [parts.subarray(0, middle), parts.subarray(middle, end)]));
   }
 
   #notify(slot: number, encode: Encode): void {

@@ -4,13 +4,13 @@ import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import { encodeAliveAgain } from '../../wire/messages.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import { PING_BYTES_MAX } from '../detector/ping.ts';
 import type { Membership } from '../membership/membership.ts';
 import { ANSWERS_MAX } from '../packets/direct-updates.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
-import { PING_BYTES_MAX } from './prober.ts';
 
 /** Most newcomers that we ask at the same time. Updates about more are ignored. */
 export const VALIDATIONS_MAX = 1024;

@@ -2,22 +2,18 @@ import { PICK } from '../../kernels/contract.ts';
 import { type Address, sameEndpoint } from '../../util/address.ts';
 import { EXT, STATUS } from '../../wire/constants.ts';
 import { encodeIndirectPing } from '../../wire/messages.ts';
-import { pushGossipRounds } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import type { ProbeParts } from '../detector/parts.ts';
+import { PING_BYTES_MAX } from '../detector/ping.ts';
+import { nameAnswerMs, spreadMs } from '../detector/policies.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
-import { areBothFast, type Context } from '../table/context.ts';
+import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
-import type { ProbeParts } from './probe-parts.ts';
-import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 
 /** We ask the other address this often before we conclude that nobody is there. */
 const ATTEMPTS = 3;
-/** Time for an answer, ms, when all members run the fast profile. Otherwise twice the probe timeout. */
-const FAST_ANSWER_MS = 450;
-/** Time in which an urgent update reaches all members of a fast cluster, ms. */
-const FAST_SPREAD_MS = 150;
 /**
  * Some members may know a later incarnation of our previous process than the member that reported it. They would ignore
  * updates with a lower one, so we add this number.
@@ -53,7 +49,7 @@ export class NameClaim implements Waiting {
   readonly #membership: Membership;
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
-  readonly #streamPing: StreamPing;
+  readonly #streamPing: ProbeParts['streamPing'];
   readonly #onWon: (nowMs: number) => void;
   /** Callbacks for the end of the claim. */
   readonly #waiting: ((nowMs: number) => void)[] = [];
@@ -75,11 +71,7 @@ export class NameClaim implements Waiting {
   #empty: Address | undefined;
 
   /** `onWon` is called when the name is ours again. Until then, all gossip for us went to the old address. */
-  constructor(
-    { context, membership, outbox, sequences }: ProbeParts,
-    streamPing: StreamPing,
-    onWon: (nowMs: number) => void,
-  ) {
+  constructor({ context, membership, outbox, sequences, streamPing }: ProbeParts, onWon: (nowMs: number) => void) {
     this.#onWon = onWon;
     this.#context = context;
     this.#membership = membership;
@@ -162,8 +154,8 @@ export class NameClaim implements Waiting {
     const ping = new Uint8Array(PING_BYTES_MAX);
     const end = this.#encodePing(ping, 0);
     const seqNo = this.#seqNo;
-    const deadlineMs = nowMs + this.#answerMs();
-    this.#streamPing(nowMs, this.#other, ping.subarray(0, end), seqNo, deadlineMs, (isAnswered) => {
+    const deadlineMs = nowMs + nameAnswerMs(this.#context);
+    this.#streamPing(this.#other, ping.subarray(0, end), seqNo, deadlineMs, (isAnswered) => {
       if (isAnswered && seqNo === this.#seqNo) this.onAck(this.#context.timers.nowMs);
     });
   }
@@ -175,7 +167,7 @@ export class NameClaim implements Waiting {
     this.#outbox.commit(this.#encodePing(this.#outbox.bytes, this.#outbox.top), other, 0);
     if (this.#attempts > 0) this.#askThroughOthers(nowMs, other);
     this.#attempts++;
-    this.#schedule(nowMs, Math.ceil(this.#answerMs() / ATTEMPTS));
+    this.#schedule(nowMs, Math.ceil(nameAnswerMs(this.#context) / ATTEMPTS));
   }
 
   #askThroughOthers(nowMs: number, other: Address): void {
@@ -215,14 +207,14 @@ export class NameClaim implements Waiting {
     }
     this.#stage = STAGE.reviving;
     this.#membership.reviveEarlierBoot(nowMs, this.#other as Address, this.#incarnation);
-    this.#schedule(nowMs, this.#spreadMs());
+    this.#schedule(nowMs, spreadMs(this.#context));
   }
 
   /** Announces that our previous process has left. Then its name is free, for memberlist too. */
   #announceEnd(nowMs: number): void {
     this.#stage = STAGE.ending;
     this.#membership.endEarlierBoot(nowMs, this.#incarnation);
-    this.#schedule(nowMs, this.#spreadMs());
+    this.#schedule(nowMs, spreadMs(this.#context));
   }
 
   #decide(nowMs: number, stage: number): void {
@@ -237,22 +229,6 @@ export class NameClaim implements Waiting {
 
   #schedule(nowMs: number, delayMs: number): void {
     this.#token = this.#context.timers.schedule(nowMs + delayMs, TIMER.nameClaim, 0);
-  }
-
-  #answerMs(): number {
-    const { config, self } = this.#context;
-    return self.isFast ? FAST_ANSWER_MS : 2 * config.probeTimeoutMs;
-  }
-
-  /**
-   * Time until an update has reached all members. If we announced ourselves earlier, some would still believe in our
-   * previous process.
-   */
-  #spreadMs(): number {
-    const { config, members } = this.#context;
-    const gossipMs = Math.ceil(pushGossipRounds(members.count, config.gossipNodes)) * config.gossipIntervalMs;
-    const isUrgent = config.urgentNews && !this.#hasMembers((slot) => !areBothFast(this.#context, slot));
-    return isUrgent ? FAST_SPREAD_MS : gossipMs;
   }
 
   /** True when there is an alive or suspected member for which `isMeant` is true. */

@@ -1,12 +1,12 @@
 import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import type { ProbeParts } from '../detector/parts.ts';
+import { PING_BYTES_MAX } from '../detector/ping.ts';
 import type { Membership } from '../membership/membership.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import { ArrivalWindow, phiNormal } from './phi.ts';
-import type { ProbeParts } from './probe-parts.ts';
-import { PING_BYTES_MAX } from './prober.ts';
 
 /**
  * Each member watches this many others: the next ones on a ring of hashed names (the same number as in Akka).

@@ -1,9 +1,9 @@
 import type { Address } from '../../util/address.ts';
 import type { Sequences } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import { PING_BYTES_MAX } from '../detector/ping.ts';
 import type { Outbox } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
-import { PING_BYTES_MAX } from './prober.ts';
 
 /** Gets the payload of the ack, or undefined when none came within `probeTimeoutMs`. */
 export type PingReport = (nowMs: number, payload: Uint8Array | undefined) => void;
@@ -28,7 +28,10 @@ export class Pings {
       onAck: (atMs, _, payload) => this.end(atMs, seqNo, payload),
       onNack() {},
     });
-    this.#running.set(seqNo, { report, token: timers.schedule(nowMs + config.probeTimeoutMs, TIMER.pingEnd, seqNo) });
+    this.#running.set(seqNo, {
+      report,
+      token: timers.schedule(nowMs + config.probeTimeoutMs, TIMER.addressPing, seqNo),
+    });
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     outbox.commit(self.encodePing(outbox.bytes, outbox.top, seqNo, name), to, flags);

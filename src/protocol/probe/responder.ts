@@ -1,19 +1,19 @@
 import { type Address, sameEndpoint, sameHost } from '../../util/address.ts';
 import { EVIDENCE, EXT } from '../../wire/constants.ts';
 import { encodeAck, encodeNack } from '../../wire/messages.ts';
-import { nackDelayMs } from '../base/math.ts';
 import type { Sequences, Waiting } from '../base/sequences.ts';
-import { HEARTBEAT } from '../base/sequences.ts';
 import { TIMER } from '../base/timers.ts';
+import type { ProbeParts } from '../detector/parts.ts';
+import { PING_BYTES_MAX } from '../detector/ping.ts';
+import { relayNackMs } from '../detector/policies.ts';
 import { ACK_BYTES_MAX, type Layers } from '../layer-runner/layers.ts';
 import { isGone } from '../membership/member-events.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Asker, Gate } from '../packets/gate.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
-import { areBothFast, type Context } from '../table/context.ts';
+import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
-import { PING_BYTES_MAX, type StreamPing } from './prober.ts';
 
 /** Most pings on behalf of others at the same time. More are refused, so that nobody can fill our memory. */
 export const RELAYS_MAX = 1024;
@@ -61,7 +61,6 @@ class Relay implements Waiting {
   }
 }
 
-type HeartbeatReport = (nowMs: number, slot: number, digests: Uint8Array) => void;
 type UnknownPeerReport = (nowMs: number, name: Uint8Array, address: Address) => void;
 
 /** Answers pings, and pings members on behalf of others (protocol §5.5). */
@@ -73,25 +72,13 @@ export class Responder {
   readonly #outbox: Outbox;
   readonly #sequences: Sequences;
   readonly #layers: Layers;
-  readonly #heartbeat: HeartbeatReport;
-  readonly #streamPing: StreamPing;
+  readonly #streamPing: ProbeParts['streamPing'];
   #connecting = 0;
   readonly #relays = new Map<number, Relay>();
   #onUnknownPeer: UnknownPeerReport | undefined;
 
-  constructor(
-    context: Context,
-    membership: Membership,
-    direct: DirectUpdates,
-    gate: Gate,
-    outbox: Outbox,
-    sequences: Sequences,
-    layers: Layers,
-    streamPing: StreamPing,
-    heartbeat: HeartbeatReport,
-  ) {
+  constructor({ context, membership, direct, outbox, sequences, streamPing }: ProbeParts, gate: Gate, layers: Layers) {
     this.#streamPing = streamPing;
-    this.#heartbeat = heartbeat;
     this.#layers = layers;
     this.#context = context;
     this.#membership = membership;
@@ -106,37 +93,37 @@ export class Responder {
     this.#onUnknownPeer = report;
   }
 
-  /** Returns the slot of the member when this was its heartbeat, else -1. */
-  ping(nowMs: number, record: RecordView, from: Address): number {
+  /** Learns from a ping. Returns the slot of its sender, -1 = unknown; undefined when it is not for us to answer. */
+  hear(nowMs: number, record: RecordView, from: Address): number | undefined {
     const { members, self, stats } = this.#context;
     if (!record.isNamed(self.name) && record.name.length > 0) {
       stats.pingsForOthers++;
-      return -1;
+      return undefined;
     }
-    const seqNo = record.number;
     if (record.isFrom(self.name)) {
-      const waiting = this.#sequences.get(seqNo);
+      const waiting = this.#sequences.get(record.number);
       if (waiting?.onEcho) {
         waiting.onEcho(nowMs);
-        return -1;
+        return undefined;
       }
     }
     const ext = record.ext;
     const slot = members.find(record.from);
     this.#context.reachability.onPinged();
     if (slot >= 0 && isGone(members.status(slot))) this.#notifyGone(slot, record, from);
-    if (ext !== 0) {
-      // Members behind a changed address announce these facts in their alive messages and acks too.
-      if (slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
-        this.#membership.onHeard(slot);
-        this.#membership.noteExt(nowMs, slot, ext);
-      }
-      if (seqNo === HEARTBEAT) {
-        this.#heartbeat(nowMs, slot, record.data);
-        return slot;
-      }
+    // Members behind a changed address announce these facts in their alive messages and acks too.
+    if (ext !== 0 && slot >= 0 && sameHost(members.address(slot).ip, from.ip)) {
+      this.#membership.onHeard(slot);
+      this.#membership.noteExt(nowMs, slot, ext);
     }
-    if (!this.#gate.mayAsk()) return -1;
+    return slot;
+  }
+
+  /** `slot` is the result of hear(). */
+  answer(nowMs: number, record: RecordView, from: Address, slot: number): void {
+    const { self } = this.#context;
+    const { ext, number: seqNo } = record;
+    if (!this.#gate.mayAsk()) return;
     const asker = this.#gate.asker(record, from, slot);
     if (slot < 0 && ext !== 0) this.#onUnknownPeer?.(nowMs, record.from, asker.address);
     const payload = asker.isMember ? this.#payload(nowMs, ext !== 0 && self.ext !== 0, slot) : undefined;
@@ -148,9 +135,8 @@ export class Responder {
       payload: payload === undefined || length === 0 ? null : payload.subarray(0, length),
       ext: self.ext,
     });
-    if (!this.#gate.allows(asker, 1, end - outbox.top)) return -1;
+    if (!this.#gate.allows(asker, 1, end - outbox.top)) return;
     outbox.commit(end, asker.address, asker.isMember ? SEND.piggyback | (ext === 0 ? 0 : SEND.extended) : 0);
-    return -1;
   }
 
   /**
@@ -198,8 +184,8 @@ export class Responder {
     relay.seqNo = this.#sequences.allocate(relay);
     this.#relays.set(relay.seqNo, relay);
     if (wantsNack) {
-      const timeoutMs = this.#isFast(record.name) ? config.ringTimeoutMs : config.probeTimeoutMs;
-      relay.nackToken = timers.schedule(nowMs + nackDelayMs(timeoutMs), TIMER.relayNack, relay.seqNo);
+      const delayMs = relayNackMs(this.#context, members.find(record.name));
+      relay.nackToken = timers.schedule(nowMs + delayMs, TIMER.relayNack, relay.seqNo);
     }
     // Wait longer than memberlist does: a late ack is still useful while the other member may be waiting.
     const ttlMs = Math.max(config.probeIntervalMs, config.probeTimeoutMs);
@@ -219,7 +205,7 @@ export class Responder {
     this.#connecting++;
     timers.cancel(relay.nackToken);
     relay.nackToken = 0;
-    this.#streamPing(nowMs, relay.target, ping, relay.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
+    this.#streamPing(relay.target, ping, relay.seqNo, nowMs + config.probeTimeoutMs, (ok, isRefused) => {
       this.#connecting--;
       if (!ok) this.sendNack(relay.seqNo, isRefused ? EVIDENCE.crashed : 0);
       else if (this.#relays.has(relay.seqNo)) this.forwardAck(relay);
@@ -279,12 +265,6 @@ export class Responder {
     const slot = members.find(name);
     const isExtended = slot >= 0 && (members.ext(slot) & EXT.present) !== 0;
     return isExtended ? SEND.piggyback | SEND.extended : SEND.piggyback;
-  }
-
-  /** True when the member of this name and we both run the fast profile (protocol §24). */
-  #isFast(name: Uint8Array): boolean {
-    const slot = this.#context.members.find(name);
-    return slot >= 0 && areBothFast(this.#context, slot);
   }
 
   /** Removes a finished relay. */

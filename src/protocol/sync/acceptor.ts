@@ -3,10 +3,8 @@ import { bytesEqual, bytesOf, keepable } from '../../util/bytes.ts';
 import type { SlicedTask } from '../../util/sliced-task.ts';
 import { MESSAGE, REJECT } from '../../wire/constants.ts';
 import { decodeMessage, readUserHeader } from '../../wire/decode.ts';
-import { encodeEndpoints } from '../../wire/endpoints.ts';
 import { encodeAck } from '../../wire/messages.ts';
 import { MsgpackReader } from '../../wire/msgpack.ts';
-import { HEARTBEAT } from '../base/sequences.ts';
 import { countReject, countUnverified } from '../base/stats.ts';
 import type { WantedState } from '../base/types.ts';
 import type { Layers } from '../layer-runner/layers.ts';
@@ -15,6 +13,8 @@ import type { DeltaSync } from './delta-sync.ts';
 import type { PushPull } from './push-pull.ts';
 
 const ACK_BYTES_MAX = 128;
+
+type AckPayload = (seqNo: number, from: Address, local: Address | undefined) => Uint8Array | null;
 
 /**
  * Answers the messages on streams that others opened to us: one per stream (protocol §7.5), or two with delta
@@ -25,8 +25,10 @@ export class Acceptor {
   readonly #pushPull: PushPull;
   readonly #sync: DeltaSync;
   readonly #layers: Layers;
+  readonly #ackPayload: AckPayload;
 
-  constructor(context: Context, pushPull: PushPull, sync: DeltaSync, layers: Layers) {
+  constructor(context: Context, pushPull: PushPull, sync: DeltaSync, layers: Layers, ackPayload: AckPayload) {
+    this.#ackPayload = ackPayload;
     this.#context = context;
     this.#pushPull = pushPull;
     this.#sync = sync;
@@ -114,7 +116,7 @@ export class Acceptor {
     }
     this.#context.reachability.onPinged();
     const out = new Uint8Array(ACK_BYTES_MAX);
-    const payload = local && self.isFast && ping.seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;
+    const payload = this.#ackPayload(ping.seqNo, from, local);
     return out.subarray(0, encodeAck(out, 0, { seqNo: ping.seqNo, payload, ext: self.ext }));
   }
 

@@ -1,7 +1,7 @@
 import { PICK } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { textOf } from '../../util/bytes.ts';
-import { EXT, MESSAGE } from '../../wire/constants.ts';
+import { MESSAGE } from '../../wire/constants.ts';
 import { decodeMessage } from '../../wire/decode.ts';
 import { type PushPullHead, parsePushPull } from '../../wire/stream-body.ts';
 import { pushPullScaleMs } from '../base/math.ts';
@@ -11,10 +11,10 @@ import type { WantedState } from '../base/types.ts';
 import { SOURCE } from '../membership/cause.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Gate } from '../packets/gate.ts';
-import { Shedding } from '../packets/shedding.ts';
 import type { Streams } from '../packets/streams.ts';
 import type { Context } from '../table/context.ts';
-import { BURST, EXPECTED_MS } from '../table/join-burst.ts';
+import { BURST, EXPECTED_MS, readsJoinLists } from '../table/join-burst.ts';
+import { Shedding } from '../table/shedding.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 import type { Announcement, DeltaSync } from './delta-sync.ts';
 import { type MergeReport, Merger } from './merger.ts';
@@ -39,8 +39,6 @@ const SHED_MAX = 10;
 const AWAITED_MS = 5000;
 /** The first exchange after the loss of such a list comes after one to two times this, ms. */
 const LIST_LOST_MS = 2000;
-/** Members with these bits in their extension word wait for the list of a join burst. */
-const READS_LISTS = EXT.fast | EXT.deltaSync;
 
 /** The outcome of an exchange: the error if it failed, and the number of alive members before it. */
 export type ExchangeReport = (nowMs: number, error: string | undefined, aliveBefore: number) => void;
@@ -332,7 +330,7 @@ export class PushPull {
     if (!head.join) return 'exchange';
     if (head.nodes !== 1 || this.#context.joinBurst.batch === undefined) return 'join';
     const record = this.#merger.peek(message, head);
-    const readsLists = record !== undefined && (record.ext & READS_LISTS) === READS_LISTS;
+    const readsLists = record !== undefined && readsJoinLists(record.ext);
     return readsLists && this.#context.members.find(record.name) < 0 ? 'crowd' : 'join';
   }
 

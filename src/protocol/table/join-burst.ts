@@ -1,4 +1,5 @@
 import { type Address, sameEndpoint } from '../../util/address.ts';
+import { EXT } from '../../wire/constants.ts';
 import type { TableView } from './table-view.ts';
 
 /** The phases of a join burst (protocol §24.5). Each phase implies the effects of those before it. */
@@ -24,6 +25,11 @@ export const EXPECTED_MS = 40_000;
  */
 const MEMBER_MS = 20;
 const MEMBERS_MAX = 10_000;
+
+/** True when a member with this extension word waits for the list of a join burst. */
+export function readsJoinLists(ext: number): boolean {
+  return (ext & EXT.fast) !== 0 && (ext & EXT.deltaSync) !== 0;
+}
 
 /** Members that have joined through us and that nobody else knows yet. */
 export interface JoinBatch {

@@ -1,6 +1,6 @@
 import { transmitLimit } from '../../protocol/base/math.ts';
 import type { GossipEvent } from '../../protocol/base/types.ts';
-import { PROOF_PERIODS } from '../../protocol/probe/prober.ts';
+import { PROOF_PERIODS } from '../../protocol/detector/walk.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { Checker, Simulation } from '../simulation.ts';
 

@@ -1,28 +1,16 @@
 import { Fifo } from '../../util/fifo.ts';
 import { STATUS } from '../../wire/constants.ts';
-import type { Sequences } from '../base/sequences.ts';
-import { LONG_AGO_MS, TIMER, type Timer } from '../base/timers.ts';
-import type { DirectUpdates } from '../packets/direct-updates.ts';
-import { areBothFast, type Context } from '../table/context.ts';
+import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
+import type { Context } from '../table/context.ts';
 import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
-import { allowanceMs } from './pauses.ts';
+import { Ping, type PingPort } from './ping.ts';
+import { allowanceMs, policyOf, SWIM } from './policies.ts';
+import { isLateOnRing } from './timing.ts';
 
 /** Checks that run at the same time. Packets to addresses without a host fill the send buffer. */
 export const ACCUSATION_CHECKS_MAX = 64;
 /** Accusations that wait for their check. Further ones are dropped, and come again with a state exchange. */
 export const ACCUSATIONS_MAX = 16_384;
-/**
- * In a mass failure nobody reaches a majority, and each hop of an update would cost a whole check. So for
- * this long after a member has failed to answer us, the check of a credible accusation lasts only
- * `ringTimeoutMs`, ms.
- */
-const PLAUSIBLE_MS = 1000;
-/**
- * For this long after an accusation has proved wrong, further ones are probably wrong too, ms. Members are busiest
- * when a partition heals, so a check then lasts DISPROVED_FACTOR times as long.
- */
-const DISPROVED_MS = 10_000;
-const DISPROVED_FACTOR = 3;
 const ROUNDS = 3;
 const PINGS_PER_ROUND = 3;
 
@@ -43,7 +31,7 @@ export interface Accusation {
 interface Check {
   readonly accusations: readonly Accusation[];
   readonly poll: MajorityPoll | undefined;
-  readonly seqNos: number[];
+  readonly pings: Ping[];
   round: number;
   token: number;
 }
@@ -54,9 +42,11 @@ interface Check {
  * has proved wrong, each of the others gets its own check.
  */
 export class AccusationChecks {
+  /** When an accused member last failed to answer us, and when an accusation last proved wrong. */
+  silenceMs = LONG_AGO_MS;
+  answerMs = LONG_AGO_MS;
   readonly #context: Context;
-  readonly #direct: DirectUpdates;
-  readonly #sequences: Sequences;
+  readonly #port: PingPort;
   readonly #polls: MajorityPolls;
   /** Waiting and running accusations, by slot. */
   readonly #open = new Map<number, Accusation>();
@@ -64,15 +54,11 @@ export class AccusationChecks {
   readonly #running = new Map<number, Check>();
   #added: Accusation[] = [];
   #lastId = 0;
-  /** When an accused member last failed to answer us, and when one last did answer. */
-  #silenceMs = LONG_AGO_MS;
-  #answerMs = LONG_AGO_MS;
 
-  constructor(context: Context, direct: DirectUpdates, sequences: Sequences, polls: MajorityPolls) {
+  constructor(port: PingPort, polls: MajorityPolls) {
+    this.#context = port.context;
+    this.#port = port;
     this.#polls = polls;
-    this.#context = context;
-    this.#direct = direct;
-    this.#sequences = sequences;
   }
 
   get isIdle(): boolean {
@@ -82,21 +68,9 @@ export class AccusationChecks {
   /** How long a member has to answer, ms. */
   durationMs(slot: number, isCredible = false): number {
     const { config, scope, timers } = this.#context;
-    let quickMs = config.fastSuspicionMs;
-    if (timers.nowMs - this.#answerMs <= DISPROVED_MS) quickMs *= DISPROVED_FACTOR;
-    else if (isCredible && timers.nowMs - this.#silenceMs < PLAUSIBLE_MS) quickMs = config.ringTimeoutMs;
-    const isQuick = areBothFast(this.#context, slot) && scope.has(slot) && scope.isNear(slot);
-    return (isQuick ? quickMs : config.probeTimeoutMs) + allowanceMs(this.#context, slot);
-  }
-
-  /** A member has failed to answer us. */
-  noteSilence(nowMs: number): void {
-    this.#silenceMs = nowMs;
-  }
-
-  /** Some accusation has proved wrong. */
-  noteRefutation(nowMs: number): void {
-    this.#answerMs = nowMs;
+    const policy = scope.has(slot) ? policyOf(this.#context, slot) : SWIM;
+    const checkMs = policy.checkMs(config, timers.nowMs - this.answerMs, timers.nowMs - this.silenceMs, isCredible);
+    return checkMs + allowanceMs(this.#context, slot);
   }
 
   /**
@@ -128,7 +102,7 @@ export class AccusationChecks {
     this.#startWaiting(nowMs);
   }
 
-  onTimer(nowMs: number, { subject: id, dueMs }: Timer): void {
+  onTimer(nowMs: number, id: number, lateMs: number): void {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
     // A refutation proves as much as an ack, and may come from a member outside of the sample.
@@ -138,16 +112,16 @@ export class AccusationChecks {
       return;
     }
     // After a late timer the acks may be unread, or their senders as busy as we are.
-    const isLate = check.round === ROUNDS && nowMs - dueMs > this.#context.config.ringTimeoutMs >> 2;
+    const isLate = check.round === ROUNDS && isLateOnRing(this.#context.config, lateMs);
     if (check.round < ROUNDS || isLate || check.poll?.vetoMs) {
-      this.#nextRound(nowMs, id, check, nowMs - dueMs);
+      this.#nextRound(nowMs, id, check, lateMs);
       return;
     }
     this.#end(id, check);
     for (const accusation of check.accusations) {
       this.#close(accusation);
       if (!this.#stands(accusation)) continue;
-      this.noteSilence(nowMs);
+      this.silenceMs = nowMs;
       accusation.onSilence?.(nowMs, check.poll?.isWon === true);
     }
     this.#startWaiting(nowMs);
@@ -162,7 +136,7 @@ export class AccusationChecks {
         else this.#close(accusation);
       }
       if (accusations.length === 0) continue;
-      const check = { accusations, poll: this.#pollFor(nowMs, accusations), seqNos: [], round: 0, token: 0 };
+      const check = { accusations, poll: this.#pollFor(nowMs, accusations), pings: [], round: 0, token: 0 };
       this.#running.set(++this.#lastId, check);
       this.#nextRound(nowMs, this.#lastId, check, 0);
     }
@@ -177,35 +151,36 @@ export class AccusationChecks {
   }
 
   #nextRound(nowMs: number, id: number, check: Check, lateMs: number): void {
-    const { accusations, seqNos } = check;
+    const { accusations, pings } = check;
+    const { config, timers } = this.#context;
     const first = check.round++ * PINGS_PER_ROUND;
     for (let i = first; i < first + Math.min(PINGS_PER_ROUND, accusations.length); i++) {
       const accusation = accusations[i % accusations.length] as Accusation;
       if (!this.#stands(accusation)) continue;
-      const seqNo = this.#sequences.allocate({ onAck: (atMs) => this.#onAck(atMs, id, accusation), onNack() {} });
-      seqNos.push(seqNo);
-      this.#direct.sendPing(accusation.slot, seqNo, accusation.incarnation);
+      const ping = new Ping(this.#port, accusation.slot, (isAck) => isAck && this.#onAck(timers.nowMs, id, accusation));
+      pings.push(ping);
+      ping.sendAlone('suspect', accusation.incarnation);
     }
     // Most wrong accusations have ended before the second round.
     if (check.round > 1) check.poll?.send();
     const durationMs = Math.max(...accusations.map(({ slot, isCredible }) => this.durationMs(slot, isCredible)));
-    const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, this.#context.config.probeTimeoutMs);
-    check.token = this.#context.timers.schedule(nowMs + waitMs, TIMER.accusationCheck, id);
+    const waitMs = Math.ceil(durationMs / ROUNDS) + Math.min(lateMs, config.probeTimeoutMs);
+    check.token = timers.schedule(nowMs + waitMs, TIMER.accusationCheck, id);
   }
 
   #onAck(nowMs: number, id: number, answered: Accusation): void {
     const check = this.#running.get(id) as Check;
     this.#context.stats.accusationsAnswered++;
-    this.noteRefutation(nowMs);
+    this.answerMs = nowMs;
     this.#end(id, check);
     this.#close(answered);
     for (const other of check.accusations) if (other !== answered) this.#waiting.push([other]);
     this.#startWaiting(nowMs);
   }
 
-  #end(id: number, { poll, seqNos, token }: Check): void {
+  #end(id: number, { poll, pings, token }: Check): void {
     poll?.close();
-    for (const seqNo of seqNos) this.#sequences.release(seqNo);
+    for (const ping of pings) ping.close();
     this.#context.timers.cancel(token);
     this.#running.delete(id);
   }

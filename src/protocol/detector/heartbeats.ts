@@ -5,15 +5,10 @@ import { encodeDigests } from '../../wire/digests.ts';
 import { scaledProbeIntervalMs } from '../base/math.ts';
 import { HEARTBEAT } from '../base/sequences.ts';
 import type { Outbox } from '../packets/outbox.ts';
-import { PING_BYTES_MAX } from '../probe/prober.ts';
 import type { Context } from '../table/context.ts';
+import { PING_BYTES_MAX } from './ping.ts';
+import { followsLoss, heartbeatGraceMs } from './timing.ts';
 
-/**
- * Upper limit for the additional time that we wait for a heartbeat, in ring timeouts, however late heartbeats
- * usually come.
- */
-const LATENESS_TIMEOUTS_MAX = 3;
-const LOST_SHARE = 0.8;
 /** So many heartbeats on time make any lateness forgotten. */
 const ON_TIME_MAX = 32;
 
@@ -49,8 +44,7 @@ export class Heartbeats {
   #takenBytes = 0;
   /** When the last heartbeat came, and from which member. */
   #heardMs = 0;
-  #heardSlot = -1;
-  #heardGeneration = 0;
+  #heardFrom: Neighbour | undefined;
   /** How late heartbeats usually are. We wait longer when they often are. */
   readonly #lateness = new RoundTrips();
 
@@ -94,13 +88,10 @@ export class Heartbeats {
 
   /** A heartbeat came from our successor. */
   onHeartbeat(nowMs: number, from: Neighbour): void {
-    this.#catchUp();
-    const { ringIntervalMs } = this.#context.config;
-    const lateMs = nowMs - this.#heardMs - ringIntervalMs;
-    // A very late heartbeat means that one was lost in between, so do not count it.
-    if (this.hasHeard(from) && lateMs < ringIntervalMs * LOST_SHARE) this.#lateness.add(Math.max(0, lateMs));
-    this.#heardSlot = from.slot;
-    this.#heardGeneration = from.generation;
+    const { config } = this.#context;
+    const lateMs = nowMs - this.heardMs - config.ringIntervalMs;
+    if (this.hasHeard(from) && !followsLoss(config, lateMs)) this.#lateness.add(Math.max(0, lateMs));
+    this.#heardFrom = from;
     this.#heardMs = nowMs;
   }
 
@@ -114,20 +105,18 @@ export class Heartbeats {
 
   /** True when the last heartbeat came from this member. */
   hasHeard({ slot, generation }: Neighbour): boolean {
-    return this.#heardSlot === slot && this.#heardGeneration === generation;
+    return this.#heardFrom?.slot === slot && this.#heardFrom.generation === generation;
   }
 
   /** When the last heartbeat came. */
   get heardMs(): number {
-    this.#catchUp();
+    if (this.#isTaken && this.keeper) this.#heardMs = Math.max(this.#heardMs, this.keeper.heardMs);
     return this.#heardMs;
   }
 
   /** How late a heartbeat may be, ms. */
   get graceMs(): number {
-    const { ringTimeoutMs } = this.#context.config;
-    const usualMs = Math.min(this.#lateness.timeoutMs(0), ringTimeoutMs * LATENESS_TIMEOUTS_MAX);
-    return Math.max(Math.ceil(ringTimeoutMs / 2), usualMs);
+    return heartbeatGraceMs(this.#context.config, this.#lateness.timeoutMs(0));
   }
 
   /** True while the keeper waits for the heartbeats of our successor. It reports only late ones. */
@@ -172,13 +161,8 @@ export class Heartbeats {
   #nextTimeoutMs(): number {
     const { awareness, config } = this.#context;
     const timeoutMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score) + this.graceMs;
-    this.#isLenient = timeoutMs > config.ringIntervalMs + Math.ceil(config.ringTimeoutMs / 2);
+    this.#isLenient = timeoutMs > config.ringIntervalMs + heartbeatGraceMs(config, 0);
     return timeoutMs;
-  }
-
-  /** Learns from the keeper when the last heartbeat came. */
-  #catchUp(): void {
-    if (this.#isTaken && this.keeper) this.#heardMs = Math.max(this.#heardMs, this.keeper.heardMs);
   }
 }
 

@@ -2,41 +2,34 @@ import type { PacketCodec } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { type Accusation, encodeDead, encodeSuspect } from '../../wire/messages.ts';
+import type { AccusationScreen } from '../membership/detector-port.ts';
+import type { Membership } from '../membership/membership.ts';
 import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
-import { areBothFast, type Context } from '../table/context.ts';
+import type { Context } from '../table/context.ts';
 import { nextAccused, RecordView } from '../table/record-view.ts';
-import type { Suspicion } from '../table/suspicion.ts';
 import type { AccusationChecks, AccusationKind } from './accusation-checks.ts';
+import { policyOf } from './policies.ts';
 
 /** All engines of a thread use these, each during one call. */
 const record = new RecordView();
 const message = new Uint8Array(UPDATE_BYTES_MAX);
-
-interface Table {
-  suspicion(slot: number): Suspicion | undefined;
-  /** Applies a message without screening it. */
-  learn(nowMs: number, message: Uint8Array): void;
-}
 
 /**
  * Screens the accusations of others before the member table sees them (protocol §12.4). An accuser that was
  * cut off is wrong about everybody, and need not know it. So a dead declaration counts at once only if its
  * accuser reached a majority meanwhile. Any other waits until we have failed to reach the accused ourselves.
  */
-export class Accusations {
+export class Accusations implements AccusationScreen {
   readonly #context: Context;
   readonly #checks: AccusationChecks;
-  readonly #table: Table;
+  readonly #membership: Membership;
 
-  constructor(context: Context, checks: AccusationChecks, table: Table) {
+  constructor(context: Context, checks: AccusationChecks, membership: Membership) {
     this.#context = context;
     this.#checks = checks;
-    this.#table = table;
+    this.#membership = membership;
   }
 
-  /**
-   * Refuses those of the records [first, first + count) that need a check. They are a datagram from `from`.
-   */
   screenPacket(nowMs: number, from: Address, codec: PacketCodec, first: number, count: number): void {
     const { config, members } = this.#context;
     const sender = members.slotAt(from);
@@ -59,7 +52,6 @@ export class Accusations {
     this.#checks.start(nowMs);
   }
 
-  /** The same for node states. `sender` is the slot of the member that has sent them, -1 when unknown. */
   screenStates(nowMs: number, sender: number, codec: PacketCodec, first: number, count: number): void {
     const { config, members, scope, self } = this.#context;
     if (!config.extensions) return;
@@ -81,9 +73,7 @@ export class Accusations {
     this.#checks.start(nowMs);
   }
 
-  /**
-   * The slot of the other living member that the record accuses; -1 when there is none, or it is outdated.
-   */
+  /** The slot of the other living member that the record accuses; -1 when there is none, or it is outdated. */
   #accused(): number {
     const { members } = this.#context;
     const slot = members.find(record.name);
@@ -93,26 +83,20 @@ export class Accusations {
 
   #needsCheck(slot: number, isFromMember: boolean): boolean {
     const { members } = this.#context;
-    // SWIM's suspicion has to spread to collect confirmations. It is checked before it ends.
-    if (record.kind === MESSAGE.suspect && !this.#isOnRing(slot)) return false;
+    if (record.kind === MESSAGE.suspect && !policyOf(this.#context, slot).checksFirst) return false;
     const accuser = members.find(record.from);
     const isOfMemberlist = isFromMember && members.ext(accuser < 0 ? slot : accuser) === 0;
-    return !isOfMemberlist && this.#table.suspicion(slot)?.isChecked !== true;
-  }
-
-  #isOnRing(slot: number): boolean {
-    return areBothFast(this.#context, slot) && this.#context.scope.isNear(slot);
+    return !isOfMemberlist && this.#membership.suspicions.get(slot)?.isChecked !== true;
   }
 
   #check(slot: number, kind: number, from: Uint8Array, claim: AccusationKind, crashed = 0): void {
     const incarnation = record.number;
-    // On the ring a check lasts as long as a suspicion, and replaces it.
-    const encode = kind === MESSAGE.dead || this.#isOnRing(slot) ? encodeDead : encodeSuspect;
+    const encode = kind === MESSAGE.dead || policyOf(this.#context, slot).checksFirst ? encodeDead : encodeSuspect;
     record.refuse();
     const apply = (nowMs: number, isConfirmed: boolean): void => {
       const evidence = crashed | (isConfirmed ? EVIDENCE.confirmed : 0);
       const accusation: Accusation = { incarnation, node: this.#context.members.nameBytes(slot), from, evidence };
-      this.#table.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));
+      this.#membership.learn(nowMs, message.subarray(0, encode(message, 0, accusation)));
     };
     this.#checks.add(slot, incarnation, apply, claim);
   }

@@ -1,4 +1,4 @@
-import type { Context } from '../table/context.ts';
+import type { Context } from './context.ts';
 
 /**
  * A timer that is this late means that the processor is overloaded, ms. Otherwise timers are only a few ms

@@ -26,6 +26,7 @@ export class ProbePace {
 
   start(nowMs: number): void {
     const { config, prng } = this.#context;
+    if (config.probeIntervalMs <= 0) return;
     this.#disturbedMs = nowMs;
     // A random delay, so that members that start together do not probe at the same moments for ever.
     this.#schedule(nowMs + 1 + prng.below(config.probeIntervalMs));

@@ -1,0 +1,72 @@
+import { PICK } from '../../kernels/contract.ts';
+import { EVIDENCE, MESSAGE, STATUS } from '../../wire/constants.ts';
+import { causeOf } from '../membership/cause.ts';
+import { pickedSlots } from '../table/table-fields.ts';
+import type { MajorityPoll } from './majority-poll.ts';
+import type { ProbeParts } from './parts.ts';
+import { Ping } from './ping.ts';
+import { WITNESSES } from './ring-probe.ts';
+import { crashStepMs } from './timing.ts';
+
+const PINGS = 3;
+
+/**
+ * Probes a member whose watch connection has closed and whose host refuses a new one (protocol §24.10). It has crashed
+ * if its host refuses witnesses too, and it answers no ping. In any other case the ring decides.
+ */
+export class CrashProbe extends Ping<ProbeParts> {
+  readonly #poll: MajorityPoll | undefined;
+  readonly #witnesses: Ping[] = [];
+  /** The witnesses that have reported a refused connection. */
+  readonly #refused = new Set<number>();
+  readonly #wanted: number;
+  #steps = 0;
+
+  constructor(parts: ProbeParts, slot: number) {
+    super(parts, slot, (isAck) => isAck && this.close());
+    const { config, farthest, kernels, members, scope } = parts.context;
+    this.endMs = this.startMs + config.fastSuspicionMs + 2 * farthest.allowanceMs(slot);
+    this.#poll = parts.polls.open(this.startMs, slot, true);
+    this.#wanted = Math.min(WITNESSES, scope.aliveCount - 2);
+    const picked = scope.sample(this.startMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, slot);
+    for (const witness of pickedSlots(kernels.table, picked)) {
+      if (!members.canWatch(witness)) continue;
+      const ping = new Ping(parts, slot, (isAck, evidence) => {
+        if (isAck) this.close();
+        else if ((evidence & EVIDENCE.crashed) !== 0) this.#refused.add(witness);
+      });
+      this.#witnesses.push(ping);
+      ping.viaRelay(witness, true, EVIDENCE.crashed);
+    }
+    this.onStep(this.startMs, 0);
+  }
+
+  override onStep(nowMs: number, lateMs: number): void {
+    const { context, membership } = this.port;
+    const { slot, incarnation } = this;
+    const isOver = nowMs >= this.endMs;
+    const stepMs = crashStepMs(context.config, context.farthest.allowanceMs(slot), PINGS);
+    // After a late timer the ack may be unread.
+    const hasCrashed = this.#steps >= PINGS && this.#refused.size >= this.#wanted && lateMs <= stepMs;
+    if (!this.isCurrent(STATUS.suspect) || (isOver && !hasCrashed)) this.close();
+    else if (hasCrashed && (isOver || this.#poll?.isWon !== false)) {
+      this.close();
+      const evidence = EVIDENCE.crashed | (this.#poll?.isWon ? EVIDENCE.confirmed : 0);
+      membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed: true }));
+      membership.accuse(nowMs, slot, MESSAGE.dead, incarnation, causeOf({ evidence }));
+    } else {
+      if (this.#steps++ < PINGS) {
+        this.sendAlone();
+        this.#poll?.send();
+      }
+      context.timers.urge(nowMs + stepMs);
+      this.stepAt(nowMs + stepMs);
+    }
+  }
+
+  override close(): void {
+    super.close();
+    this.#poll?.close();
+    for (const ping of this.#witnesses) ping.close();
+  }
+}

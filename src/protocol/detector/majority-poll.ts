@@ -1,0 +1,132 @@
+import { PICK } from '../../kernels/contract.ts';
+import { UpdateBatch } from '../packets/update-batch.ts';
+import { pickedSlots } from '../table/table-fields.ts';
+import { Ping, type PingPort } from './ping.ts';
+import { SIZE_KEPT_MS, vetoMs } from './timing.ts';
+
+/**
+ * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
+ * member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
+ */
+const LEAD = 16;
+/** The sample doubles with each attempt, from LEAD members up to this many. */
+const POLLED_MAX = 64;
+
+/** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
+export class MajorityPolls {
+  readonly #port: PingPort;
+  /** The most living members lately, without those that have left since. */
+  #size = 0;
+  #sizeMs = 0;
+  #leaves = 0;
+
+  constructor(port: PingPort) {
+    this.#port = port;
+  }
+
+  /** Call this in each protocol period. */
+  noteSize(nowMs: number): void {
+    const { members, stats, unverified } = this.#port.context;
+    this.#size -= stats.memberEvents.leave - this.#leaves;
+    this.#leaves = stats.memberEvents.leave;
+    const living = Math.min(members.livingCount, unverified.memberCount);
+    if (living < this.#size && nowMs - this.#sizeMs < SIZE_KEPT_MS) return;
+    this.#size = living;
+    this.#sizeMs = nowMs;
+  }
+
+  /** Returns undefined when too few members are alive to win. */
+  open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
+    const { kernels, members, unverified } = this.#port.context;
+    this.noteSize(nowMs);
+    const picked = kernels.table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
+    if (members.livingCount - 2 < this.#size >> 1) return undefined;
+    return new MajorityPoll(this.#port, accused, hasCrashed, [...pickedSlots(kernels.table, picked)], this.#size);
+  }
+}
+
+/**
+ * Finds out whether a majority of the cluster reaches us, and does not reach the accused: each voter pings it, because
+ * a network heals link by link. Where witnesses confirm a crash, it is enough that the voters answer us.
+ */
+export class MajorityPoll {
+  readonly #port: PingPort;
+  readonly #accused: number;
+  readonly #hasCrashed: boolean;
+  readonly #voters: readonly number[];
+  readonly #half: number;
+  /** Failed members have their share of the sample, as members that do not answer. */
+  readonly #weight: number;
+  /** In the order of the voters. */
+  readonly #asked: Ping[] = [];
+  readonly #silent = new Map<number, Ping>();
+  #sampleSize = LEAD;
+  #isVetoed = false;
+  #vetoEndMs: number | undefined;
+
+  constructor(port: PingPort, accused: number, hasCrashed: boolean, voters: readonly number[], size: number) {
+    this.#port = port;
+    this.#accused = accused;
+    this.#hasCrashed = hasCrashed;
+    this.#voters = voters;
+    this.#half = size >> 1;
+    this.#weight = Math.max(1, size / port.context.members.livingCount);
+  }
+
+  get isWon(): boolean {
+    const asked = this.#asked.length;
+    const votes = asked - this.#silent.size;
+    return !this.#isVetoed && (votes >= this.#half || 2 * votes - Math.round(asked * this.#weight) >= LEAD);
+  }
+
+  /** For how much longer a won poll waits for a veto, ms. */
+  get vetoMs(): number {
+    return this.isWon ? Math.max(0, (this.#vetoEndMs ?? 0) - this.#port.context.timers.nowMs) : 0;
+  }
+
+  /** True while a sample of a large cluster may still be won. */
+  get isUndecided(): boolean {
+    return this.#voters.length === POLLED_MAX && !this.#isVetoed && !this.isWon;
+  }
+
+  get hasAnswers(): boolean {
+    return this.#silent.size < this.#asked.length;
+  }
+
+  /** Asks those who have not answered. Call it only together with a packet to the accused. */
+  send(): void {
+    if (this.#isVetoed || this.isWon || this.#sampleSize > POLLED_MAX) return;
+    for (const voter of this.#voters.slice(this.#asked.length, this.#sampleSize)) {
+      const ping = new Ping(this.#port, this.#hasCrashed ? voter : this.#accused, (isAck) =>
+        this.#onVote(voter, isAck),
+      );
+      this.#asked.push(ping);
+      this.#silent.set(voter, ping);
+    }
+    this.#sampleSize *= 2;
+    for (const [voter, ping] of this.#silent) {
+      if (!this.#port.context.members.hasAddress(voter)) continue;
+      if (this.#hasCrashed) ping.sendAlone();
+      else ping.viaRelay(voter, true);
+    }
+  }
+
+  /** Sends the status of the accused to those who have answered. */
+  announce(): void {
+    const witnesses = this.#voters.slice(0, this.#asked.length).filter((voter) => !this.#silent.has(voter));
+    const batch = new UpdateBatch();
+    batch.addMember(this.#port.context.members, this.#accused);
+    batch.send(this.#port.outbox, witnesses);
+  }
+
+  close(): void {
+    for (const ping of this.#asked) ping.close();
+  }
+
+  #onVote(voter: number, isAck: boolean): void {
+    const { config, timers } = this.#port.context;
+    if (isAck && !this.#hasCrashed) this.#isVetoed = true;
+    else this.#silent.delete(voter);
+    if (2 * this.#silent.size < this.#asked.length) this.#vetoEndMs ??= timers.nowMs + vetoMs(config);
+  }
+}

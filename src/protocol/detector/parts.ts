@@ -1,0 +1,27 @@
+import type { Membership } from '../membership/membership.ts';
+import type { DirectUpdates } from '../packets/direct-updates.ts';
+import { areBothFast } from '../table/context.ts';
+import type { MajorityPolls } from './majority-poll.ts';
+import type { Ping, PingPort } from './ping.ts';
+import type { ProbePace } from './probe-pace.ts';
+import type { Suspicions } from './suspicions.ts';
+
+/** What all probes share. */
+export interface ProbeParts extends PingPort {
+  readonly membership: Membership;
+  readonly direct: DirectUpdates;
+  readonly polls: MajorityPolls;
+  readonly pace: ProbePace;
+  readonly suspicions: Suspicions;
+}
+
+/** Learns from the ack of a probe. An ack that a relay has forwarded has no extension word. */
+export function noteAck(nowMs: number, { port, slot, startMs, isSameProcess }: Ping<ProbeParts>, ext: number): void {
+  const { context, membership } = port;
+  context.reachability.onPacketAck();
+  if (!isSameProcess) return;
+  membership.onHeard(slot);
+  if (ext === 0) return;
+  membership.noteExt(nowMs, slot, ext);
+  if (areBothFast(context, slot) && context.scope.isNear(slot)) context.farthest.note(slot, nowMs - startMs);
+}

@@ -1,0 +1,60 @@
+import { STATUS } from '../../wire/constants.ts';
+import type { EngineConfig } from '../base/config.ts';
+import { nackDelayMs, pushGossipRounds } from '../base/math.ts';
+import { pauseLevelOf } from '../base/self.ts';
+import { areBothFast, type Context } from '../table/context.ts';
+import { PAUSE_ALLOWANCES_MS, ringCheckMs, witnessedMs } from './timing.ts';
+
+/** How accusations of one member are treated. */
+export interface SuspicionPolicy {
+  /** undefined: it depends on the size of the cluster and on confirmations. */
+  suspicionMs(config: EngineConfig, isOurs: boolean, isWitnessed: boolean, extraMs: number): number | undefined;
+  checkMs(config: EngineConfig, sinceAnswerMs: number, sinceSilenceMs: number, isCredible: boolean): number;
+  /** True when our check of another member's suspicion replaces that suspicion. */
+  readonly checksFirst: boolean;
+}
+
+/** A suspicion spreads to collect confirmations, and is checked before it ends. */
+export const SWIM: SuspicionPolicy = {
+  suspicionMs: () => undefined,
+  checkMs: (config) => config.probeTimeoutMs,
+  checksFirst: false,
+};
+
+/**
+ * The accuser decides alone, and its declaration reaches everybody within some ms. Others wait twice as long, which
+ * matters only when the accuser is gone.
+ */
+const RING: SuspicionPolicy = {
+  suspicionMs: (config, isOurs, isWitnessed, extraMs) =>
+    (isOurs ? 1 : 2) * (isWitnessed ? witnessedMs(config) : config.fastSuspicionMs) + extraMs,
+  checkMs: ringCheckMs,
+  checksFirst: true,
+};
+
+export function policyOf(context: Context, slot: number): SuspicionPolicy {
+  return areBothFast(context, slot) && context.scope.isNear(slot) ? RING : SWIM;
+}
+
+/** How much longer than usual a member may take to refute, ms: for its announced pauses, and for distance. */
+export function allowanceMs({ farthest, members }: Context, slot: number): number {
+  return (PAUSE_ALLOWANCES_MS[pauseLevelOf(members.ext(slot))] ?? 0) + farthest.allowanceMs(slot);
+}
+
+/** How long a relay waits for the ack of a member before it sends its nack, ms. The slot is -1 for an unknown one. */
+export function relayNackMs(context: Context, slot: number): number {
+  return nackDelayMs(
+    slot >= 0 && areBothFast(context, slot) ? context.config.ringTimeoutMs : context.config.probeTimeoutMs,
+  );
+}
+
+/** How long a process at another address has to answer to our name, ms. */
+export const nameAnswerMs = ({ config, self }: Context): number => (self.isFast ? 450 : 2 * config.probeTimeoutMs);
+
+/** The time until an update has reached all members, ms. */
+export function spreadMs(context: Context): number {
+  const { config, members } = context;
+  const isSlow = (slot: number): boolean => members.status(slot) <= STATUS.suspect && !areBothFast(context, slot);
+  if (config.urgentNews && ![...members.slots()].some(isSlow)) return 150;
+  return Math.ceil(pushGossipRounds(members.count, config.gossipNodes)) * config.gossipIntervalMs;
+}

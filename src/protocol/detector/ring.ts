@@ -1,0 +1,276 @@
+import type { Address } from '../../util/address.ts';
+import { ringDistance, ringPosition } from '../../util/ring.ts';
+import { STATUS } from '../../wire/constants.ts';
+import { scaledProbeIntervalMs } from '../base/math.ts';
+import { TIMER } from '../base/timers.ts';
+import type { Context } from '../table/context.ts';
+import { BURST } from '../table/join-burst.ts';
+import { Heartbeats, type Neighbour } from './heartbeats.ts';
+import type { ProbeParts } from './parts.ts';
+import { RingProbe } from './ring-probe.ts';
+import { AWAITS_LIST_MS } from './timing.ts';
+
+/** Most successors that are probed one after the other without a pause, when each turns out to be dead. */
+const WALK_MAX = 8;
+const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation: 0, distance: Infinity };
+
+/**
+ * The ring of the members that announce EXT.fast (protocol §24). Every `ringIntervalMs` each sends its predecessor a
+ * heartbeat, and a member that misses one probes its successor. So a death is found within one interval, where SWIM's
+ * random order needs 4.6 intervals for 99 %. If two members disagree about who is whose neighbour, this costs only some
+ * additional pings.
+ */
+export class Ring {
+  readonly heartbeats: Heartbeats;
+  readonly probes = new Set<RingProbe>();
+  unanswered: RingProbe | undefined;
+  tcpOnly: RingProbe | undefined;
+  readonly #parts: ProbeParts;
+  readonly #context: Context;
+  readonly #position: number;
+  /** We watch the successor; the predecessor watches us. */
+  #successor = NOBODY;
+  #predecessor = NOBODY;
+  /** True when the neighbours have to be searched for among all members. */
+  #isStale = true;
+  #isAsleep = false;
+  /** When we last knew that the successor was alive. */
+  #heardMs = 0;
+  /** The last heartbeat that came. It is kept when the successor changes. */
+  #heartbeatSlot = -1;
+  #heartbeatMs = 0;
+  #walked = 0;
+  #walkToken = 0;
+  #tickToken = 0;
+  #watchToken = 0;
+
+  constructor(parts: ProbeParts) {
+    this.#parts = parts;
+    this.#context = parts.context;
+    this.heartbeats = new Heartbeats(parts.context, parts.outbox);
+    this.#position = ringPosition(parts.context.self.name);
+  }
+
+  get knowsNeighbours(): boolean {
+    return !this.#isStale;
+  }
+
+  /** -1 = unknown. */
+  get predecessor(): number {
+    return this.#predecessor.slot;
+  }
+
+  /** -1 = unknown. */
+  get successor(): number {
+    return this.#successor.slot;
+  }
+
+  start(nowMs: number): void {
+    const { config, prng, self } = this.#context;
+    if (!self.isFast) return;
+    this.#tickAt(nowMs + 1 + prng.below(config.ringIntervalMs));
+    this.watchAt(nowMs + 1 + prng.below(config.ringIntervalMs));
+  }
+
+  /** Starts the timers again if there is work for them. */
+  wake(nowMs: number): void {
+    if (!this.#isAsleep || !this.#hasWork(nowMs)) return;
+    this.#isAsleep = false;
+    this.start(nowMs);
+  }
+
+  /** Has the keeper of heartbeats send the right ones. */
+  tick(nowMs: number): void {
+    this.#tickToken = 0;
+    if (this.#sleeps(nowMs)) return;
+    if (this.#isStale) this.findNeighbours();
+    if (this.#predecessor.slot < 0) this.heartbeats.rest();
+    else this.heartbeats.send(nowMs, this.#predecessor);
+  }
+
+  /** Gives the keeper of heartbeats new bytes, if their content has changed. */
+  refreshHeartbeat(nowMs: number): void {
+    if (this.#context.self.isFast && this.#tickToken === 0) this.tick(nowMs);
+  }
+
+  /** Sets the time of checkSuccessor(). */
+  watchAt(ms: number, isPostponed = false): void {
+    const { timers } = this.#context;
+    timers.cancel(this.#watchToken);
+    this.#watchToken = timers.schedule(ms, TIMER.ringWatch, isPostponed ? 1 : 0);
+  }
+
+  checkSuccessor(nowMs: number, lateMs: number, wasPostponed: boolean): void {
+    if (this.#sleeps(nowMs)) return;
+    const { awareness, config } = this.#context;
+    const { graceMs, heardMs, isTaken } = this.heartbeats;
+    this.#walked = 0;
+    this.#heardMs = Math.max(this.#heardMs, heardMs);
+    const intervalMs = scaledProbeIntervalMs(config.ringIntervalMs, awareness.score);
+    const dueMs = this.#heardMs + intervalMs + graceMs;
+    if (nowMs < dueMs) {
+      // While the keeper takes the heartbeats, it reports missed ones.
+      if (!isTaken) this.watchAt(dueMs);
+    } else if (lateMs > graceMs && !wasPostponed) this.watchAt(nowMs + graceMs, true);
+    else {
+      this.watchAt(nowMs + intervalMs);
+      this.#probeSuccessor();
+    }
+  }
+
+  /** Probes the next successor without waiting for the next interval. */
+  probeNext(): void {
+    this.#walkToken = 0;
+    this.#walked++;
+    this.#probeSuccessor();
+  }
+
+  /** A heartbeat came from the member in this slot; -1 = unknown. */
+  onHeartbeat(nowMs: number, from: number): void {
+    const { awareness, members, stats } = this.#context;
+    stats.ringBeatsReceived++;
+    this.#heartbeatSlot = from;
+    this.#heartbeatMs = nowMs;
+    const { slot, generation } = this.#successor;
+    if (slot < 0 || from !== slot || members.generation(slot) !== generation) return;
+    if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
+    this.heartbeats.onHeartbeat(nowMs, this.#successor);
+    this.#heardMs = nowMs;
+    awareness.apply(-1);
+  }
+
+  /** A datagram contained nothing but a heartbeat of this member. */
+  expectRepeats(nowMs: number, slot: number, from: Address, datagram: Uint8Array): void {
+    if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, datagram);
+  }
+
+  /** True when no heartbeat of a probed member is missing or one has come late, or when it answers only streams. */
+  isBeating(nowMs: number, { slot, generation, startMs }: RingProbe): boolean {
+    const { ringIntervalMs } = this.#context.config;
+    if (slot === this.tcpOnly?.slot && generation === this.tcpOnly.generation) return true;
+    if (slot === this.#heartbeatSlot && this.#heartbeatMs > startMs - ringIntervalMs) return true;
+    const { graceMs, heardMs } = this.heartbeats;
+    return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
+  }
+
+  onAck(nowMs: number, probe: RingProbe): void {
+    if (probe.slot === this.tcpOnly?.slot) this.tcpOnly = undefined;
+    if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
+    this.watchAgain(nowMs, probe.slot);
+    if (probe.slot === this.#successor.slot && this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
+  }
+
+  /** Watches the next successor while this probe runs. */
+  skip(nowMs: number, probe: RingProbe): void {
+    probe.isSkipped = true;
+    if (probe.slot !== this.#successor.slot) return;
+    this.forgetNeighbours();
+    this.#scheduleNext(nowMs);
+  }
+
+  /** After its probe, a skipped member may be our successor again. */
+  watchAgain(nowMs: number, slot: number): void {
+    if (!this.#isStale && this.#consider(slot)) this.#heardMs = nowMs;
+  }
+
+  onMemberChange(nowMs: number, slot: number): void {
+    const { members } = this.#context;
+    this.wake(nowMs);
+    const wasSuccessor = slot === this.#successor.slot;
+    if (wasSuccessor || slot === this.#predecessor.slot) {
+      this.forgetHeartbeats();
+      const { generation } = wasSuccessor ? this.#successor : this.#predecessor;
+      if (this.#isEligible(slot) && members.generation(slot) === generation) return;
+      this.forgetNeighbours();
+      if (wasSuccessor) this.#scheduleNext(nowMs);
+    } else if (!this.#isStale && members.status(slot) === STATUS.alive && this.#consider(slot))
+      this.#scheduleNext(nowMs);
+  }
+
+  /** Other heartbeats will come, or ours have another receiver or other bytes. */
+  forgetHeartbeats(): void {
+    const { config, self, timers } = this.#context;
+    // The keeper would have reported a silent successor.
+    if (this.heartbeats.isTaken) this.watchAt(timers.nowMs + config.ringIntervalMs);
+    this.heartbeats.forget();
+    if (self.isFast && this.#tickToken === 0) this.#tickAt(timers.nowMs);
+  }
+
+  forgetNeighbours(): void {
+    this.#successor = NOBODY;
+    this.#predecessor = NOBODY;
+    this.#isStale = true;
+    this.forgetHeartbeats();
+  }
+
+  /** Searches all members. Only the two neighbours of a member need that when it is gone. */
+  findNeighbours(): void {
+    const { members } = this.#context;
+    this.forgetNeighbours();
+    this.#isStale = false;
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1)) this.#consider(slot);
+  }
+
+  /** Makes a member our neighbour if it is nearer than the present one. Returns true when it is the new successor. */
+  #consider(slot: number): boolean {
+    const { members } = this.#context;
+    if (!members.isUsed(slot)) return false;
+    const position = members.ringPosition(slot);
+    const behind = ringDistance(position, this.#position);
+    const ahead = ringDistance(this.#position, position);
+    const isPredecessor = behind < this.#predecessor.distance;
+    const isSuccessor = ahead < this.#successor.distance;
+    if ((!isPredecessor && !isSuccessor) || !this.#isEligible(slot)) return false;
+    this.forgetHeartbeats();
+    const generation = members.generation(slot);
+    if (isPredecessor) this.#predecessor = { slot, generation, distance: behind };
+    if (isSuccessor) this.#successor = { slot, generation, distance: ahead };
+    return isSuccessor;
+  }
+
+  #isEligible(slot: number): boolean {
+    const { members, scope } = this.#context;
+    if (members.status(slot) !== STATUS.alive || !members.isFastPeer(slot) || !scope.isNear(slot)) return false;
+    for (const probe of this.probes) if (probe.isSkipped && probe.slot === slot) return false;
+    return true;
+  }
+
+  /** A member that waits for the list of a join burst sends us no heartbeats yet. */
+  #awaitsList(nowMs: number, member: Neighbour): boolean {
+    return this.#context.joinBurst.phase(nowMs) >= BURST.listExpected && !this.heartbeats.hasHeard(member);
+  }
+
+  #probeSuccessor(): void {
+    if (this.#isStale) this.findNeighbours();
+    const { slot } = this.#successor;
+    for (const probe of this.probes) if (probe.slot === slot) return;
+    if (slot >= 0) this.probes.add(new RingProbe(this.#parts, this, slot));
+  }
+
+  #scheduleNext(nowMs: number): void {
+    const { self, timers } = this.#context;
+    if (self.isFast && this.#walked < WALK_MAX && this.#walkToken === 0)
+      this.#walkToken = timers.schedule(nowMs, TIMER.ringWalk, 0);
+  }
+
+  #tickAt(ms: number): void {
+    const { timers } = this.#context;
+    timers.cancel(this.#tickToken);
+    this.#tickToken = timers.schedule(ms, TIMER.ringTick, 0);
+  }
+
+  /** The ring has no timers while we are alone, or while we do not know who our neighbours are. */
+  #sleeps(nowMs: number): boolean {
+    if (this.#hasWork(nowMs)) return false;
+    this.#isAsleep = true;
+    this.forgetNeighbours();
+    this.heartbeats.rest();
+    this.#context.timers.cancel(this.#tickToken);
+    this.#context.timers.cancel(this.#watchToken);
+    return true;
+  }
+
+  #hasWork(nowMs: number): boolean {
+    return this.#context.members.count > 1 && this.#context.joinBurst.phase(nowMs) !== BURST.listAwaited;
+  }
+}

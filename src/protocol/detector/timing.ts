@@ -1,0 +1,102 @@
+// Every duration of the failure detector, in ms, as a pure function of the configuration and of observations.
+import type { EngineConfig as Config } from '../base/config.ts';
+import { scaledProbeIntervalMs } from '../base/math.ts';
+
+/** A timer of the ring that fires this late shows that we are busy: answers may be unread. */
+export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs > config.ringTimeoutMs >> 2;
+
+/** The same for a timer of the walk. */
+export const isLateOnWalk = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
+
+/** The time of a probe of the walk. It grows with the health score (Lifeguard). */
+export const walkProbeMs = (config: Config, score: number): number =>
+  scaledProbeIntervalMs(Math.max(config.probeIntervalMs, config.probeTimeoutMs + 1), score);
+
+/** If any packet has arrived within this time, our link is lossy, not dead. */
+export const lossyLinkMs = (config: Config): number => 5 * config.probeIntervalMs;
+
+/** How late a heartbeat may be. It follows the usual lateness, within bounds. */
+export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
+  Math.max(Math.ceil(config.ringTimeoutMs / 2), Math.min(usualMs, 3 * config.ringTimeoutMs));
+
+/** A heartbeat this late follows a lost one, and says nothing about the usual lateness. */
+export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
+
+/** Between two probes of a successor that does not know us yet. */
+export const AWAITS_LIST_MS = 2000;
+
+/** The direct and the indirect stage of a ring probe together. An indirect ping takes two round trips. */
+export const ringProbeMs = (directMs: number): number => Math.ceil(2.5 * directMs);
+
+/** Relays that we ask late still need their time, and we will read their answers late too. */
+export const lateRelaysMs = (config: Config, lateMs: number): number =>
+  lateMs + Math.min(lateMs, config.probeTimeoutMs);
+
+/** For an answer over a stream, which takes two round trips. */
+export const streamPingMs = (distanceMs: number): number => 500 + 2 * distanceMs;
+
+/** How long we go on asking a member that others do not hear either. Its suspicion is shorter by the same time. */
+export const doubtMs = (config: Config): number => Math.floor(0.6 * config.fastSuspicionMs);
+
+/** Between the three pings of a doubt. */
+export const doubtStepMs = (config: Config): number => Math.ceil(doubtMs(config) / 3);
+
+/** The suspicion that follows a doubt. */
+export const witnessedMs = (config: Config): number => config.fastSuspicionMs - doubtMs(config);
+
+/** With five reminders a suspect usually learns of its suspicion even when four of five packets are lost. */
+export const reminderMs = (config: Config): number => Math.ceil(witnessedMs(config) / 5);
+
+/** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
+export const vetoMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
+
+/**
+ * Under overload, a suspicion waits for its poll until it is this old. Every member would have to check an
+ * unconfirmed declaration, which adds to the overload and makes further polls fail.
+ */
+export const POLL_WAIT_MS = 2000;
+
+/** Failed members count as part of the cluster for this long: they may be the other side of a partition. */
+export const SIZE_KEPT_MS = 3_600_000;
+
+/** A suspicion of others is checked after this part of its shortest duration. Most wrong ones are refuted sooner. */
+export const firstCheckMs = (shortestMs: number): number => 0.4 * shortestMs;
+
+/** Flap damping lasts this long. Members are busiest when a partition heals, and each false death adds to that. */
+export const DAMPED_MS = 10_000;
+
+/** What damping adds to a suspicion, and what it makes of a check. */
+export const dampedMs = (config: Config): number => 3 * config.fastSuspicionMs;
+
+/**
+ * The check of an accusation on the ring. In a mass failure nobody reaches a majority, and each hop of an update
+ * would cost a whole check. So that of a credible accusation is short while other members fail to answer us.
+ */
+export function ringCheckMs(
+  config: Config,
+  sinceAnswerMs: number,
+  sinceSilenceMs: number,
+  isCredible: boolean,
+): number {
+  if (sinceAnswerMs <= DAMPED_MS) return dampedMs(config);
+  return isCredible && sinceSilenceMs < 1000 ? config.ringTimeoutMs : config.fastSuspicionMs;
+}
+
+/** Between the pings to a member whose host refuses connections. */
+export const crashStepMs = (config: Config, distanceMs: number, pings: number): number =>
+  Math.ceil((config.ringTimeoutMs / 2 + distanceMs) / pings);
+
+/** A timer that fires this late shows that the whole process was paused. Shorter pauses are tolerated anyway. */
+export const PAUSE_MS = 400;
+
+/** How much longer a member may be silent, by the level that it announces in two bits. */
+export const PAUSE_ALLOWANCES_MS = [0, 500, 1500, 6000] as const;
+
+/** The lowest level that covers a pause with a quarter to spare. */
+export function pauseLevel(pauseMs: number): number {
+  const level = PAUSE_ALLOWANCES_MS.findIndex((allowanceMs) => allowanceMs >= 1.25 * pauseMs);
+  return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;
+}
+
+/** How long a pause is announced. */
+export const PAUSE_KEPT_MS = 3_600_000;

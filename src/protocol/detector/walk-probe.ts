@@ -1,0 +1,174 @@
+import { PICK } from '../../kernels/contract.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
+import type { Few } from '../base/few.ts';
+import { countRoundTrip } from '../base/stats.ts';
+import { areBothFast } from '../table/context.ts';
+import { pickedSlots } from '../table/table-fields.ts';
+import { noteAck, type ProbeParts } from './parts.ts';
+import { Ping } from './ping.ts';
+import { isLateOnWalk, lossyLinkMs, walkProbeMs } from './timing.ts';
+
+/** The layers use the acks of probes. */
+export interface AckReaders {
+  acked(nowMs: number, slot: number, roundTripUs: number, payload: Uint8Array): void;
+  wantsAck(nowMs: number, slot: number): boolean;
+}
+
+interface Walk {
+  readonly probes: Few<WalkProbe>;
+  readonly readers: AckReaders;
+  silenceMs(nowMs: number): number;
+}
+
+/** Peers with these protocol versions or higher ones answer a ping over a stream, and send nacks (protocol §16). */
+const STREAM_PING_VERSION = 3;
+const NACK_VERSION = 4;
+
+/**
+ * SWIM's probe (protocol §11.2). Without an ack after `probeTimeoutMs` it asks relays, and tries a stream. Without an
+ * ack at the end of the period the member is suspected, but a late timer defers that once: the ack may be unread.
+ */
+export class WalkProbe extends Ping<ProbeParts> {
+  readonly #walk: Walk;
+  readonly #request: number;
+  readonly #startUs = this.#nowUs();
+  #stage: 'direct' | 'indirect' | 'deferred' = 'direct';
+  #nacksExpected = 0;
+  #nacksReceived = 0;
+  /** The system refused our packet. Then a later ack says nothing about our own health. */
+  #isUnreachable = false;
+  #isAckedByStream = false;
+
+  constructor(parts: ProbeParts, walk: Walk, slot: number, request: number) {
+    super(parts, slot);
+    this.#walk = walk;
+    this.#request = request;
+    const { awareness, config, members, stats, unverified } = parts.context;
+    this.stepAt(this.startMs + config.probeTimeoutMs);
+    this.endAt(this.startMs + walkProbeMs(config, awareness.score));
+    stats.probesSent++;
+    // A suspect can refute at once (Lifeguard's buddy system).
+    if (members.status(slot) === STATUS.suspect) this.sendAlone('suspect');
+    else if (members.takeDispute(slot)) this.sendAlone('alive');
+    // An update in a packet counts as sent, so do not waste it on a member that probably does not exist.
+    else this.send(!unverified.isLikelyFake(slot));
+  }
+
+  override onAck(nowMs: number, ext: number, payload: Uint8Array): void {
+    const { config, emit, members, stats } = this.port.context;
+    noteAck(nowMs, this, ext);
+    if (this.#stage === 'direct') {
+      const tookUs = this.#nowUs() - this.#startUs;
+      countRoundTrip(stats, tookUs / 1000);
+      if (this.isSameProcess) this.#walk.readers.acked(nowMs, this.slot, tookUs, payload);
+      if (config.probeEvents && this.isSameProcess)
+        emit({ type: 'probe', member: members.info(this.slot), rttMs: nowMs - this.startMs });
+    } else stats.probesAckedIndirectly++;
+    this.#finish(nowMs, true);
+  }
+
+  override onNack(): void {
+    this.port.context.stats.nacksReceived++;
+    this.port.context.reachability.onPacketAck();
+    this.#nacksReceived = Math.min(this.#nacksReceived + 1, this.#nacksExpected);
+  }
+
+  onUnreachable(nowMs: number): void {
+    if (this.#stage !== 'direct') return;
+    this.#isUnreachable = true;
+    this.#askOthers(nowMs);
+  }
+
+  override onStep(nowMs: number, lateMs: number): void {
+    if (this.#stage !== 'direct') return;
+    const { config, stats } = this.port.context;
+    this.port.pace.disturb(nowMs);
+    // A late timer must not reduce the time that others have for their answers.
+    if (isLateOnWalk(config, lateMs)) {
+      this.endAt(this.endMs + lateMs);
+      stats.verdictsDeferred++;
+    }
+    this.#askOthers(nowMs);
+  }
+
+  override onEnd(nowMs: number, lateMs: number): void {
+    const { awareness, config, members, reachability, scope, stats, unverified } = this.port.context;
+    const { slot } = this;
+    if (this.#stage !== 'deferred' && isLateOnWalk(config, lateMs)) {
+      this.#stage = 'deferred';
+      this.endAt(nowMs + config.probeTimeoutMs);
+      stats.verdictsDeferred++;
+      return;
+    }
+    if (this.#isAckedByStream) {
+      stats.probesAckedByStream++;
+      reachability.onStreamAck();
+      if (this.isSameProcess) this.port.membership.onHeard(slot);
+    }
+    this.#finish(nowMs, this.#isAckedByStream);
+    if (this.#isAckedByStream) return;
+    // One of us may have moved to another zone.
+    if (!this.isSameProcess || members.status(slot) > STATUS.suspect || !scope.has(slot)) {
+      stats.probesMoot++;
+      return;
+    }
+    // An unverified member may not exist, or be unknown to the relays. Its silence says nothing about our health.
+    if (!unverified.isUnverified(slot))
+      awareness.apply(this.#nacksExpected > 0 ? this.#nacksExpected - this.#nacksReceived : 1);
+    unverified.onSilence(slot);
+    if (this.#isOurFault(nowMs)) stats.probesDoubted++;
+    else {
+      stats.probesFailed++;
+      this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
+    }
+  }
+
+  #askOthers(nowMs: number): void {
+    this.#stage = 'indirect';
+    const { config, kernels, members, scope, unverified } = this.port.context;
+    if (!this.isSameProcess) return;
+    // The address of a member that probably does not exist may belong to somebody else. It gets two packets at most.
+    if (unverified.isLikelyFake(this.slot) && this.#request === 0) {
+      this.send(false);
+      return;
+    }
+    const picked = scope.sample(nowMs, config.indirectChecks, PICK.alive | PICK.heardFirst, 0, this.slot);
+    for (const relay of pickedSlots(kernels.table, picked)) {
+      const nack = members.protocolMax(relay) >= NACK_VERSION;
+      if (nack) this.#nacksExpected++;
+      this.viaRelay(relay, nack);
+    }
+    if (config.disableTcpPings || members.protocolMax(this.slot) < STREAM_PING_VERSION) return;
+    this.viaStream(this.endMs, (ok) => {
+      this.#isAckedByStream = ok;
+    });
+  }
+
+  /**
+   * Members of the fast profile send nacks in time (protocol §24.2). When no nack comes but other packets do, our own
+   * packets are probably being lost. A node that receives nothing is cut off, and accuses as in SWIM.
+   */
+  #isOurFault(nowMs: number): boolean {
+    const { context } = this.port;
+    if (this.#nacksExpected === 0 || this.#nacksReceived > 0 || !areBothFast(context, this.slot)) return false;
+    const silenceMs = this.#walk.silenceMs(nowMs);
+    if (this.#nacksExpected + 2 < context.scope.aliveCount) return silenceMs < lossyLinkMs(context.config);
+    // All others were asked, and may be gone too. So only packets since then count, unless other zones may send them.
+    return !context.scope.isPart && silenceMs < nowMs - this.startMs;
+  }
+
+  #finish(nowMs: number, ok: boolean): void {
+    const { awareness, emit, stats } = this.port.context;
+    if (ok) stats.probesAcked++;
+    if (ok && !this.#isUnreachable) awareness.apply(-1);
+    this.close();
+    this.#walk.probes.remove(this);
+    const request = this.#request;
+    if (request !== 0) emit({ type: 'done', request, ok, detail: ok ? String(nowMs - this.startMs) : 'no answer' });
+  }
+
+  #nowUs(): number {
+    const { config, timers } = this.port.context;
+    return config.stopwatch?.nowUs() ?? timers.nowMs * 1000;
+  }
+}

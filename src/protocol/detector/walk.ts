@@ -1,0 +1,136 @@
+import { PICK } from '../../kernels/contract.ts';
+import { type Address, sameEndpoint } from '../../util/address.ts';
+import { Few } from '../base/few.ts';
+import { LONG_AGO_MS } from '../base/timers.ts';
+import { areBothFast } from '../table/context.ts';
+import { Shedding } from '../table/shedding.ts';
+import { pickedSlots } from '../table/table-fields.ts';
+import { UNVERIFIED_PER_PERIOD } from '../table/unverified-members.ts';
+import type { ProbeParts } from './parts.ts';
+import { REST_PERIODS } from './probe-pace.ts';
+import type { Ring } from './ring.ts';
+import { type AckReaders, WalkProbe } from './walk-probe.ts';
+
+/** While timers are late, at most this many periods in a row are skipped. The ring continues to watch members. */
+const SHED_PERIODS_MAX = 5;
+/** An idle member probes a random member in one of this many periods in which it works. */
+const WALK_RESTS = 4;
+/** In one of this many other periods we probe our predecessor on the ring, too. */
+export const PROOF_PERIODS = 8;
+
+/**
+ * SWIM's round-robin walk (protocol §11). Each protocol period starts the next probe, even if earlier ones are still
+ * running. So a member that does not answer does not delay the others.
+ */
+export class Walk {
+  /** At most one per member. */
+  readonly probes = new Few<WalkProbe>();
+  readonly readers: AckReaders;
+  readonly #parts: ProbeParts;
+  readonly #ring: Ring;
+  readonly #shedding: Shedding;
+  #rests = 0;
+  #periods = 0;
+  /** When we last noticed new packets, and how many had arrived until then. */
+  #heardMs = LONG_AGO_MS;
+  #packetsThen = 0;
+
+  constructor(parts: ProbeParts, readers: AckReaders, ring: Ring) {
+    this.#parts = parts;
+    this.readers = readers;
+    this.#ring = ring;
+    this.#shedding = new Shedding(parts.context, SHED_PERIODS_MAX);
+  }
+
+  /** Starts a protocol period. */
+  tick(nowMs: number, lateMs: number): void {
+    const { context, membership, pace } = this.#parts;
+    const { farthest, joinBurst, members, stats, unverified } = context;
+    const isResting = pace.next(nowMs);
+    this.silenceMs(nowMs);
+    unverified.tick();
+    // Only the member through which we have joined knows us, and we wait for its list.
+    const awaited = joinBurst.awaitedSlot(nowMs);
+    if ((awaited >= 0 && this.#isProbed(awaited)) || this.#shedding.sheds(lateMs)) return;
+    this.#probeOnce(awaited >= 0 ? awaited : farthest.slot);
+    if (awaited >= 0) return;
+    if (isResting) this.#rest(nowMs);
+    // There is nobody to probe, but at the end of the probe list old dead members are removed.
+    else if (!members.hasTargets) membership.nextProbe(nowMs);
+    else {
+      if (unverified.isFlooded) {
+        stats.waryPeriods++;
+        this.#probeUnverified(nowMs);
+      }
+      // One step for each running probe, and one for the end of the list. Otherwise a cluster of two would not use
+      // every second period.
+      this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
+      // Only the predecessor hears a member's heartbeats, and may be ill. And an attacker on the path can repeat those
+      // of a dead member, but not the answer to a new sequence number.
+      if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.#ring.predecessor);
+    }
+  }
+
+  /** Probes a member now. When `request` is not 0, the outcome is reported as its 'done' event. */
+  probe(slot: number, request: number): void {
+    if (this.#parts.context.members.hasAddress(slot)) this.probes.add(new WalkProbe(this.#parts, this, slot, request));
+  }
+
+  /** The system reports that packets to this address do not arrive. */
+  onUnreachable(nowMs: number, address: Address): void {
+    for (let i = 0; i < this.probes.size; i++) {
+      const probe = this.probes.at(i);
+      if (probe.isSameProcess && sameEndpoint(this.#parts.context.members.address(probe.slot), address))
+        probe.onUnreachable(nowMs);
+    }
+  }
+
+  /** The time since a call last found new packets. */
+  silenceMs(nowMs: number): number {
+    const { packetsReceived } = this.#parts.context.stats;
+    if (packetsReceived !== this.#packetsThen) this.#heardMs = nowMs;
+    this.#packetsThen = packetsReceived;
+    return nowMs - this.#heardMs;
+  }
+
+  /**
+   * An idle period. The walk goes on as if no period was skipped. Members that the ring does not watch are probed as
+   * always, and end the rest. So are members whose ack a layer needs.
+   */
+  #rest(nowMs: number): void {
+    const { context, membership, pace } = this.#parts;
+    let isWalkDue = ++this.#rests % WALK_RESTS === 0;
+    for (let i = 0; i < REST_PERIODS; i++) {
+      const slot = membership.nextProbe(nowMs, 1, this.#isProbed);
+      if (slot < 0) continue;
+      const isNeeded = !areBothFast(context, slot) || this.readers.wantsAck(nowMs, slot);
+      if (isNeeded || isWalkDue) this.probe(slot, 0);
+      isWalkDue = false;
+      if (isNeeded) {
+        pace.disturb(nowMs);
+        return;
+      }
+      // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard it.
+      if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
+    }
+    this.#probeOnce(this.#ring.predecessor);
+  }
+
+  /** Most members that we have never heard do not answer. So they are probed separately from the walk. */
+  #probeUnverified(nowMs: number): void {
+    const { kernels, scope, unverified } = this.#parts.context;
+    const picked = scope.sample(nowMs, UNVERIFIED_PER_PERIOD, PICK.alive, 0, -1);
+    const found = pickedSlots(kernels.table, picked).filter((slot) => unverified.isUnverified(slot));
+    if (found.length === 0) unverified.onNoneFound();
+    for (const slot of found) this.#probeOnce(slot);
+  }
+
+  #probeOnce(slot: number): void {
+    if (slot >= 0 && !this.#isProbed(slot)) this.probe(slot, 0);
+  }
+
+  readonly #isProbed = (slot: number): boolean => {
+    for (let i = 0; i < this.probes.size; i++) if (this.probes.at(i).slot === slot) return true;
+    return false;
+  };
+}

@@ -1,0 +1,21 @@
+import type { PacketCodec } from '../../kernels/contract.ts';
+import type { Address } from '../../util/address.ts';
+import type { Suspicion } from '../table/suspicion.ts';
+
+/** What the member table needs of the failure detector: a timer for each suspect. */
+export interface SuspicionTimers {
+  get(slot: number): Suspicion | undefined;
+  /** With `isWitnessed` only the suspect is notified, repeatedly. */
+  start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void;
+  /** Another member suspects the suspect too. Returns true when this counts, so that it should be passed on. */
+  confirm(nowMs: number, slot: number, accuser: string): boolean;
+  end(slot: number): Suspicion | undefined;
+  onRefutation(nowMs: number, wasDead: boolean): void;
+}
+
+/** Refuses those accusations among the records [first, first + count) that need a check. */
+export interface AccusationScreen {
+  screenPacket(nowMs: number, from: Address, codec: PacketCodec, first: number, count: number): void;
+  /** `sender` is the slot of the member that has sent these node states, -1 when unknown. */
+  screenStates(nowMs: number, sender: number, codec: PacketCodec, first: number, count: number): void;
+}
