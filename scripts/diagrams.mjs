@@ -48,7 +48,14 @@ const LABELS = {
 const STYLE =
   'rankdir=TB; bgcolor=white; pad=0.2; nodesep=0.35; ranksep=0.5; labelloc=b; fontname="Helvetica"; fontsize=11; fontcolor="#444444"; node [shape=box, style="rounded,filled", fillcolor="#e8f1fb", color="#0b5cad", fontname="Helvetica", fontsize=12, fontcolor="#111111", margin="0.28,0.1"]; edge [color="#666666", fontname="Helvetica", fontsize=10, fontcolor="#333333", arrowsize=0.7]';
 
-const graphs = { parts, zones, architecture, 'member-states': memberStates, gossip: gossipOverview };
+const graphs = {
+  parts,
+  zones,
+  architecture,
+  'member-states': memberStates,
+  'ring-probe': ringProbe,
+  gossip: gossipOverview,
+};
 const names = [...Object.keys(graphs), ...Object.keys(plots)];
 
 const { values } = parseArgs({ options: { only: { type: 'string' }, list: { type: 'boolean', default: false } } });
@@ -168,6 +175,18 @@ function parts() {
     "cluster" -> "kernels" [style=dashed, constraint=false, label="  reads the members in shared memory  "];
     "driver" -> "engine" [dir=both]; "engine" -> "layers" [dir=both]; "engine" -> "kernels";
     "driver" -> "others" [dir=both, label="  UDP, TCP  "] }`;
+}
+
+async function ringProbe() {
+  const { NEXT } = await import('../modules/protocol/detector/stages.js');
+  const edges = Object.entries(NEXT).flatMap(([stage, row]) =>
+    [...new Set(Object.values(row))].map((next) => {
+      const evidence = Object.keys(row).filter((one) => row[one] === next);
+      return `"${stage}" -> "${next}" [label="  ${evidence.length > 3 ? 'no ack' : evidence.join(', ')}  "]`;
+    }),
+  );
+  const verdicts = ['acquit', 'abstain', 'accuse'].map((name) => `"${name}" [fillcolor="#eceff1", color="#546e7a"]`);
+  return `digraph { ${STYLE} label="Source: NEXT in src/protocol/detector/stages.ts"; ${verdicts.join(';')}; { rank=sink; acquit; abstain; accuse }; ${edges.join(';')} }`;
 }
 
 async function houseRules() {

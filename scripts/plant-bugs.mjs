@@ -139,6 +139,30 @@ export const BUGS = [
     to: 'const needsGossip = true ||',
     trial: 'changes',
   },
+  {
+    name: 'ignored-veto',
+    what: 'an ack that a voter forwards does not count',
+    file: 'src/protocol/detector/majority-poll.ts',
+    from: 'if (isAck && !this.#hasCrashed) this.witness = voter;',
+    to: 'if (isAck && !this.#hasCrashed) return;',
+    trial: 'detector',
+  },
+  {
+    name: 'crash-of-proxy',
+    what: 'a watch connection counts although it ends at a proxy',
+    file: 'src/driver/crash-watch.ts',
+    from: 'isHeld ? isEndToEnd && error === undefined :',
+    to: 'isHeld ? error === undefined :',
+    trial: 'detector',
+  },
+  {
+    name: 'inherited-accusation',
+    what: 'a process at a new address is accepted at the incarnation of its predecessor',
+    file: 'src/kernels/js/member-table.ts',
+    from: 'if (ext === 0) updateFlags |=',
+    to: 'updateFlags |=',
+    trial: 'detector',
+  },
 ];
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

@@ -349,7 +349,8 @@ class MemberTable {
         rows_.list_change(change_kind::conflict, slot, known_status, known_incarnation, index, 0);
         return need::none;
       }
-      update_flags |= update_flag::address_update;
+      // A hearsay process outbids its predecessor's incarnation, so that no late accusation applies to it.
+      if (record.ext == 0) update_flags |= update_flag::address_update;
       flags |= change_flag::addressChanged;
     }
 

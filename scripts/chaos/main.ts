@@ -17,6 +17,7 @@ import { AGENTS } from './scenarios/agents.ts';
 import { CHURN } from './scenarios/churn.ts';
 import { DETECTOR } from './scenarios/detector.ts';
 import { LOAD } from './scenarios/load.ts';
+import { MISLEADING } from './scenarios/misleading.ts';
 import { SHARD_CONTENTS } from './scenarios/shard-contents.ts';
 import { SHARDS } from './scenarios/shards.ts';
 
@@ -35,6 +36,7 @@ const FIXED: readonly Scenario[] = [
   ...ADDRESSES,
   ...LOAD,
   ...DETECTOR,
+  ...MISLEADING,
   ...SHARD_CONTENTS,
   ...SHARDS,
   ...ACTORS,

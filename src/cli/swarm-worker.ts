@@ -2,6 +2,7 @@ import { runActorTrial } from '../sim/trial/actor-trial.ts';
 import { runChangeTrial } from '../sim/trial/change-trial.ts';
 import { runChaosTrial } from '../sim/trial/chaos-trial.ts';
 import { runCutTrial } from '../sim/trial/cut-trial.ts';
+import { runDetectorTrial } from '../sim/trial/detector-trial.ts';
 import { runMapTrial } from '../sim/trial/map-trial.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 import { runShardTrial } from '../sim/trial/shard-trial.ts';
@@ -17,6 +18,7 @@ export const TRIALS = {
   chaos: runChaosTrial,
   cuts: runCutTrial,
   changes: runChangeTrial,
+  detector: runDetectorTrial,
   shards: runShardTrial,
   actors: runActorTrial,
 } as const;

@@ -6,7 +6,16 @@ import { WORKER_FILE } from '../pool/worker-file.ts';
 import type { TrialReport } from '../sim/trial/play.ts';
 
 /** What a trial tests. */
-export type TrialSubject = 'membership' | 'maps' | 'zones' | 'cuts' | 'changes' | 'chaos' | 'shards' | 'actors';
+export type TrialSubject =
+  | 'membership'
+  | 'maps'
+  | 'zones'
+  | 'cuts'
+  | 'changes'
+  | 'detector'
+  | 'chaos'
+  | 'shards'
+  | 'actors';
 
 /** Input for a thread of the swarm. */
 export interface SwarmInput {

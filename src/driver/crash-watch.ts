@@ -14,6 +14,8 @@ const PAUSE = { firstMs: 1000, longestMs: 30_000 } as const;
  * a process one by one, so its listener may still accept the first.
  */
 const QUICK_ATTEMPTS = 4;
+/** Attempts in a row, with pauses, that show that TCP is blocked. */
+const FAILURES_MAX = 3;
 
 /**
  * Keeps an idle connection to one member (protocol §24.10). When a process ends, its system closes the
@@ -26,6 +28,7 @@ export class CrashWatch {
   #connection: StreamConnection | undefined;
   #cancelTimer: (() => void) | undefined;
   #pauseMs: number = PAUSE.firstMs;
+  #failures = 0;
   #quickLeft = 0;
   #quickSinceMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
@@ -75,8 +78,10 @@ export class CrashWatch {
       isHeld = theirView !== undefined;
       isEndToEnd = !!theirView && !!local && bytesEqual(theirView, encodeEndpoints(local, remote));
       this.#cancelTimer?.();
-      if (isHeld) connection.persist?.();
-      else {
+      if (isHeld) {
+        this.#failures = 0;
+        connection.persist?.();
+      } else {
         engine.stats.streamsRejected++;
         connection.destroy();
       }
@@ -100,6 +105,8 @@ export class CrashWatch {
     else {
       this.#cancelTimer = this.#streams.world.after(this.#pauseMs, () => this.#connect(false));
       this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE.longestMs);
+      const { engine, turn } = this.#streams;
+      if (this.#failures++ === FAILURES_MAX) turn((nowMs) => engine.handleWatchBlocked(nowMs, this.target.name));
     }
   }
 }

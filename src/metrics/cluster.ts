@@ -16,6 +16,7 @@ export function clusterMetrics({
   members,
   checksum,
   health,
+  pauseAllowanceMs = 0,
   queued,
   engine,
   transport,
@@ -40,6 +41,11 @@ export function clusterMetrics({
       checksum,
     ),
     gauge('hearsay_health_score', 'Local health score: 0 is healthy, 7 is the worst.', health),
+    gauge(
+      'hearsay_pause_allowance_seconds',
+      'How much later a silent failure of this node would be detected, because its process was paused lately.',
+      pauseAllowanceMs / 1000,
+    ),
     gauge('hearsay_queue_depth', 'Messages that wait to be sent, and events that wait for the program.', [
       'queue',
       { ...queued, events: events.waiting },

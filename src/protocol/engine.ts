@@ -20,6 +20,7 @@ import type {
   WantedState,
   WatchTarget,
 } from './base/types.ts';
+import { PAUSE_ALLOWANCES_MS } from './detector/timing.ts';
 import { fireTimer } from './fire-timer.ts';
 import { ackSeqNo } from './packets/streams.ts';
 import { type EngineParts, makeParts } from './parts.ts';
@@ -175,6 +176,12 @@ export class GossipEngine {
     this.#advance(nowMs);
     this.#parts.ring.watchAt(dueMs);
     this.handleTimeout(nowMs);
+  }
+
+  /** The watch connection to this member cannot be opened, again and again. */
+  handleWatchBlocked(nowMs: number, name: string): void {
+    this.#advance(nowMs);
+    this.#parts.watchTargets.onBlocked(nowMs, name);
   }
 
   /** The system of this member has closed the watch connection, and has refused a new one. */
@@ -434,6 +441,11 @@ export class GossipEngine {
   /** 0 = we consider ourselves healthy. Higher is worse, below awarenessMaxMultiplier. */
   get healthScore(): number {
     return this.#parts.awareness.score;
+  }
+
+  /** How much longer the others wait for this member, because its process was paused lately, ms. */
+  get pauseAllowanceMs(): number {
+    return PAUSE_ALLOWANCES_MS[this.#parts.self.pauseLevel] as number;
   }
 
   /**

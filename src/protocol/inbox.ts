@@ -25,7 +25,7 @@ import {
   recordCountOf,
   skippedParts,
 } from './table/codec-fields.ts';
-import type { Context } from './table/context.ts';
+import { areBothFast, type Context } from './table/context.ts';
 import { RecordView } from './table/record-view.ts';
 import { SenderTags } from './table/sender-tags.ts';
 
@@ -197,19 +197,25 @@ export class Inbox {
   }
 
   /**
-   * A member suspects us at an old incarnation, or considers us dead. It has missed our refutation, and gossip does not
-   * repeat updates. Resend it, or that member would soon declare us dead for good.
+   * A member accuses us, or another member, at an old incarnation. It has missed the refutation, and gossip does not
+   * repeat updates. Resend it, or that member would soon declare a death for good. `incarnation` is ours.
    */
   #remind(record: RecordView, packet: number, incarnation: number): void {
     const { members, self } = this.#context;
-    if (record.number >= incarnation || !record.isNamed(self.name) || members.status(members.selfSlot) !== STATUS.alive)
-      return;
+    const { direct, gate } = this.#parts;
+    const isUs = record.isNamed(self.name);
+    if (!isUs && (record.kind !== MESSAGE.suspect || !self.isFast)) return;
+    const accused = isUs ? members.selfSlot : members.find(record.name);
+    if (accused < 0 || members.status(accused) !== STATUS.alive) return;
+    if (record.number >= (isUs ? incarnation : members.incarnation(accused))) return;
     const slot = members.find(record.from);
-    if (slot < 0 || members.isSelf(slot) || !this.#parts.gate.mayAsk()) return;
+    if (slot < 0 || members.isSelf(slot) || !gate.mayAsk()) return;
     // Many members pass on the suspicion of another, and those need no answer. But a source address that is
     // no member's may be that of the accuser behind NAT.
     const from = this.#froms[packet] as Address;
-    if (sameEndpoint(members.address(slot), from) || members.slotAt(from) < 0) this.#parts.direct.sendAlive(slot);
+    const isAccuser = sameEndpoint(members.address(slot), from);
+    if (isUs && (isAccuser || members.slotAt(from) < 0)) direct.sendAlive(slot);
+    else if (isAccuser && areBothFast(this.#context, slot)) direct.sendStateOf(slot, accused);
   }
 
   #reject(code: number, from: Address): void {

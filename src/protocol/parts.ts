@@ -169,12 +169,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   };
   const polls = new MajorityPolls(port);
   const checks = new AccusationChecks(port, polls);
-  const suspicions = new Suspicions(context, membership, direct, checks);
+  const suspicions = new Suspicions(context, membership, direct, checks, polls);
   membership.suspicions = suspicions;
-  membership.accusations = new Accusations(context, checks, membership);
   const pace = new ProbePace(context);
   const probing: ProbeParts = { ...port, membership, direct, polls, pace, suspicions };
   const ring = new Ring(probing);
+  membership.accusations = new Accusations(context, checks, membership, ring.heartbeats);
   const watchTargets = new WatchTargets(probing, ring);
   const mail = new Mail(context, outbox, streams, overheadBytes);
   const carrier: LayerCarrier = {

@@ -26,6 +26,13 @@ describe.each(['worker', 'inline'] as const)('the life of a cluster on thread %s
     await startNode('b', { thread, bind: address });
   });
 
+  it('a send with a topic that is followed at once by stop() settles', async () => {
+    const [a, b] = await startNodes(['a', 'b'], { thread });
+    const sent = a.send(b.name, 'x', { topic: 't' }).catch((error) => error.code);
+    await a.stop();
+    expect([undefined, 'ERR_CLUSTER_STOPPED']).toContain(await sent);
+  });
+
   it('a start that is aborted while it loads its code does not wait for a seed', async () => {
     const seeds = [(await silentSeed()).address];
     const controller = new AbortController();

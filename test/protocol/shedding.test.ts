@@ -1,7 +1,7 @@
 // When timers are late, a node postpones work that can wait (protocol §24.6).
 import { describe, expect, it } from 'vitest';
-import { Shedding } from '../../src/protocol/table/shedding.ts';
 import type { Context } from '../../src/protocol/table/context.ts';
+import { Shedding } from '../../src/protocol/table/shedding.ts';
 import { acquainted } from '../helpers/simulations.ts';
 
 function shedding(isFast: boolean): { readonly shedding: Shedding; readonly stats: { ticksShed: number } } {

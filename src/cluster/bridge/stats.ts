@@ -25,6 +25,8 @@ export interface ClusterStats {
    * others suspect this node. The higher it is, the longer this node waits before it accuses others.
    */
   readonly health: number;
+  /** How much later the others would declare this node dead, because its process was paused lately, ms. */
+  readonly pauseAllowanceMs: number;
   /**
    * Messages that wait to be gossiped, for the first time or again: membership updates, and broadcasts of
    * programs.
@@ -59,6 +61,7 @@ export function statsOfEngine(
     members: { alive, suspect, dead, left },
     checksum: engine.checksum,
     health: engine.healthScore,
+    pauseAllowanceMs: engine.pauseAllowanceMs,
     queued: engine.queued,
     engine: structuredClone(engine.stats),
   };

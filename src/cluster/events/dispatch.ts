@@ -54,6 +54,7 @@ export class Dispatch {
       case 'logged':
       case 'layerFault':
       case 'layerStopped':
+      case 'unreached':
         return;
       case 'reachability':
         this.isReachable = event.state !== 'unreachable';

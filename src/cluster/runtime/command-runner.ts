@@ -49,6 +49,8 @@ type DoneEvent = Extract<GossipEvent, { readonly type: 'done' }>;
 type ConflictEvent = Extract<GossipEvent, { readonly type: 'conflict' }>;
 type Outcome = Pick<DoneEvent, 'ok' | 'detail' | 'value'>;
 
+const STOPPED: Outcome = { ok: false, detail: 'stopped' };
+
 /** Runs the commands of a Cluster on its engine. */
 export class CommandRunner {
   readonly #layers = layerCallerOf((name, ...args) => this.call(name, ...args));
@@ -82,7 +84,7 @@ export class CommandRunner {
   /** Ends all running commands. */
   close(): void {
     this.#isClosed = true;
-    for (const settle of [...this.#waiters.values()]) settle({ ok: false, detail: 'stopped' });
+    for (const settle of [...this.#waiters.values()]) settle(STOPPED);
   }
 
   /** Joins through all addresses of all seeds. */
@@ -315,6 +317,7 @@ export class CommandRunner {
    * none) the result is a failure.
    */
   #run(start: (engine: GossipEngine, nowMs: number) => number, timeoutMs = 0): Promise<Outcome> {
+    if (this.#isClosed) return Promise.resolve(STOPPED);
     return new Promise((resolve) => {
       this.#driver.turn((now) => {
         const request = start(this.#driver.engine, now);

@@ -94,6 +94,7 @@ export class OperatorWarnings {
   shouldReport(event: GossipEvent): boolean {
     if (event.type === 'layerStopped') return this.#noteLayer(event.layer, event.reason);
     if (event.type === 'layerFault') return this.#noteFault(event.layer, event.from, event.reason);
+    if (event.type === 'unreached') return this.#noteUnreached(event.name, event.by);
     if (event.type === 'conflict') return this.#isNewConflict(event.member.name, event.other);
     if (event.type === 'reachability') this.#noteReachability(event.state);
     if (event.type === 'join' && event.member.name !== this.#settings.name) {
@@ -118,6 +119,18 @@ export class OperatorWarnings {
   #noteFault(layer: string, from: string, reason: string): false {
     const message = `the layer ${JSON.stringify(layer)} cannot read what ${JSON.stringify(from)} sends, and drops it: ${reason}`;
     this.#warn('HEARSAY_LAYER_FAULT', { layer, from }, message);
+    return false;
+  }
+
+  #noteUnreached(member: string, by: 'packet' | 'stream'): false {
+    const [us, it] = [this.#settings.name, member].map((name) => JSON.stringify(name));
+    if (by === 'packet') {
+      const message = `${us} and ${it} reach each other only through other members. Both stay members, but calls between them fail. Check the routes and firewalls between them.`;
+      this.#warn('HEARSAY_PARTIAL_PARTITION', { member }, message);
+    } else {
+      const message = `${it} answers over UDP, but takes no TCP connection from ${us}, so joins, calls and large messages do not reach it. Allow TCP on its port, and check its proxy.`;
+      this.#warn('HEARSAY_TCP_BLOCKED', { member }, message);
+    }
     return false;
   }
 

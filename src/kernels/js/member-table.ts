@@ -323,7 +323,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         rows.listChange(CHANGE_KIND.conflict, slot, status, knownIncarnation, index, 0);
         return NEED.none;
       }
-      updateFlags |= UPDATE_FLAG.addressUpdate;
+      // A hearsay process outbids its predecessor's incarnation, so that no late accusation applies to it.
+      if (ext === 0) updateFlags |= UPDATE_FLAG.addressUpdate;
       changeFlags |= CHANGE_FLAG.addressChanged;
     }
 

@@ -33,9 +33,7 @@ export const UPDATE_FLAG = {
   leaving: 4,
   /** The update is our own start or metadata update (§9.2 step 9). */
   bootstrap: 8,
-  /**
-   * The member is dead or left and may take a new address (§9.2 step 5). Then any incarnation is accepted.
-   */
+  /** A member of memberlist is dead or left, and takes a new address at any incarnation (§9.2 step 5). */
   addressUpdate: 16,
   /** The member runs hearsay. */
   extended: 32,

@@ -27,6 +27,7 @@ export class Reachability {
   /** When the first of them was answered, or when somebody last probed us since then. */
   #quietSinceMs = 0;
   #isProbed = false;
+  #heardMs: number | undefined;
 
   constructor({ probeIntervalMs }: EngineConfig, timers: Timers, emit: (event: GossipEvent) => void) {
     this.#unprobedMs = Math.max(UNPROBED_MS_MIN, UNPROBED_PERIODS * probeIntervalMs);
@@ -36,10 +37,16 @@ export class Reachability {
 
   /** A ping or a heartbeat for us has arrived, by packet or by stream. */
   onPinged(): void {
+    this.#heardMs = this.#timers.nowMs;
     if (this.#streamAcks === 0 && this.#state === 'reachable') return;
     this.#quietSinceMs = this.#timers.nowMs;
     this.#isProbed = true;
     if (this.#state === 'unreachable') this.#set('reachable');
+  }
+
+  /** The time since others last reached us, ms. 0 when they never have, or do so only over TCP. */
+  get silenceMs(): number {
+    return this.#heardMs === undefined || this.#state === 'tcpOnly' ? 0 : this.#timers.nowMs - this.#heardMs;
   }
 
   /** True while TCP alone has answered the last probes, and that has not led to a conclusion yet. */
@@ -52,6 +59,7 @@ export class Reachability {
    * answer to the source address.
    */
   onPacketAck(): void {
+    this.#heardMs = this.#timers.nowMs;
     this.#streamAcks = 0;
     if (this.#state === 'tcpOnly') this.#set('reachable');
   }

@@ -50,6 +50,8 @@ export type GossipEvent =
       readonly via: 'packet' | 'stream' | 'broadcast';
     }
   | { readonly type: 'reachability'; readonly state: ReachabilityState }
+  /** A living member gets no packets from us or we none from it, or it takes none of our connections. */
+  | { readonly type: 'unreached'; readonly name: string; readonly by: 'packet' | 'stream' }
   | { readonly type: 'probe'; readonly member: MemberInfo; readonly rttMs: number }
   /** An event from the layer of this name. `from` is the member that caused it, '' when there is none. */
   | { readonly type: 'layer'; readonly layer: string; readonly from: string; readonly payload: Uint8Array }

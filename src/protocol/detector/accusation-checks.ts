@@ -105,8 +105,11 @@ export class AccusationChecks {
   onTimer(nowMs: number, id: number, lateMs: number): void {
     const check = this.#running.get(id) as Check;
     const { members } = this.#context;
-    // A refutation proves as much as an ack, and may come from a member outside of the sample.
-    const refuted = check.accusations.find(({ slot, incarnation }) => members.incarnation(slot) > incarnation);
+    // A veto or a refutation proves as much as an ack. The latter may come from a member outside of the sample.
+    const isVetoed = check.poll?.witness !== undefined;
+    const refuted = check.accusations.find(
+      ({ slot, incarnation }) => isVetoed || members.incarnation(slot) > incarnation,
+    );
     if (refuted !== undefined) {
       this.#onAck(nowMs, id, refuted);
       return;

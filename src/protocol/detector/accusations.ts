@@ -8,7 +8,9 @@ import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import type { Context } from '../table/context.ts';
 import { nextAccused, RecordView } from '../table/record-view.ts';
 import type { AccusationChecks, AccusationKind } from './accusation-checks.ts';
+import type { Heartbeats } from './heartbeats.ts';
 import { policyOf } from './policies.ts';
+import { deafMs } from './timing.ts';
 
 /** All engines of a thread use these, each during one call. */
 const record = new RecordView();
@@ -23,8 +25,10 @@ export class Accusations implements AccusationScreen {
   readonly #context: Context;
   readonly #checks: AccusationChecks;
   readonly #membership: Membership;
+  readonly #heartbeats: Heartbeats;
 
-  constructor(context: Context, checks: AccusationChecks, membership: Membership) {
+  constructor(context: Context, checks: AccusationChecks, membership: Membership, heartbeats: Heartbeats) {
+    this.#heartbeats = heartbeats;
     this.#context = context;
     this.#checks = checks;
     this.#membership = membership;
@@ -59,6 +63,7 @@ export class Accusations implements AccusationScreen {
     for (let i = nextAccused(codec, first, end); i < end; i = nextAccused(codec, i + 1, end)) {
       const { status, number } = record.of(codec, i);
       const slot = this.#accused();
+      if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
         if (members.status(slot) === STATUS.alive)
@@ -71,6 +76,13 @@ export class Accusations implements AccusationScreen {
       }
     }
     this.#checks.start(nowMs);
+  }
+
+  /** A member that nobody reaches does not refute, because it would die again at once. It does when a packet arrives. */
+  #isDeaf(): boolean {
+    const { config, reachability, self } = this.#context;
+    this.#heartbeats.count();
+    return self.isFast && reachability.silenceMs > deafMs(config);
   }
 
   /** The slot of the other living member that the record accuses; -1 when there is none, or it is outdated. */

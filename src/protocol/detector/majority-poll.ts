@@ -11,6 +11,7 @@ import { SIZE_KEPT_MS, vetoMs } from './timing.ts';
 const LEAD = 16;
 /** The sample doubles with each attempt, from LEAD members up to this many. */
 const POLLED_MAX = 64;
+const ATTEMPTS = 3;
 
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
@@ -35,13 +36,18 @@ export class MajorityPolls {
     this.#sizeMs = nowMs;
   }
 
-  /** Returns undefined when too few members are alive to win. */
+  /**
+   * Returns undefined when too few members are alive to win. But a member that has refuted before may be one that few
+   * reach, so then all voters are asked at once, if only for a veto.
+   */
   open(nowMs: number, accused: number, hasCrashed = false): MajorityPoll | undefined {
     const { kernels, members, unverified } = this.#port.context;
     this.noteSize(nowMs);
     const picked = kernels.table.sample(nowMs, POLLED_MAX, PICK.alive | unverified.pick, 0, accused);
-    if (members.livingCount - 2 < this.#size >> 1) return undefined;
-    return new MajorityPoll(this.#port, accused, hasCrashed, [...pickedSlots(kernels.table, picked)], this.#size);
+    const isThorough = !hasCrashed && members.incarnation(accused) > 1;
+    if (!isThorough && members.livingCount - 2 < this.#size >> 1) return undefined;
+    const voters = [...pickedSlots(kernels.table, picked)];
+    return new MajorityPoll(this.#port, accused, hasCrashed, voters, this.#size, isThorough ? POLLED_MAX : LEAD);
   }
 }
 
@@ -50,6 +56,8 @@ export class MajorityPolls {
  * a network heals link by link. Where witnesses confirm a crash, it is enough that the voters answer us.
  */
 export class MajorityPoll {
+  /** A voter that has heard the accused, which vetoes the poll. */
+  witness: number | undefined;
   readonly #port: PingPort;
   readonly #accused: number;
   readonly #hasCrashed: boolean;
@@ -60,11 +68,19 @@ export class MajorityPoll {
   /** In the order of the voters. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
-  #sampleSize = LEAD;
-  #isVetoed = false;
+  #sampleSize: number;
+  #attempts = 0;
   #vetoEndMs: number | undefined;
 
-  constructor(port: PingPort, accused: number, hasCrashed: boolean, voters: readonly number[], size: number) {
+  constructor(
+    port: PingPort,
+    accused: number,
+    hasCrashed: boolean,
+    voters: readonly number[],
+    size: number,
+    sampleSize: number,
+  ) {
+    this.#sampleSize = sampleSize;
     this.#port = port;
     this.#accused = accused;
     this.#hasCrashed = hasCrashed;
@@ -76,7 +92,7 @@ export class MajorityPoll {
   get isWon(): boolean {
     const asked = this.#asked.length;
     const votes = asked - this.#silent.size;
-    return !this.#isVetoed && (votes >= this.#half || 2 * votes - Math.round(asked * this.#weight) >= LEAD);
+    return this.witness === undefined && (votes >= this.#half || 2 * votes - Math.round(asked * this.#weight) >= LEAD);
   }
 
   /** For how much longer a won poll waits for a veto, ms. */
@@ -86,7 +102,7 @@ export class MajorityPoll {
 
   /** True while a sample of a large cluster may still be won. */
   get isUndecided(): boolean {
-    return this.#voters.length === POLLED_MAX && !this.#isVetoed && !this.isWon;
+    return this.#voters.length === POLLED_MAX && this.#weight < 2 && this.witness === undefined && !this.isWon;
   }
 
   get hasAnswers(): boolean {
@@ -95,7 +111,7 @@ export class MajorityPoll {
 
   /** Asks those who have not answered. Call it only together with a packet to the accused. */
   send(): void {
-    if (this.#isVetoed || this.isWon || this.#sampleSize > POLLED_MAX) return;
+    if (this.witness !== undefined || this.isWon || this.#attempts++ >= ATTEMPTS) return;
     for (const voter of this.#voters.slice(this.#asked.length, this.#sampleSize)) {
       const ping = new Ping(this.#port, this.#hasCrashed ? voter : this.#accused, (isAck) =>
         this.#onVote(voter, isAck),
@@ -125,7 +141,7 @@ export class MajorityPoll {
 
   #onVote(voter: number, isAck: boolean): void {
     const { config, timers } = this.#port.context;
-    if (isAck && !this.#hasCrashed) this.#isVetoed = true;
+    if (isAck && !this.#hasCrashed) this.witness = voter;
     else this.#silent.delete(voter);
     if (2 * this.#silent.size < this.#asked.length) this.#vetoEndMs ??= timers.nowMs + vetoMs(config);
   }

@@ -1,6 +1,6 @@
-import { TIMER } from '../base/timers.ts';
+import { LONG_AGO_MS, TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
-import { PAUSE_KEPT_MS, PAUSE_MS, pauseLevel } from './timing.ts';
+import { PAUSE_MS, pauseKeptMs, pauseLevel } from './timing.ts';
 
 /**
  * Announces how long this process is paused at times (protocol §24.7), as on a virtual machine that is moved, or in a
@@ -9,6 +9,8 @@ import { PAUSE_KEPT_MS, PAUSE_MS, pauseLevel } from './timing.ts';
 export class Pauses {
   readonly #context: Context;
   #token = 0;
+  #lastMs = LONG_AGO_MS;
+  #keptMs = 0;
 
   constructor(context: Context) {
     this.#context = context;
@@ -20,8 +22,11 @@ export class Pauses {
     const { config, self, timers } = this.#context;
     const level = pauseLevel(lateMs);
     if (!self.isFast || config.sharesProcess || level < self.pauseLevel) return;
+    // Several timers report the same pause.
+    if (nowMs - lateMs > this.#lastMs) this.#keptMs = pauseKeptMs(nowMs - this.#lastMs);
+    this.#lastMs = nowMs;
     timers.cancel(this.#token);
-    this.#token = timers.schedule(nowMs + PAUSE_KEPT_MS, TIMER.pausesForgotten, 0);
+    this.#token = timers.schedule(nowMs + this.#keptMs, TIMER.pausesForgotten, 0);
     this.announce(level);
   }
 

@@ -15,8 +15,10 @@ interface Ring {
   /** The last probe that ended without an ack, and the last that only a stream answered. */
   unanswered: RingProbe | undefined;
   tcpOnly: RingProbe | undefined;
+  /** The last voter that heard a member which we did not. */
+  relay: number | undefined;
   isBeating(nowMs: number, probe: RingProbe): boolean;
-  onAck(nowMs: number, probe: RingProbe): void;
+  onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void;
   skip(nowMs: number, probe: RingProbe): void;
   watchAgain(nowMs: number, slot: number): void;
   forgetNeighbours(): void;
@@ -63,7 +65,7 @@ export class RingProbe extends Ping<ProbeParts> {
     awareness.apply(-1);
     noteAck(nowMs, this, ext);
     this.#finish();
-    this.#ring.onAck(nowMs, this);
+    this.#ring.onAck(nowMs, this, ext === 0);
   }
 
   override onNack(nowMs: number): void {
@@ -86,6 +88,8 @@ export class RingProbe extends Ping<ProbeParts> {
     else if ([...this.#ring.probes].some((one) => one.isSkipped || one.stage === 'repeated'))
       this.#ring.skip(nowMs, this);
     if (this.#nacks >= WITNESSES) return;
+    const known = this.#ring.relay;
+    if (known !== undefined && known !== this.slot && members.isFastPeer(known)) this.viaRelay(known, false);
     // Where relays have not answered, many of them may have failed too.
     const relays = (this.#relaysAsked > 0 || this.isSkipped ? 2 : 1) * config.indirectChecks;
     const picked = scope.sample(nowMs, relays, PICK.alive | PICK.heardFirst, 0, this.slot);
@@ -106,7 +110,10 @@ export class RingProbe extends Ping<ProbeParts> {
       return;
     }
     const next = NEXT[this.stage][this.#evidence(nowMs)];
-    if (next === 'abstain') this.#abstain(nowMs);
+    if (next === 'acquit') {
+      this.#ring.relay = this.#poll?.witness;
+      this.onAck(nowMs, 0);
+    } else if (next === 'abstain') this.#abstain(nowMs);
     else if (next === 'accuse') this.#accuse(nowMs);
     else if (next === 'stream') {
       this.stage = next;
@@ -127,6 +134,7 @@ export class RingProbe extends Ping<ProbeParts> {
   }
 
   #evidence(nowMs: number): Evidence {
+    if (this.#poll?.witness !== undefined) return 'heard';
     const isWitnessed = this.#nacks > 0 || this.#isOnlyPeer;
     if (this.#relaysAsked > 0 && !isWitnessed) return 'unanswered';
     if (!this.port.context.config.disableTcpPings && this.#ring.isBeating(nowMs, this)) return 'beating';
@@ -187,6 +195,7 @@ export class RingProbe extends Ping<ProbeParts> {
     const ring = this.#ring;
     this.stop();
     this.#poll?.close();
+    this.#poll = undefined;
     ring.probes.delete(this);
     (this.#isAcked ? this : ring.unanswered)?.close();
     if (!this.#isAcked) ring.unanswered = this;

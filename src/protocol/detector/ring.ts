@@ -12,6 +12,8 @@ import { AWAITS_LIST_MS } from './timing.ts';
 
 /** Most successors that are probed one after the other without a pause, when each turns out to be dead. */
 const WALK_MAX = 8;
+/** So many forwarded acks in a row show that the direct path is broken. */
+const FORWARDED_MAX = 10;
 const NOBODY: Neighbour & { readonly distance: number } = { slot: -1, generation: 0, distance: Infinity };
 
 /**
@@ -25,6 +27,7 @@ export class Ring {
   readonly probes = new Set<RingProbe>();
   unanswered: RingProbe | undefined;
   tcpOnly: RingProbe | undefined;
+  relay: number | undefined;
   readonly #parts: ProbeParts;
   readonly #context: Context;
   readonly #position: number;
@@ -39,6 +42,8 @@ export class Ring {
   /** The last heartbeat that came. It is kept when the successor changes. */
   #heartbeatSlot = -1;
   #heartbeatMs = 0;
+  /** Acks in a row that only relays have brought from the successor. */
+  #forwarded = 0;
   #walked = 0;
   #walkToken = 0;
   #tickToken = 0;
@@ -118,6 +123,11 @@ export class Ring {
     }
   }
 
+  probe(slot: number): void {
+    for (const probe of this.probes) if (probe.slot === slot) return;
+    this.probes.add(new RingProbe(this.#parts, this, slot));
+  }
+
   /** Probes the next successor without waiting for the next interval. */
   probeNext(): void {
     this.#walkToken = 0;
@@ -136,6 +146,8 @@ export class Ring {
     if (this.#awaitsList(nowMs, this.#successor)) this.watchAt(nowMs);
     this.heartbeats.onHeartbeat(nowMs, this.#successor);
     this.#heardMs = nowMs;
+    this.#forwarded = 0;
+    this.relay = undefined;
     awareness.apply(-1);
   }
 
@@ -153,11 +165,15 @@ export class Ring {
     return slot === this.#successor.slot && nowMs <= heardMs + ringIntervalMs + graceMs;
   }
 
-  onAck(nowMs: number, probe: RingProbe): void {
+  onAck(nowMs: number, probe: RingProbe, isForwarded: boolean): void {
+    const { emit, members } = this.#context;
     if (probe.slot === this.tcpOnly?.slot) this.tcpOnly = undefined;
     if (probe.slot === this.#successor.slot) this.#heardMs = nowMs;
     this.watchAgain(nowMs, probe.slot);
-    if (probe.slot === this.#successor.slot && this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
+    if (probe.slot !== this.#successor.slot) return;
+    this.#forwarded = isForwarded ? this.#forwarded + 1 : 0;
+    if (this.#forwarded === FORWARDED_MAX) emit({ type: 'unreached', name: members.name(probe.slot), by: 'packet' });
+    if (this.#awaitsList(nowMs, probe)) this.watchAt(nowMs + AWAITS_LIST_MS);
   }
 
   /** Watches the next successor while this probe runs. */
@@ -242,9 +258,7 @@ export class Ring {
 
   #probeSuccessor(): void {
     if (this.#isStale) this.findNeighbours();
-    const { slot } = this.#successor;
-    for (const probe of this.probes) if (probe.slot === slot) return;
-    if (slot >= 0) this.probes.add(new RingProbe(this.#parts, this, slot));
+    if (this.#successor.slot >= 0) this.probe(this.#successor.slot);
   }
 
   #scheduleNext(nowMs: number): void {

@@ -9,7 +9,7 @@ import type { DirectUpdates } from '../packets/direct-updates.ts';
 import type { Context } from '../table/context.ts';
 import { Suspicion } from '../table/suspicion.ts';
 import type { AccusationChecks } from './accusation-checks.ts';
-import type { MajorityPoll } from './majority-poll.ts';
+import type { MajorityPoll, MajorityPolls } from './majority-poll.ts';
 import type { Ping } from './ping.ts';
 import { allowanceMs, policyOf } from './policies.ts';
 import { DAMPED_MS, dampedMs, firstCheckMs, isLateOnRing, POLL_WAIT_MS, reminderMs } from './timing.ts';
@@ -23,6 +23,7 @@ export class Suspicions implements SuspicionTimers {
   readonly #membership: Membership;
   readonly #direct: DirectUpdates;
   readonly #checks: AccusationChecks;
+  readonly #pollster: MajorityPolls;
   /** By slot. A slot has one exactly while its row has ROW_FLAG.suspicion. */
   readonly #running: (Suspicion | undefined)[] = [];
   /** Of our suspicions on the ring, by slot. */
@@ -30,7 +31,14 @@ export class Suspicions implements SuspicionTimers {
   readonly #returns = new RecentCount();
   #dampedUntilMs = LONG_AGO_MS;
 
-  constructor(context: Context, membership: Membership, direct: DirectUpdates, checks: AccusationChecks) {
+  constructor(
+    context: Context,
+    membership: Membership,
+    direct: DirectUpdates,
+    checks: AccusationChecks,
+    polls: MajorityPolls,
+  ) {
+    this.#pollster = polls;
     this.#context = context;
     this.#membership = membership;
     this.#direct = direct;
@@ -41,10 +49,11 @@ export class Suspicions implements SuspicionTimers {
     return this.#running[slot];
   }
 
-  /** A probe on the ring has failed. The suspicion closes its poll. */
+  /** The probe of a member of the ring has failed. The suspicion takes over its poll, or starts one. */
   accuse(nowMs: number, { slot, incarnation }: Ping, isWitnessed: boolean, poll: MajorityPoll | undefined): void {
     if (!isWitnessed) this.#direct.sendSuspect(slot, incarnation, this.#context.self.name);
     if (poll) this.#polls.set(slot, poll);
+    else this.#startPoll(nowMs, slot);
     this.#membership.accuse(nowMs, slot, MESSAGE.suspect, incarnation, causeOf({ isWitnessed }));
   }
 
@@ -113,11 +122,18 @@ export class Suspicions implements SuspicionTimers {
 
   /** The time of a suspicion is over (protocol §9.6). */
   onEnd(nowMs: number, { subject: slot, token, dueMs }: Timer): void {
-    const { members, stats } = this.#context;
+    const { config, members, self, stats } = this.#context;
     const suspicion = this.#running[slot];
     if (suspicion?.token !== token) return;
     const poll = this.#polls.get(slot);
     let waitMs = this.#deferralMs(nowMs, nowMs - dueMs, suspicion, poll);
+    if (poll?.witness !== undefined) {
+      // Only the suspect can end this. The witness passes the suspicion on, and answers the next with the refutation.
+      this.#direct.sendSuspect(slot, members.incarnation(slot), self.name, poll.witness);
+      poll.close();
+      this.#startPoll(nowMs, slot);
+      waitMs = config.fastSuspicionMs;
+    }
     if (waitMs > 0) stats.verdictsDeferred++;
     // A member of memberlist is treated as memberlist treats it.
     else if (!suspicion.isChecked && members.ext(slot) !== 0) {
@@ -145,6 +161,13 @@ export class Suspicions implements SuspicionTimers {
     const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
     const waitMs = readsFirst ? config.probeTimeoutMs : awaitsPoll ? Math.max(1, config.ringTimeoutMs >> 1) : 0;
     return Math.max(waitMs, poll?.vetoMs ?? 0);
+  }
+
+  #startPoll(nowMs: number, slot: number): void {
+    const poll = this.#pollster.open(nowMs, slot);
+    if (poll) this.#polls.set(slot, poll);
+    else this.#polls.delete(slot);
+    poll?.send();
   }
 
   #check(nowMs: number, slot: number, suspicion: Suspicion): void {

@@ -22,6 +22,9 @@ export const heartbeatGraceMs = (config: Config, usualMs: number): number =>
 /** A heartbeat this late follows a lost one, and says nothing about the usual lateness. */
 export const followsLoss = (config: Config, lateMs: number): boolean => lateMs >= 0.8 * config.ringIntervalMs;
 
+/** A member that nobody has reached for this long has missed several heartbeats, and its probes got no answer. */
+export const deafMs = (config: Config): number => 3 * config.ringIntervalMs;
+
 /** Between two probes of a successor that does not know us yet. */
 export const AWAITS_LIST_MS = 2000;
 
@@ -90,13 +93,13 @@ export const crashStepMs = (config: Config, distanceMs: number, pings: number): 
 export const PAUSE_MS = 400;
 
 /** How much longer a member may be silent, by the level that it announces in two bits. */
-export const PAUSE_ALLOWANCES_MS = [0, 500, 1500, 6000] as const;
+export const PAUSE_ALLOWANCES_MS = [0, 1000, 2500, 6000] as const;
 
 /** The lowest level that covers a pause with a quarter to spare. */
 export function pauseLevel(pauseMs: number): number {
-  const level = PAUSE_ALLOWANCES_MS.findIndex((allowanceMs) => allowanceMs >= 1.25 * pauseMs);
+  const level = PAUSE_ALLOWANCES_MS.findIndex((allowanceMs) => PAUSE_MS + allowanceMs >= 1.25 * pauseMs);
   return level < 0 ? PAUSE_ALLOWANCES_MS.length - 1 : level;
 }
 
-/** How long a pause is announced. */
-export const PAUSE_KEPT_MS = 3_600_000;
+/** How long a pause is announced. One within an hour of another is likely to be followed by more. */
+export const pauseKeptMs = (sinceLastMs: number): number => (sinceLastMs < 3_600_000 ? 3_600_000 : 300_000);

@@ -6,6 +6,7 @@ import { areBothFast } from '../table/context.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { noteAck, type ProbeParts } from './parts.ts';
 import { Ping } from './ping.ts';
+import { policyOf, SWIM } from './policies.ts';
 import { isLateOnWalk, lossyLinkMs, walkProbeMs } from './timing.ts';
 
 /** The layers use the acks of probes. */
@@ -17,6 +18,7 @@ export interface AckReaders {
 interface Walk {
   readonly probes: Few<WalkProbe>;
   readonly readers: AckReaders;
+  readonly ring: { probe(slot: number): void };
   silenceMs(nowMs: number): number;
 }
 
@@ -116,11 +118,16 @@ export class WalkProbe extends Ping<ProbeParts> {
     if (!unverified.isUnverified(slot))
       awareness.apply(this.#nacksExpected > 0 ? this.#nacksExpected - this.#nacksReceived : 1);
     unverified.onSilence(slot);
-    if (this.#isOurFault(nowMs)) stats.probesDoubted++;
-    else {
-      stats.probesFailed++;
-      this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
+    if (this.#isOurFault(nowMs)) {
+      stats.probesDoubted++;
+      return;
     }
+    stats.probesFailed++;
+    if (policyOf(this.port.context, slot) === SWIM || !this.isCurrent() || unverified.isLikelyFake(slot))
+      this.port.membership.accuse(nowMs, slot, MESSAGE.suspect, this.incarnation);
+    // Its suspicion would be short, and three relays are too few to know that nobody hears it.
+    else if (this.#nacksReceived > 0) this.#walk.ring.probe(slot);
+    else this.port.suspicions.accuse(nowMs, this, false, undefined);
   }
 
   #askOthers(nowMs: number): void {

@@ -26,8 +26,8 @@ export class Walk {
   /** At most one per member. */
   readonly probes = new Few<WalkProbe>();
   readonly readers: AckReaders;
+  readonly ring: Ring;
   readonly #parts: ProbeParts;
-  readonly #ring: Ring;
   readonly #shedding: Shedding;
   #rests = 0;
   #periods = 0;
@@ -38,7 +38,7 @@ export class Walk {
   constructor(parts: ProbeParts, readers: AckReaders, ring: Ring) {
     this.#parts = parts;
     this.readers = readers;
-    this.#ring = ring;
+    this.ring = ring;
     this.#shedding = new Shedding(parts.context, SHED_PERIODS_MAX);
   }
 
@@ -67,7 +67,7 @@ export class Walk {
       this.#probeOnce(membership.nextProbe(nowMs, this.probes.size + 2, this.#isProbed));
       // Only the predecessor hears a member's heartbeats, and may be ill. And an attacker on the path can repeat those
       // of a dead member, but not the answer to a new sequence number.
-      if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.#ring.predecessor);
+      if (++this.#periods % PROOF_PERIODS === 0) this.#probeOnce(this.ring.predecessor);
     }
   }
 
@@ -113,7 +113,7 @@ export class Walk {
       // Two others watch it, and nobody has updates about it. So it exists, although we may never have heard it.
       if (context.unverified.isUnverified(slot)) context.unverified.vouchFor(slot);
     }
-    this.#probeOnce(this.#ring.predecessor);
+    this.#probeOnce(this.ring.predecessor);
   }
 
   /** Most members that we have never heard do not answer. So they are probed separately from the walk. */

@@ -27,6 +27,13 @@ export class WatchTargets {
     this.#probe = new CrashProbe(this.#parts, slot);
   }
 
+  /** Reports a member that takes no connections, although its heartbeats arrive. */
+  onBlocked(nowMs: number, name: string): void {
+    const { config, emit } = this.#parts.context;
+    if (nowMs - this.#ring.heartbeats.heardMs < 4 * config.ringIntervalMs)
+      emit({ type: 'unreached', name, by: 'stream' });
+  }
+
   /** The payload of our ack to a ping over a stream. A heartbeat opens a watch connection. */
   readonly ackPayload = (seqNo: number, from: Address, local: Address | undefined): Uint8Array | null =>
     local && this.#parts.context.self.isFast && seqNo === HEARTBEAT ? encodeEndpoints(from, local) : null;

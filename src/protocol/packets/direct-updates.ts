@@ -28,9 +28,9 @@ export class DirectUpdates {
   }
 
   /** Notifies a member that `from` suspects it, so that it can refute before others hear of the suspicion. */
-  sendSuspect(slot: number, incarnation: number, from: Uint8Array): void {
+  sendSuspect(slot: number, incarnation: number, from: Uint8Array, to = slot): void {
     const node = this.#context.members.nameBytes(slot);
-    this.#notify(slot, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
+    this.#notify(to, (out, at) => encodeSuspect(out, at, { incarnation, node, from }));
   }
 
   /** The next datagrams are handled. They may cause some warnings. */

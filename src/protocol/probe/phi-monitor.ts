@@ -149,11 +149,12 @@ export class PhiMonitor {
 
   /** The members after us on the ring, nearest first. */
   #ring(): number[] {
-    const { members } = this.#context;
+    const { members, scope } = this.#context;
     const own = members.ringPosition(members.selfSlot);
     const nearest: { readonly slot: number; readonly distance: number }[] = [];
     for (const slot of members.slots()) {
       if (members.isSelf(slot) || members.status(slot) > STATUS.suspect || !members.hasAddress(slot)) continue;
+      if (!scope.has(slot)) continue;
       const distance = (members.ringPosition(slot) - own) >>> 0;
       const last = nearest.at(-1);
       if (nearest.length === PHI_WATCHED && last && distance >= last.distance) continue;

@@ -47,7 +47,7 @@ export type Report =
   | { readonly type: 'keys'; readonly keys: readonly string[] }
   /** The registry has stopped offering an instance while this member was cut off from all others. */
   | { readonly type: 'dropped'; readonly instance: string }
-  | { readonly type: 'event'; readonly event: string; readonly member: string }
+  | { readonly type: 'event'; readonly event: string; readonly member: string; readonly failure?: string | undefined }
   | { readonly type: 'warning'; readonly code: string; readonly message: string };
 
 export type Entry = { readonly atMs: number } & (

@@ -54,7 +54,7 @@ export class Program {
     cluster.on('message', ({ from, data }) => report({ type: 'received', id: idOf(data), from }));
     cluster.on('join', (member) => this.#lookForGhosts(member));
     for (const event of ['suspect', 'dead'] as const)
-      cluster.on(event, ({ name }) => report({ type: 'event', event, member: name }));
+      cluster.on(event, ({ name, failure }) => report({ type: 'event', event, member: name, failure }));
     cluster.on('conflict', ({ member }) => report({ type: 'event', event: 'conflict', member: member.name }));
     cluster.on('rejoined', () => report({ type: 'event', event: 'rejoined', member: cluster.name }));
   }

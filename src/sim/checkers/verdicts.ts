@@ -1,0 +1,38 @@
+import type { GossipEvent } from '../../protocol/base/types.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { Checker, Simulation } from '../simulation.ts';
+
+/**
+ * Checks every dead declaration of a running process. It must not be called a crash. And no observer may see that
+ * process die more often than the present state of the network allows.
+ */
+export class VerdictChecker implements Checker {
+  readonly name = 'verdicts';
+  readonly #simulation: Simulation;
+  /** By observer and subject. */
+  readonly #deaths = new Map<string, number>();
+  #deathsMax = 0;
+
+  constructor(simulation: Simulation) {
+    this.#simulation = simulation;
+  }
+
+  /** Call this when reachability changes. */
+  allow(deathsMax: 0 | 1): void {
+    this.#deaths.clear();
+    this.#deathsMax = deathsMax;
+  }
+
+  event(node: SimNode, event: GossipEvent, nowMs: number): void {
+    if (event.type !== 'dead') return;
+    const { name, crashed, startedMs } = event.member;
+    const subject = this.#simulation.node(name);
+    if (!subject.isUp || subject.startedMs !== startedMs) return;
+    const pair = `${node.name} declared the running ${name}`;
+    if (crashed) throw new Error(`${this.name}: at ${nowMs} ms ${pair} crashed`);
+    const deaths = (this.#deaths.get(pair) ?? 0) + 1;
+    this.#deaths.set(pair, deaths);
+    if (deaths > this.#deathsMax)
+      throw new Error(`${this.name}: at ${nowMs} ms ${pair} dead${deaths > 1 ? ' again' : ''}`);
+  }
+}

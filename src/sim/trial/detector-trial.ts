@@ -1,0 +1,144 @@
+import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
+import { Prng } from '../../util/prng.ts';
+import { VerdictChecker } from '../checkers/verdicts.ts';
+import { rejectAt, stopProxy } from '../network/middleboxes.ts';
+import type { Simulation } from '../simulation.ts';
+import { play, type TrialOptions, type TrialReport } from './play.ts';
+
+/** Members 0 to 2 are the seeds, and are never stopped. */
+const SEEDS = 3;
+const PARTITION_MS = 30_000;
+const HEAL_MS = 60_000;
+/** Flap damping and late accusations are over after this time, ms. */
+const CALM_MS = 11_000;
+
+/** Whether packets from one member to another are dropped, by their numbers. `last` is the highest. */
+const PARTITIONS = {
+  /** Of three racks, two do not reach each other. */
+  racks: (from, to) => (from % 3) + (to % 3) === 3,
+  /** The same in one direction. */
+  'racks-one-way': (from, to) => from % 3 === 1 && to % 3 === 2,
+  /** One member reaches only two others. */
+  few: (from, to, last) => Math.max(from, to) === last && Math.min(from, to) > 1,
+  /** One member reaches all, and only two reach it. */
+  'few-one-way': (from, to, last) => to === last && from > 1,
+  /** A third of the members hears the others, which do not hear it. */
+  'one-way': (from, to) => from % 3 === 2 && to % 3 !== 2,
+} satisfies Record<string, (from: number, to: number, last: number) => boolean>;
+
+const FAULTS = ['proxy', 'firewall', 'restarts', 'scale-down', ...(Object.keys(PARTITIONS) as Partition[])] as const;
+type Partition = keyof typeof PARTITIONS;
+
+export interface DetectorSetting {
+  readonly members: number;
+  readonly faults: readonly (typeof FAULTS)[number][];
+  /** The share of datagrams that arrive twice. */
+  readonly duplication: number;
+  /** Processes end like after `kill -9`, not with their machines. */
+  readonly closeSockets: boolean;
+}
+
+function drawSetting(seed: number): DetectorSetting {
+  const random = new Prng(seed ^ 0x64_65_74_65);
+  const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
+  return {
+    members: 6 + random.below(pick(7, 7, 35)),
+    faults: [pick(...FAULTS), pick(...FAULTS)],
+    duplication: pick(0, 0, 0.3),
+    closeSockets: pick(false, true),
+  };
+}
+
+/** One run of faults that mislead a failure detector, under the VerdictChecker. `setting` replaces drawn values. */
+export function runDetectorTrial(
+  seed: number,
+  options: TrialOptions & { readonly setting?: Overrides<DetectorSetting> | undefined } = {},
+): TrialReport {
+  readOptions('runDetectorTrial()', options, asIs(['backend', 'trace', 'setting']));
+  const setting = { ...drawSetting(seed), ...defined(options.setting) };
+  const network = { duplication: setting.duplication };
+  const { outcome } = play(
+    { seed, network, history: 0 },
+    options,
+    (simulation) => new DetectorTrial(simulation, setting, new Prng(seed)),
+  );
+  const nodes = setting.members;
+  return {
+    parameters: { seed, nodes, profile: 'fast', tuning: {}, lanNodes: [], clockRates: [], network, faults: [] },
+    details: [`seed ${seed}: ${JSON.stringify(setting)}`],
+    boundMs: HEAL_MS,
+    ...outcome,
+  };
+}
+
+class DetectorTrial {
+  healMs = 0;
+  readonly #simulation: Simulation;
+  readonly #setting: DetectorSetting;
+  readonly #random: Prng;
+  readonly #checker: VerdictChecker;
+
+  constructor(simulation: Simulation, setting: DetectorSetting, random: Prng) {
+    this.#checker = new VerdictChecker(simulation);
+    this.#simulation = simulation.check(this.#checker);
+    this.#setting = setting;
+    this.#random = random;
+  }
+
+  run(): void {
+    const simulation = this.#simulation;
+    const names = Array.from({ length: this.#setting.members }, (_, i) => `m${i}`);
+    for (const name of names) simulation.addNode(name, { seeds: names.slice(0, SEEDS) });
+    simulation.node(names.at(-1) as string).isProxied = true;
+    simulation.joinAll();
+    for (const fault of this.#setting.faults) {
+      simulation.run(CALM_MS + this.#random.below(1000));
+      this.#checker.allow(0);
+      const pods = names.slice(SEEDS);
+      if (fault === 'proxy' || fault === 'firewall') this.#refuse(fault, pods.at(fault === 'proxy' ? -1 : 0) as string);
+      else if (fault === 'restarts') this.#restart(pods.slice(0, Math.min(4, names.length / 3)), 0);
+      else if (fault === 'scale-down') this.#restart(pods.slice(0, 12), 700);
+      else this.#partition(fault);
+      const startMs = simulation.nowMs;
+      while (!simulation.isConverged()) {
+        if (simulation.nowMs - startMs > HEAL_MS)
+          throw new Error(`agreement: none within ${HEAL_MS} ms after ${fault}`);
+        simulation.run(100);
+      }
+      this.healMs = Math.max(this.healMs, simulation.nowMs - startMs);
+    }
+    simulation.run(CALM_MS);
+  }
+
+  #refuse(by: 'proxy' | 'firewall', name: string): void {
+    const simulation = this.#simulation;
+    const isShort = this.#random.below(2) === 0;
+    this.#checker.allow(isShort ? 0 : 1);
+    const end = (by === 'proxy' ? stopProxy : rejectAt)(simulation.network, simulation.node(name));
+    simulation.run(isShort ? 200 : 5000);
+    end();
+    simulation.run(1000);
+  }
+
+  /** Ends processes `gapMs` apart, and starts them again under their names at new addresses. */
+  #restart(names: readonly string[], gapMs: number): void {
+    const simulation = this.#simulation;
+    for (const name of names) {
+      simulation.crash(name, { closeSockets: this.#setting.closeSockets });
+      simulation.run(gapMs);
+    }
+    simulation.run(2000);
+    for (const name of names) simulation.restart(name, { elsewhere: true });
+  }
+
+  #partition(shape: Partition): void {
+    const simulation = this.#simulation;
+    const isCut = PARTITIONS[shape];
+    const last = this.#setting.members - 1;
+    this.#checker.allow(1);
+    const lift = simulation.rule(({ from, to }) => (isCut(+from.slice(1), +to.slice(1), last) ? 'drop' : undefined));
+    simulation.run(PARTITION_MS);
+    lift();
+    this.#checker.allow(1);
+  }
+}
