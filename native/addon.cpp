@@ -24,6 +24,7 @@
 #include "kernels/layout.hpp"
 #include "kernels/prng.hpp"
 #ifdef __linux__
+#include "binding/aes_gcm.hpp"
 #include "binding/notify.hpp"
 #include "binding/udp.hpp"
 #endif
@@ -42,6 +43,7 @@ class HearsayAddon : public Napi::Addon<HearsayAddon> {
     binding::register_delta(env, data_, exports);
     binding::register_map_records(env, exports);
 #ifdef __linux__
+    binding::register_aes_gcm(env, data_, exports);
     binding::register_udp(env, data_, exports);
     binding::register_notify(env, exports);
 #endif

@@ -57,6 +57,7 @@ struct AddonData {
 /// `T::kClassId` of exported classes that are not kernels. Kernels use their kernel id.
 namespace class_id {
 inline constexpr uint32_t udp_socket = 100;
-}
+inline constexpr uint32_t aes_gcm = 101;
+}  // namespace class_id
 
 }  // namespace hearsay::binding

@@ -1,4 +1,5 @@
 import { broadcastQueueSuite } from './cases/broadcast-queue.ts';
+import { cipherSuite } from './cases/cipher.ts';
 import { deltaSuite } from './cases/delta.ts';
 import { digestSuite } from './cases/digest.ts';
 import { memberTableSuite } from './cases/member-table.ts';
@@ -11,6 +12,7 @@ export const SUITES: readonly BenchSuite[] = [
   broadcastQueueSuite,
   digestSuite,
   deltaSuite,
+  cipherSuite,
 ];
 
 /** The cases whose "suite/name" contains `filter`, in any letter case. */

@@ -8,6 +8,7 @@ import { createPacketCodecArena, type PacketCodecOptions, STATE_CODEC_SIZES } fr
 import type {
   BackendName,
   BroadcastQueue,
+  Cipher,
   Delta,
   Digest,
   EngineKernels,
@@ -18,6 +19,7 @@ import type {
   SyncKernels,
 } from './contract.ts';
 import { JsBroadcastQueue } from './js/broadcast-queue.ts';
+import { nodeCipher } from './js/cipher.ts';
 import { JsDelta } from './js/delta.ts';
 import { JsDigest } from './js/digest.ts';
 import { JsInterner } from './js/interner.ts';
@@ -41,6 +43,8 @@ export interface Backend {
   /** Why this backend was chosen, for people: shown by stats and the command line. */
   readonly reason: string;
   readonly mapRecords: MapRecords;
+  /** The addon has AES-GCM where the process exports OpenSSL. Otherwise this is `node:crypto`. */
+  readonly createCipher: (key: Uint8Array) => Cipher;
   createInterner(options: InternerArenaOptions): Interner;
   createPacketCodec(options: PacketCodecOptions): PacketCodec;
   createMemberTable(options: MemberTableArenaOptions, names: Interner, profiles: Interner): MemberTable;
@@ -159,6 +163,7 @@ type Makers = Omit<Backend, 'name' | 'reason' | 'createEngineKernels'>;
 function jsBackend(reason: string): Backend {
   return withEngineKernels('js', reason, {
     mapRecords: JS_MAP_RECORDS,
+    createCipher: nodeCipher,
     createInterner: (options) => new JsInterner(createInternerArena(options)),
     createPacketCodec: (options) => new JsPacketCodec(createPacketCodecArena(options)),
     createMemberTable: (options, names, profiles) =>
@@ -174,8 +179,10 @@ function jsBackend(reason: string): Backend {
 }
 
 function nativeBackend(addon: NativeAddon, reason: string): Backend {
+  const AesGcm = addon['AesGcm'] as (new (key: Uint8Array) => Cipher) | undefined;
   return withEngineKernels('native', reason, {
     mapRecords: addon['mapRecords'] as MapRecords,
+    createCipher: AesGcm ? (key) => new AesGcm(key) : nodeCipher,
     createInterner: (options) => new NativeInterner(createInternerArena(options)),
     createPacketCodec: (options) => new NativePacketCodec(createPacketCodecArena(options)),
     createMemberTable: (options, names, profiles) =>

@@ -394,6 +394,16 @@ export interface MapRecords {
   hash(message: Uint8Array, key: Int32Array, count: number, fields: Int32Array): void;
 }
 
+/** AES-GCM with one key. A box is a nonce of 12 bytes, a text, and a tag of 16 bytes. */
+export interface Cipher {
+  /** Encrypts the text in place, and writes the tag. `aad` is authenticated too. */
+  seal(box: Uint8Array, aad: Uint8Array): void;
+  /** Decrypts the text into `plain`, which has its length. Returns false when the tag is wrong. */
+  open(box: Uint8Array, aad: Uint8Array, plain: Uint8Array): boolean;
+  /** Frees its copy of the key. Do not use it afterwards. */
+  wipe(): void;
+}
+
 /** The kernels of delta push-pull. */
 export interface SyncKernels {
   readonly digest: Digest;

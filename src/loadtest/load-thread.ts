@@ -46,6 +46,7 @@ import { viewSizes } from './view.ts';
 export class LoadThread {
   readonly #input: ThreadInput;
   readonly #backend: Backend;
+  readonly #keyring: Keyring | undefined;
   readonly #nodes: LoadNode[] = [];
   /** By index among the nodes of all threads. */
   readonly #byIndex: (LoadNode | undefined)[];
@@ -97,6 +98,7 @@ export class LoadThread {
     });
     this.#silences = new Silences(this.#heartbeats);
     this.#backend = chooseBackend(input.backend);
+    this.#keyring = input.key && Keyring.create([], input.key).useCiphers(this.#backend.createCipher);
     this.#luck = new Prng(input.seed ^ (input.index * 7919));
     this.#delay.enable();
     this.#rejoiner = setInterval(() => this.#rejoin(), REJOIN_LOOK_MS);
@@ -202,7 +204,7 @@ export class LoadThread {
     seed: number,
     shared: EngineKernels | undefined,
   ): { engine: GossipEngine; kernels: EngineKernels } {
-    const { key, nodes, profile, tuning } = this.#input;
+    const { nodes, profile, tuning } = this.#input;
     const rngSeed = (this.#input.seed + index + seed * nodes) >>> 0;
     const kernels = this.#backend.createEngineKernels({ rngSeed, compact: true, maxMembers: nodes, ...shared });
     const config: EngineConfig = PROFILES[profile]({
@@ -215,7 +217,7 @@ export class LoadThread {
       // in the names that they share.
       syncKey: Uint32Array.of(this.#input.seed, 0, 0, 0),
       heartbeats: this.#heartbeats.keeper(index),
-      keyring: key && Keyring.create([], key),
+      keyring: this.#keyring,
       ...tuning,
       memberEvents: COUNTED_EVENTS,
       startedMs: Date.now(),

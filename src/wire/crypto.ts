@@ -1,14 +1,14 @@
-import type { CipherGCM } from 'node:crypto';
 import {
   type CipherGCMTypes,
   createCipheriv,
   createDecipheriv,
   createHmac,
   createSecretKey,
-  type KeyObject,
   randomFillSync,
 } from 'node:crypto';
+import type { Cipher } from '../kernels/contract.ts';
 import { assert } from '../util/assert.ts';
+import { COPIED_BYTES_MAX } from '../util/bytes.ts';
 import { inPieces, type SlicedTask } from '../util/sliced-task.ts';
 import { REJECT } from './constants.ts';
 
@@ -94,55 +94,42 @@ export function encryptInto(
   plain: Uint8Array,
   aad: Uint8Array,
 ): number {
-  const cipher = beginEnvelope(out, at, key, version, nonces, plain.length, aad);
-  out.set(cipher.update(plain), at + HEAD_BYTES);
-  return endEnvelope(out, at, cipher, version, plain.length);
+  const box = beginEnvelope(out, at, version, nonces, plain.length);
+  box.set(plain, NONCE_BYTES);
+  cipherOf(key).seal(box, aad);
+  return at + 1 + box.length;
 }
 
 /** The same for a message that may be too long for one turn. */
 export function* encryptInTurns(
   ...[out, at, key, version, nonces, plain, aad]: Parameters<typeof encryptInto>
 ): SlicedTask<number> {
-  const cipher = beginEnvelope(out, at, key, version, nonces, plain.length, aad);
-  yield* inPieces(plain, (piece, offset) => out.set(cipher.update(piece), at + HEAD_BYTES + offset));
-  return endEnvelope(out, at, cipher, version, plain.length);
+  if (plain.length <= COPIED_BYTES_MAX) return encryptInto(out, at, key, version, nonces, plain, aad);
+  const box = beginEnvelope(out, at, version, nonces, plain.length);
+  const cipher = createCipheriv(algorithm(key), key, box.subarray(0, NONCE_BYTES));
+  if (aad.length > 0) cipher.setAAD(aad);
+  yield* inPieces(plain, (piece, offset) => box.set(cipher.update(piece), NONCE_BYTES + offset));
+  const padding = box.subarray(NONCE_BYTES + plain.length, -TAG_BYTES);
+  padding.set(cipher.update(padding));
+  cipher.final();
+  box.set(cipher.getAuthTag(), box.length - TAG_BYTES);
+  return at + 1 + box.length;
 }
 
+/** Writes the version, the nonce and the padding. Returns the envelope without its version. */
 function beginEnvelope(
   out: Uint8Array,
   at: number,
-  key: Uint8Array,
   version: EncryptionVersion,
   nonces: NonceSource,
   length: number,
-  aad: Uint8Array,
-): CipherGCM {
-  assert(out.length - at >= encryptedBytes(version, length), 'room for the encrypted message');
+): Uint8Array {
+  const end = at + encryptedBytes(version, length);
+  assert(end <= out.length, 'room for the encrypted message');
   out[at] = version;
-  const nonce = out.subarray(at + 1, at + HEAD_BYTES);
-  nonces(nonce);
-  const cipher = createCipheriv(algorithm(key), keyObject(key), nonce);
-  if (aad.length > 0) cipher.setAAD(aad);
-  return cipher;
-}
-
-function endEnvelope(
-  out: Uint8Array,
-  at: number,
-  cipher: CipherGCM,
-  version: EncryptionVersion,
-  length: number,
-): number {
-  let end = at + HEAD_BYTES + length;
-  if (version === 0) {
-    const count = BLOCK_BYTES - (length % BLOCK_BYTES);
-    const tail = cipher.update(PADDING.subarray((count - 1) * BLOCK_BYTES, (count - 1) * BLOCK_BYTES + count));
-    out.set(tail, end);
-    end += tail.length;
-  }
-  cipher.final();
-  out.set(cipher.getAuthTag(), end);
-  return end + TAG_BYTES;
+  nonces(out.subarray(at + 1, at + HEAD_BYTES));
+  if (version === 0) out.fill(BLOCK_BYTES - (length % BLOCK_BYTES), at + HEAD_BYTES + length, end - TAG_BYTES);
+  return out.subarray(at + 1, end);
 }
 
 /**
@@ -154,35 +141,10 @@ export function decrypt(keys: readonly Uint8Array[], bytes: Uint8Array, aad: Uin
   const version = bytes[0] as number;
   if (version > 1) return -REJECT.notEncrypted;
   if (bytes.length < encryptionOverheadBytes(version as EncryptionVersion)) return -REJECT.decryptFailed;
-  const nonce = bytes.subarray(1, HEAD_BYTES);
-  const body = bytes.subarray(HEAD_BYTES, bytes.length - TAG_BYTES);
-  const tag = bytes.subarray(bytes.length - TAG_BYTES);
-  for (const key of keys) {
-    const plain = tryKey(key, nonce, body, tag, aad);
-    if (plain) return version === 0 ? withoutPadding(plain) : plain;
-  }
+  const box = bytes.subarray(1);
+  const plain = new Uint8Array(box.length - NONCE_BYTES - TAG_BYTES);
+  for (const key of keys) if (cipherOf(key).open(box, aad, plain)) return version === 0 ? withoutPadding(plain) : plain;
   return -REJECT.decryptFailed;
-}
-
-function tryKey(
-  key: Uint8Array,
-  nonce: Uint8Array,
-  body: Uint8Array,
-  tag: Uint8Array,
-  aad: Uint8Array,
-): Uint8Array | undefined {
-  const decipher = createDecipheriv(algorithm(key), keyObject(key), nonce);
-  if (aad.length > 0) decipher.setAAD(aad);
-  decipher.setAuthTag(tag);
-  const plain = decipher.update(body);
-  try {
-    decipher.final();
-  } catch {
-    // Node throws when the tag does not match. Here this only means that it was another key.
-    return undefined;
-  }
-  // Do not return the Buffer itself: its slice() makes a view, where that of a Uint8Array makes a copy.
-  return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
 }
 
 /**
@@ -199,19 +161,44 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
   return key.length === 16 ? 'aes-128-gcm' : key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm';
 }
 
-// A key ring uses the same few arrays for a long time. Caching the key objects saves parsing the key for
-// every message.
-const objects = new WeakMap<Uint8Array, KeyObject>();
+/** By the array of the key, which a keyring keeps for a long time. */
+const ciphers = new WeakMap<Uint8Array, Cipher>();
 
-function keyObject(key: Uint8Array): KeyObject {
-  let object = objects.get(key);
-  if (!object) {
-    object = createSecretKey(key);
-    objects.set(key, object);
-  }
-  return object;
+function cipherOf(key: Uint8Array): Cipher {
+  if (!ciphers.has(key)) ciphers.set(key, nodeCipher(key));
+  return ciphers.get(key) as Cipher;
 }
 
-/** Row n - 1 holds n bytes of value n. */
-const PADDING = new Uint8Array(BLOCK_BYTES * BLOCK_BYTES);
-for (let i = 0; i < PADDING.length; i++) PADDING[i] = Math.floor(i / BLOCK_BYTES) + 1;
+/** Replaces the cipher of a key, and wipes the previous one. A key without one uses nodeCipher(). */
+export function setCipher(key: Uint8Array, cipher: Cipher | undefined): void {
+  ciphers.get(key)?.wipe();
+  if (cipher) ciphers.set(key, cipher);
+  else ciphers.delete(key);
+}
+
+export function nodeCipher(key: Uint8Array): Cipher {
+  const [name, secret] = [algorithm(key), createSecretKey(key)];
+  return {
+    seal(box, aad) {
+      const cipher = createCipheriv(name, secret, box.subarray(0, NONCE_BYTES));
+      if (aad.length > 0) cipher.setAAD(aad);
+      box.set(cipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES)), NONCE_BYTES);
+      cipher.final();
+      box.set(cipher.getAuthTag(), box.length - TAG_BYTES);
+    },
+    open(box, aad, plain) {
+      const decipher = createDecipheriv(name, secret, box.subarray(0, NONCE_BYTES));
+      if (aad.length > 0) decipher.setAAD(aad);
+      decipher.setAuthTag(box.subarray(-TAG_BYTES));
+      plain.set(decipher.update(box.subarray(NONCE_BYTES, -TAG_BYTES)));
+      try {
+        decipher.final();
+        return true;
+      } catch {
+        // Node throws when the tag does not match.
+        return false;
+      }
+    },
+    wipe() {},
+  };
+}

@@ -1,6 +1,7 @@
+import type { Cipher } from '../kernels/contract.ts';
 import { bytesEqual, toHex } from '../util/bytes.ts';
 import { HearsayError } from '../util/errors.ts';
-import { hmac } from './crypto.ts';
+import { hmac, setCipher } from './crypto.ts';
 
 /** Number of bytes in a fingerprint. */
 export const FINGERPRINT_BYTES = 8;
@@ -17,6 +18,7 @@ export function fingerprintOf(key: Uint8Array): string {
  */
 export class Keyring {
   #keys: Uint8Array[] = [];
+  #createCipher: ((key: Uint8Array) => Cipher) | undefined;
 
   /**
    * Makes a ring from these keys, the primary first. Throws ERR_KEY_INVALID when there are keys but no
@@ -30,6 +32,13 @@ export class Keyring {
     }
     for (const key of [primary, ...keys]) ring.add(key);
     return ring;
+  }
+
+  /** @internal From now on its keys use the ciphers of a backend. */
+  useCiphers(create: (key: Uint8Array) => Cipher): this {
+    this.#createCipher = create;
+    for (const key of this.#keys) setCipher(key, create(key));
+    return this;
   }
 
   /** All keys, primary first. Do not change the bytes. */
@@ -53,7 +62,10 @@ export class Keyring {
         `key: expected 16, 24 or 32 bytes (AES-128, -192, -256), got ${key.length}`,
       );
     }
-    if (this.#indexOf(key) < 0) this.#keys = [...this.#keys, key.slice()];
+    if (this.#indexOf(key) >= 0) return;
+    const own = Uint8Array.from(key);
+    setCipher(own, this.#createCipher?.(own));
+    this.#keys = [...this.#keys, own];
   }
 
   /** The key with this fingerprint. */
@@ -83,7 +95,9 @@ export class Keyring {
         'key: the primary cannot be removed; make another key the primary first',
       );
     }
-    if (index > 0) this.#keys = this.#keys.filter((_, i) => i !== index);
+    if (index < 0) return;
+    setCipher(this.#keys[index] as Uint8Array, undefined);
+    this.#keys = this.#keys.filter((_, i) => i !== index);
   }
 
   #indexOf(key: Uint8Array): number {

@@ -5,6 +5,7 @@ import { Rejoiner } from '../../driver/rejoiner.ts';
 import type { JoinOutcome, Seeds, SeedWatch } from '../../driver/seed-watch.ts';
 import { STREAM_BYTES_MAX } from '../../driver/stream-budget.ts';
 import type { NodeWorld } from '../../driver/world.ts';
+import { chooseBackend } from '../../kernels/backend.ts';
 import type { EngineKernels } from '../../kernels/contract.ts';
 import { HEADER } from '../../kernels/layout.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
@@ -142,6 +143,7 @@ export class NodeRuntime {
       const { kernels, backend } = acquireKernels(settings, this.#shared, bound.port, config.membersMax);
       this.#kernels = kernels;
       this.#changes?.attach(kernels.table);
+      this.#keyring.useCiphers(chooseBackend(backend.name).createCipher);
       this.#jobs.start(backend.name, this.#settings.workerFile);
       this.#engine = new GossipEngine(
         { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats() },

@@ -1,0 +1,121 @@
+// AES-GCM on the OpenSSL of the running process. Linux only.
+//
+// Node exports OpenSSL's functions. They are declared by hand, as in binding/uv.hpp, and weak: in a runtime
+// that lacks them their addresses are null, and the addon still loads.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+#include <span>
+
+extern "C" {
+struct evp_cipher_st;
+struct evp_cipher_ctx_st;
+#define HEARSAY_OPENSSL __attribute__((weak, visibility("default")))
+HEARSAY_OPENSSL const evp_cipher_st* EVP_aes_128_gcm();
+HEARSAY_OPENSSL const evp_cipher_st* EVP_aes_192_gcm();
+HEARSAY_OPENSSL const evp_cipher_st* EVP_aes_256_gcm();
+HEARSAY_OPENSSL evp_cipher_ctx_st* EVP_CIPHER_CTX_new();
+HEARSAY_OPENSSL void EVP_CIPHER_CTX_free(evp_cipher_ctx_st* context);
+HEARSAY_OPENSSL int EVP_CIPHER_CTX_ctrl(evp_cipher_ctx_st* context, int type, int length, void* data);
+HEARSAY_OPENSSL int EVP_CipherInit_ex(evp_cipher_ctx_st* context, const evp_cipher_st* cipher, void* engine,
+                                      const uint8_t* key, const uint8_t* nonce, int encrypts);
+HEARSAY_OPENSSL int EVP_CipherUpdate(evp_cipher_ctx_st* context, uint8_t* out, int* written, const uint8_t* in,
+                                     int length);
+HEARSAY_OPENSSL int EVP_CipherFinal_ex(evp_cipher_ctx_st* context, uint8_t* out, int* written);
+HEARSAY_OPENSSL void ERR_clear_error();
+#undef HEARSAY_OPENSSL
+}
+
+namespace hearsay::io {
+
+/// One key. A *box* is a nonce of 12 bytes, a text, and a tag of 16 bytes.
+class AesGcm {
+ public:
+  static constexpr size_t kNonceBytes = 12;
+  static constexpr size_t kTagBytes = 16;
+
+  static bool is_available() {
+    return present(EVP_aes_128_gcm, EVP_aes_192_gcm, EVP_aes_256_gcm, EVP_CIPHER_CTX_new, EVP_CIPHER_CTX_free,
+                   EVP_CIPHER_CTX_ctrl, EVP_CipherInit_ex, EVP_CipherUpdate, EVP_CipherFinal_ex, ERR_clear_error);
+  }
+
+  AesGcm() = default;
+  AesGcm(const AesGcm&) = delete;
+  AesGcm& operator=(const AesGcm&) = delete;
+  ~AesGcm() { wipe(); }
+
+  bool set_key(std::span<const uint8_t> key) {
+    wipe();
+    const size_t size = key.size();
+    if (size != 16 && size != 24 && size != 32) return false;
+    const evp_cipher_st* cipher = size == 16 ? EVP_aes_128_gcm() : size == 24 ? EVP_aes_192_gcm() : EVP_aes_256_gcm();
+    context_ = EVP_CIPHER_CTX_new();
+    if (context_ != nullptr && EVP_CipherInit_ex(context_, cipher, nullptr, key.data(), nullptr, 1) == 1) return true;
+    wipe();
+    return failed();
+  }
+
+  /// OpenSSL overwrites the key when it frees the context. All later operations fail.
+  void wipe() {
+    if (context_ != nullptr) EVP_CIPHER_CTX_free(context_);
+    context_ = nullptr;
+  }
+
+  /// Encrypts the text of a box in place, and writes its tag.
+  bool seal(std::span<uint8_t> box, std::span<const uint8_t> aad) {
+    if (box.size() < kNonceBytes + kTagBytes) return false;
+    uint8_t* tag = box.last(kTagBytes).data();
+    return (run(box, aad, box.data() + kNonceBytes, 1) && finish() &&
+            EVP_CIPHER_CTX_ctrl(context_, kGetTag, kTagBytes, tag) == 1) ||
+           failed();
+  }
+
+  /// Decrypts the text of a box into `plain`, which has its length. After false, `plain` must not be used.
+  bool open(std::span<uint8_t> box, std::span<const uint8_t> aad, std::span<uint8_t> plain) {
+    if (box.size() != kNonceBytes + plain.size() + kTagBytes) return false;
+    uint8_t* tag = box.last(kTagBytes).data();
+    return (run(box, aad, plain.data(), 0) && EVP_CIPHER_CTX_ctrl(context_, kSetTag, kTagBytes, tag) == 1 &&
+            finish()) ||
+           failed();
+  }
+
+ private:
+  /// EVP_CTRL_AEAD_GET_TAG and EVP_CTRL_AEAD_SET_TAG.
+  static constexpr int kGetTag = 0x10;
+  static constexpr int kSetTag = 0x11;
+
+  template <typename... Functions>
+  static bool present(Functions*... functions) {
+    return ((functions != nullptr) && ...);
+  }
+
+  /// Node reads the same queue of errors.
+  static bool failed() {
+    ERR_clear_error();
+    return false;
+  }
+
+  bool run(std::span<const uint8_t> box, std::span<const uint8_t> aad, uint8_t* out, int encrypts) {
+    return context_ != nullptr && EVP_CipherInit_ex(context_, nullptr, nullptr, nullptr, box.data(), encrypts) == 1 &&
+           update(nullptr, aad) && update(out, box.subspan(kNonceBytes, box.size() - kNonceBytes - kTagBytes));
+  }
+
+  /// Without `out`, the bytes are only authenticated.
+  bool update(uint8_t* out, std::span<const uint8_t> in) {
+    if (in.size() > size_t{std::numeric_limits<int>::max()}) return false;
+    int written = 0;
+    return in.empty() || EVP_CipherUpdate(context_, out, &written, in.data(), static_cast<int>(in.size())) == 1;
+  }
+
+  bool finish() {
+    uint8_t unused[kTagBytes];
+    int written = 0;
+    return EVP_CipherFinal_ex(context_, unused, &written) == 1;
+  }
+
+  evp_cipher_ctx_st* context_ = nullptr;
+};
+
+}  // namespace hearsay::io
