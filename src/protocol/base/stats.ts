@@ -109,6 +109,8 @@ export interface EngineStats {
   conflicts: number;
   /** Those `dead` events in which the member had crashed. In the others it had fallen silent. */
   membersCrashed: number;
+  /** Pings to failed members, to find those that are back. */
+  rejoinPings: number;
   /** Accusations by others that were checked before they counted. */
   accusationsChecked: number;
   /** Those among `accusationsChecked` in which the accused member answered. */
@@ -242,6 +244,7 @@ export function createStats(): EngineStats {
     refutations: 0,
     conflicts: 0,
     membersCrashed: 0,
+    rejoinPings: 0,
     accusationsChecked: 0,
     accusationsAnswered: 0,
     repairs: 0,

@@ -39,6 +39,7 @@ export class Reconnect {
 
   /** Looks for the member of this name at this address. */
   seek(nowMs: number, name: Uint8Array, to: Address): void {
+    this.#context.stats.rejoinPings++;
     this.#pings.send(nowMs, name, to, 0, (atMs, payload) => {
       if (payload === undefined) return;
       const { members } = this.#context;

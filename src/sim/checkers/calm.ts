@@ -15,18 +15,10 @@ export class CalmChecker implements Checker {
   #since:
     | { readonly nowMs: number; readonly packets: number; readonly nodes: ReadonlyMap<string, SimNode> }
     | undefined;
-  /** Packets to running processes. */
-  #delivered = 0;
-  #stopCounting: (() => void) | undefined;
 
   /** Starts the check. */
   begin(simulation: Simulation): void {
-    this.#delivered = 0;
-    this.#stopCounting = simulation.rule(({ kind }) => {
-      if (kind === 'packet') this.#delivered++;
-      return undefined;
-    });
-    this.#since = { nowMs: simulation.nowMs, packets: simulation.packetsSent, nodes: simulation.nodes };
+    this.#since = { nowMs: simulation.nowMs, packets: packetsOf(simulation), nodes: simulation.nodes };
   }
 
   event(node: SimNode, event: GossipEvent, nowMs: number): void {
@@ -47,7 +39,6 @@ export class CalmChecker implements Checker {
     const since = this.#since;
     if (since === undefined) throw new Error('hearsay: begin() comes first');
     this.#since = undefined;
-    this.#stopCounting?.();
     const members = simulation.up.length;
     // A period that has begun counts.
     const periods = Math.ceil((simulation.nowMs - since.nowMs) / periodMs) + 1;
@@ -59,14 +50,17 @@ export class CalmChecker implements Checker {
       const { retransmitMult } = (simulation.up[0] as SimNode).engine.config;
       most += 2 * transmitLimit(retransmitMult, members);
     }
-    const sent = simulation.packetsSent - since.packets;
-    // The rejoiner of a member may ping two failed members each second.
-    most += Math.min(sent - this.#delivered, 2 * members * Math.ceil((simulation.nowMs - since.nowMs) / 1000));
+    const sent = packetsOf(simulation) - since.packets;
     if (sent > most)
       throw new Error(
         `${this.name}: ${sent} packets in ${periods} periods of ${members} members, expected at most ${Math.ceil(most)}`,
       );
   }
+}
+
+/** Without the search for failed members, which goes on. */
+function packetsOf({ packetsSent, up }: Simulation): number {
+  return up.reduce((packets, { engine }) => packets - engine.stats.rejoinPings, packetsSent);
 }
 
 /** How many packets a member sends in this time when nothing happens, including answers to them. */

@@ -88,6 +88,6 @@ function count({ up }: Simulation): Counts {
     ringProbes: sum((stats) => stats.ringProbesSent),
     ringFailed: sum((stats) => stats.ringProbesFailed),
     heartbeats: sum((stats) => stats.ringBeatsSent),
-    packets: sum((stats) => stats.packetsSent - stats.gossipPackets - stats.urgentPackets),
+    packets: sum((stats) => stats.packetsSent - stats.gossipPackets - stats.urgentPackets - stats.rejoinPings),
   };
 }
