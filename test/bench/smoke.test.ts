@@ -65,6 +65,7 @@ describe('benchmarks', () => {
       'broadcast-queue',
       'digest',
       'delta',
+      'cipher',
     ]);
     expect(new Set(ids).size).toBe(ids.length);
   });

@@ -41,9 +41,12 @@ export interface DetectorSetting {
 function drawSetting(seed: number): DetectorSetting {
   const random = new Prng(seed ^ 0x64_65_74_65);
   const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
+  const members = 6 + random.below(pick(7, 7, 35));
+  const faults = [pick(...FAULTS), pick(...FAULTS)];
   return {
-    members: 6 + random.below(pick(7, 7, 35)),
-    faults: [pick(...FAULTS), pick(...FAULTS)],
+    // Late accusations need a cluster with slices.
+    members: faults.includes('restarts') ? 40 : members,
+    faults,
     duplication: pick(0, 0, 0.3),
     closeSockets: pick(false, true),
   };
@@ -96,7 +99,7 @@ class DetectorTrial {
       this.#checker.allow(0);
       const pods = names.slice(SEEDS);
       if (fault === 'proxy' || fault === 'firewall') this.#refuse(fault, pods.at(fault === 'proxy' ? -1 : 0) as string);
-      else if (fault === 'restarts') this.#restart(pods.slice(0, Math.min(4, names.length / 3)), 0);
+      else if (fault === 'restarts') for (let i = 0; i < 16; i += 4) this.#restart(pods.slice(i, i + 4), 0);
       else if (fault === 'scale-down') this.#restart(pods.slice(0, 12), 700);
       else this.#partition(fault);
       const startMs = simulation.nowMs;
@@ -129,6 +132,7 @@ class DetectorTrial {
     }
     simulation.run(2000);
     for (const name of names) simulation.restart(name, { elsewhere: true });
+    simulation.run(3000);
   }
 
   #partition(shape: Partition): void {
