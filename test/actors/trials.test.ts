@@ -6,9 +6,13 @@ import { OPENING_CENTS } from '../../src/sim/chaos/actors/ledger.ts';
 import { runActorTrial } from '../../src/sim/trial/actor-trial.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
-test.each(seedsTo(sweep(2, 16)))('money is kept, and calls work again after faults (seed %i)', SWEEP, async (seed) => {
-  expect((await runActorTrial(seed)).problem).toBeUndefined();
-});
+test.each([...seedsTo(sweep(2, 16)), 384])(
+  'money is kept, and calls work again after faults (seed %i)',
+  SWEEP,
+  async (seed) => {
+    expect((await runActorTrial(seed)).problem).toBeUndefined();
+  },
+);
 
 const FAULTS = { type: 'faults', pairs: [1], hosts: [] };
 const [OVER, SETTLED, HEALED] = ['over', 'settled', 'healed'].map((type) => ({ type }));

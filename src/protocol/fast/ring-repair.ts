@@ -48,6 +48,8 @@ export class RingRepair {
   #peer = -1;
   #theirs: Digests | undefined;
   readonly #list = new Mismatch();
+  /** Our refutations until the last exchange. */
+  #refutations = 0;
   /** By the id of the checksum. */
   #shared: Map<number, Mismatch> | undefined;
   /** Our digest of states when the last tick was scheduled. */
@@ -143,10 +145,11 @@ export class RingRepair {
     const { checks, leaders, outbox } = this.#parts;
     const list = this.#list;
     leaders?.update();
-    // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all.
+    // Members that are not on the ring arrive by gossip, and invented ones should not arrive at all. But after a cut,
+    // which ends with our refutation, real ones look invented.
     const mayExchange =
       !leaders?.isMixed &&
-      !unverified.isFlooded &&
+      (!unverified.isFlooded || stats.refutations > this.#refutations) &&
       nowMs >= list.exchangeMs &&
       checks.isIdle &&
       (joinBurst.phase(nowMs) < BURST.batched || list.ageMs(nowMs) >= LIST_MS);
@@ -162,8 +165,9 @@ export class RingRepair {
   }
 
   #exchange(nowMs: number): void {
-    const { members } = this.#context;
+    const { members, stats } = this.#context;
     const before = members.stateDigest;
+    this.#refutations = stats.refutations;
     // The peer may fail during the exchange, which then lasts until its timeout.
     this.#list.exchangeMs = nowMs + UNSETTLED_MS;
     this.#parts.pushPull.exchangeWith(nowMs, this.#peer, (atMs) =>
