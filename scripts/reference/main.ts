@@ -1,31 +1,26 @@
 // `make reference`: writes docs/reference from the published types. It fails on an entry without a
 // description, and with --check also when the pages are outdated.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { copyFileSync, cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { withReadableAnchors } from './anchors.ts';
 import { bareEntries, tuningDescriptions } from './descriptions.ts';
+import { hideInternals, type Reflection } from './internals.ts';
+import { exportClause, PAGES } from './pages.ts';
 
 const TOOLS = resolve('out/reference');
-const PAGES = join(TOOLS, 'pages');
-/** The name of each page, with the declarations of its entry point and its description. */
-const ENTRIES = {
-  hearsay: ['index', '`hearsay`: membership, messages, services, shards and replicated maps.'],
-  sim: ['sim/index', '`hearsay/sim`: clusters in virtual time, for tests.'],
-  leaf: ['cluster/leaf/index', '`hearsay/leaf`: a client without a member list.'],
-  prometheus: ['metrics/index', "`hearsay/prometheus`: a node's metrics in the Prometheus text format."],
-  actors: ['actors/index', '`hearsay/actors`: typed objects per key, in memory or in a database.'],
-  'socket.io': ['socket-io/index', '`hearsay/socket.io`: an adapter for Socket.IO servers in several processes.'],
-};
+const OUT = join(TOOLS, 'pages');
 
 mkdirSync(TOOLS, { recursive: true });
 copyFileSync('scripts/reference/package.json', join(TOOLS, 'package.json'));
 if (!existsSync(join(TOOLS, 'node_modules/typedoc')))
   execFileSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], { cwd: TOOLS, stdio: 'inherit' });
 
-const entryPoints = Object.entries(ENTRIES).map(([name, [types, description]]) => {
-  const file = join(TOOLS, `${name}.ts`);
-  writeFileSync(file, `/**\n * ${description}\n * @module\n */\nexport * from '../../dist/esm/types/${types}.js';\n`);
+const entryPoints = PAGES.map((page) => {
+  const file = join(TOOLS, `${page.name}.ts`);
+  const exports = `export ${exportClause(page)} from '../../dist/esm/types/${page.entry}.js';`;
+  writeFileSync(file, `/**\n * ${page.description}\n * @module\n */\n${exports}\n`);
   return file;
 });
 const compilerOptions = {
@@ -50,7 +45,7 @@ const options = {
   name: 'API reference',
   entryPoints,
   tsconfig: join(TOOLS, 'tsconfig.json'),
-  out: PAGES,
+  out: OUT,
   plugin: ['typedoc-plugin-markdown'],
   router: 'module',
   readme: 'none',
@@ -66,7 +61,7 @@ const options = {
   hideBreadcrumbs: true,
   expandObjects: true,
   useCodeBlocks: true,
-  // TypeDoc numbers some anchors differently from GitHub: `ClusterMap` collides with `Cluster.map`.
+  // anchors.ts renames them.
   useHTMLAnchors: true,
   ...Object.fromEntries(tables.map((table) => [`${table}Format`, 'table'])),
   tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
@@ -81,13 +76,16 @@ for (const entry of bareEntries(project)) {
   if (text) entry.comment = new Comment([{ kind: 'text', text }]);
   else app.logger.error(`${entry.getFullName()} has no description: add a doc comment, or @internal`);
 }
+for (const reflection of Object.values<Reflection>(project.reflections)) hideInternals(reflection);
 await app.generateOutputs(project);
 if (app.logger.hasErrors()) process.exit(1);
+const pages = new Map(readdirSync(OUT).map((file) => [file, readFileSync(join(OUT, file), 'utf8')]));
+for (const [file, page] of withReadableAnchors(pages)) writeFileSync(join(OUT, file), page);
 
 if (!process.argv.includes('--check')) {
   rmSync('docs/reference', { recursive: true, force: true });
-  cpSync(PAGES, 'docs/reference', { recursive: true });
-} else if (spawnSync('diff', ['-rq', PAGES, 'docs/reference'], { stdio: 'inherit' }).status !== 0) {
+  cpSync(OUT, 'docs/reference', { recursive: true });
+} else if (spawnSync('diff', ['-rq', OUT, 'docs/reference'], { stdio: 'inherit' }).status !== 0) {
   console.error('docs/reference is outdated: run `make reference`');
   process.exitCode = 1;
 }

@@ -1,0 +1,76 @@
+// Which exports go on which page of the reference.
+import { readFileSync } from 'node:fs';
+
+export interface Page {
+  readonly name: string;
+  /** The entry point below src/, without extension. */
+  readonly entry: string;
+  readonly description: string;
+  /** Selects exports by their source file, and the first match wins. Without it the page has the whole entry point. */
+  readonly files?: RegExp;
+}
+
+const main = (name: string, files: RegExp, about: string): Page => ({
+  name,
+  entry: 'index',
+  files,
+  description: `\`hearsay\`: ${about}.`,
+});
+
+export const PAGES: readonly Page[] = [
+  main('cluster', /\/cluster\.ts/, 'the class `Cluster`'),
+  main('options', /cluster\/options|seeds\/|base\/(config|types)|logger|abort|shutdown/, 'options and tuning'),
+  main('members', /\/members\/|\/events\/|nearest|owners|zones|tags|event-buffer/, 'members, events and zones'),
+  main('messages', /delivery|combined|requests|topics/, 'broadcasts, requests and topics'),
+  main('services', /^\.\/registry\//, 'service discovery'),
+  main('shards', /shards/, 'shards and singletons'),
+  main('maps', /^\.\/state\/|features\/map/, 'replicated maps'),
+  main('admin', /admin|key|stats|suspicion|calls\/|latency/, 'diagnostics, statistics and keys'),
+  main('layers', /protocol\/layer/, 'protocol plugins'),
+  main('transport', /^\.\/transport\/|address/, 'transports, addresses and fault injection'),
+  main('errors', /util\/errors/, 'errors and their codes'),
+  {
+    name: 'leaf',
+    entry: 'index',
+    files: /\/leaf\//,
+    description:
+      '`hearsay`: a client without a member list. `hearsay/leaf` exports `Leaf`, most of its types, and `HearsayError`.',
+  },
+  {
+    name: 'trials',
+    entry: 'sim/index',
+    files: /trial|chaos|check/,
+    description: '`hearsay/sim`: randomized trials and the checkers of invariants.',
+  },
+  { name: 'sim', entry: 'sim/index', files: /./, description: '`hearsay/sim`: clusters in virtual time, for tests.' },
+  {
+    name: 'prometheus',
+    entry: 'metrics/index',
+    description: "`hearsay/prometheus`: a node's metrics in the Prometheus text format.",
+  },
+  {
+    name: 'actors',
+    entry: 'actors/index',
+    description: '`hearsay/actors`: typed objects per key, in memory or in a database.',
+  },
+  {
+    name: 'socket.io',
+    entry: 'socket-io/index',
+    description: '`hearsay/socket.io`: an adapter for Socket.IO servers in several processes.',
+  },
+];
+
+/** The export clause of a page. Throws when an export of its entry point belongs on no page. */
+export function exportClause(page: Page): string {
+  if (!page.files) return '*';
+  const source = readFileSync(`src/${page.entry}.ts`, 'utf8');
+  const statements = [...source.matchAll(/^export (?:type )?\{([^}]*)\} from '(.*)'/gm)];
+  if (statements.length !== source.match(/^export /gm)?.length)
+    throw new Error(`expected only named re-exports in src/${page.entry}.ts`);
+  const names = statements.flatMap(([, list = '', file = '']) => {
+    const owner = PAGES.find(({ entry, files }) => entry === page.entry && files?.test(file));
+    if (!owner) throw new Error(`${file} is on no page: add it to scripts/reference/pages.ts`);
+    return owner === page ? (list.match(/\w+(?=\s*(,|$))/g) ?? []) : [];
+  });
+  return `{ ${names.join(', ')} }`;
+}
