@@ -51,7 +51,7 @@ inline constexpr uint8_t flag_taken = 4;
 inline constexpr int kNodeBufferBytes = 2 * 1024 * 1024;
 
 inline constexpr uint32_t kUdpBatch = 64;
-/// Most messages that are read from the error queue at a time. ICMP messages can come as fast as we read
+/// Maximum number of messages that are read from the error queue at a time. ICMP messages can come as fast as we read
 /// them.
 inline constexpr uint32_t kErrorsRead = 1024;
 inline constexpr size_t kUdpSlotBytes = 65536;

@@ -264,7 +264,7 @@ class BroadcastLane {
     }
   }
 
-  /// Insertion sort with a binary search. UpdateFlag of one turn has similar lengths, so little has to move.
+  /// Insertion sort with a binary search. Updates of one turn have similar lengths, so little has to move.
   void sort_part(uint32_t* part, uint32_t size) const {
     for (uint32_t i = 1; i < size; i++) {
       const uint32_t index = part[i];

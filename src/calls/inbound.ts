@@ -4,7 +4,7 @@ import type { LinkCommand } from './link-port.ts';
 import { type Handler, REQUESTS_OPEN_MAX } from './request.ts';
 
 /**
- * Most running requests of one service and link. It is above the caller's limit, because a request keeps
+ * Maximum number of running requests of one service and link. It is above the caller's limit, because a request keeps
  * running when its caller has given up.
  */
 export const REQUESTS_RUNNING_MAX = 4 * REQUESTS_OPEN_MAX;

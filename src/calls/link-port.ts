@@ -6,11 +6,11 @@ import type { Address } from '../util/address.ts';
  * This file is what they say to each other. Links that we open have positive ids, accepted ones negative ids.
  */
 
-/** Most payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
+/** Maximum number of payload bytes of one record. The engine's thread encrypts this much in about 0.2 ms. */
 export const RECORD_DATA_BYTES = 256 * 1024;
-/** Most bytes that a side may send before the application's thread of the other side has taken them. */
+/** Maximum number of bytes that a side may send before the application's thread of the other side has taken them. */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
-/** Most links that a member opens, and most that it accepts. */
+/** Maximum number of links that a member opens, and of those that it accepts. */
 export const LINKS_MAX = 1024;
 
 /** From the application's thread to the engine's. */

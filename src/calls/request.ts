@@ -5,7 +5,10 @@
 export const SERVICE = { messages: 0, requests: 1, shardCalls: 2, shardControl: 3, probes: 4 } as const;
 export type Service = (typeof SERVICE)[keyof typeof SERVICE];
 
-/** Most requests of one service that wait for their replies on one link. More wait in the caller's queue. */
+/**
+ * Maximum number of requests of one service that wait for their replies on one link. More wait in the caller's
+ * queue.
+ */
 export const REQUESTS_OPEN_MAX = 1024;
 
 /** A request without a reply. */

@@ -26,7 +26,7 @@ interface SwarmCommandOptions extends SubjectFlags {
 }
 
 const SEED_MAX = 2 ** 32 - 1;
-/** Most failing seeds that are printed in detail. */
+/** Maximum number of failing seeds that are printed in detail. */
 const PRINTED_MAX = 20;
 
 /** The flags that select another trial than that of membership. */

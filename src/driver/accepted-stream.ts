@@ -10,12 +10,12 @@ import type { NodeStreams } from './node-streams.ts';
 import type { StreamAccount } from './stream-budget.ts';
 
 /**
- * Most messages of both sides on one stream: four for a delta push-pull (protocol §21.1), two for everything
- * else.
+ * Maximum number of messages of both sides on one stream: four for a delta push-pull (protocol §21.1), two for
+ * everything else.
  */
 export const STREAM_MESSAGES_MAX = 4;
 
-/** Most watch connections that we hold. There is one predecessor, but earlier ones may have vanished. */
+/** Maximum number of watch connections that we hold. There is one predecessor, but earlier ones may have vanished. */
 export const WATCHERS_MAX = 8;
 
 const NO_BYTES = new Uint8Array(0);

@@ -15,7 +15,7 @@ export const SEED_WATCHERS = 3;
  * About this many take part in the round of each interval, so that a seed that few members name is asked too.
  */
 export const SEED_ASKERS = 256;
-/** Most addresses that a round asks at the same time. A quick round asks no more in all. */
+/** Maximum number of addresses that a round asks at the same time. A quick round asks no more in all. */
 export const JOINS_AT_A_TIME = 8;
 /**
  * An address that has answered this often in a row without becoming a member's is another way to one: a load

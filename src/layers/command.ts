@@ -4,7 +4,7 @@ export type CommandMap<Commands> = { readonly [Name in keyof Commands]: { args: 
 /** The parameters of Layer.command() after the time. */
 export type AnyCommand = [name: string, args: unknown, answer: (value: unknown) => void];
 
-/** The same for one layer. Testing `name` narrows the other two. */
+/** The parameters of one layer's commands. Testing `name` narrows the other two. */
 export type Command<Commands extends CommandMap<Commands>> = {
   [Name in keyof Commands]: [
     name: Name,

@@ -43,7 +43,7 @@ const TOO_LARGE = `ERR_MESSAGE_TOO_LARGE broadcast: expected at most ${PAYLOAD_B
  * first, once, ms.
  */
 const LATE_MS = 200;
-/** Most requests in flight. */
+/** Maximum number of requests in flight. */
 export const REQUESTS_MAX = 1024;
 
 export type LeafEvent =

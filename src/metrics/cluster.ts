@@ -145,7 +145,7 @@ export function clusterMetrics({
   ];
 }
 
-/** Most zones with values of their own. Anybody can invent zones, so only the largest count. */
+/** Maximum number of zones with values of their own. Anybody can invent zones, so only the largest count. */
 const ZONES_MAX = 64;
 
 /** The lines from the zone of a node to the others. Without values for a node without a zone. */

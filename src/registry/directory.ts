@@ -260,8 +260,8 @@ export class Directory {
 const LISTS_MAX = 100;
 
 /** The records of a crashed process stay in the map until its successor opens the map, or for two minutes. */
-function isOfOtherBoot({ life }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
-  return life !== undefined && startedMs !== 0 && life !== startedMs;
+function isOfOtherBoot({ bootMs }: ServiceRecord, { startedMs = 0 }: RegistryMember): boolean {
+  return bootMs !== undefined && startedMs !== 0 && bootMs !== startedMs;
 }
 
 function toInstance(

@@ -60,7 +60,7 @@ export class MassLossGuard {
   #lookAt = 0;
   /** Ends the protection's timer; undefined while there is no protection. */
   #cancelEnd: (() => void) | undefined;
-  /** Most members have not answered the running check yet, and the same for the last complete check. */
+  /** True while a majority has not answered the running check; `#isCutOff` is that for the last complete one. */
   #isInDoubt = false;
   #isCutOff = false;
   #isStopped = false;

@@ -23,7 +23,7 @@ export interface RegistryPort {
   warn(code: WarningCode, fields: object, message: string): void;
 }
 
-/** The same with what the registry knows itself. */
+/** A RegistryPort with the registry's own knowledge of zones. */
 export interface ZonedPort extends RegistryPort {
   /** Names of the living members in other zones. Empty in a cluster without zones. */
   remoteMembers(): ReadonlySet<string>;

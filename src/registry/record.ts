@@ -3,11 +3,11 @@ import { HearsayError } from '../util/errors.ts';
 import { isIntegerWithin } from '../util/numbers.ts';
 import type { Meta, ServiceStatus } from './types.ts';
 
-/** Most bytes of a record, which is everything that an instance announces. */
+/** Maximum size in bytes of a record, which is everything that an instance announces. */
 export const RECORD_BYTES_MAX = 1024;
-/** Most bytes of the key of a record: its name, port and id. */
+/** Maximum size in bytes of the key of a record: its name, port and id. */
 export const KEY_BYTES_MAX = 256;
-/** Most instances that one member may register. Others ignore further ones. */
+/** Maximum number of instances that one member may register. Others ignore further ones. */
 export const INSTANCES_MAX = 1000;
 /** The most that an SRV record can carry. */
 export const WEIGHT_MAX = 65_535;
@@ -39,7 +39,7 @@ export interface ServiceRecord {
   readonly weight: number;
   readonly since: number;
   /** The start of the member's process that wrote it; absent in records of older releases. */
-  readonly life?: number | undefined;
+  readonly bootMs?: number | undefined;
 }
 
 export function worse(a: ServiceStatus, b: ServiceStatus): ServiceStatus {
@@ -78,7 +78,7 @@ export function keyOf({ name, port, id }: Pick<ServiceRecord, 'name' | 'port' | 
  * Usual values are left out, so a simple instance takes about 20 bytes. Throws ERR_ARGUMENT_INVALID when the
  * record is too large.
  */
-export function encodeRecord({ host, status, tags, meta, weight, since, life }: ServiceRecord): string {
+export function encodeRecord({ host, status, tags, meta, weight, since, bootMs }: ServiceRecord): string {
   const fields = {
     b: since,
     h: host || undefined,
@@ -90,7 +90,7 @@ export function encodeRecord({ host, status, tags, meta, weight, since, life }: 
   const text = JSON.stringify(fields);
   const { length } = bytesOf(text);
   // The difference is shorter than the absolute time. It is omitted from a record that would become too large.
-  const tied = JSON.stringify({ ...fields, l: life ? since - life : undefined });
+  const tied = JSON.stringify({ ...fields, l: bootMs ? since - bootMs : undefined });
   if (length <= RECORD_BYTES_MAX) return length + tied.length - text.length <= RECORD_BYTES_MAX ? tied : text;
   const [tagBytes, metaBytes] = [fields.t, fields.m].map((field) => bytesOf(JSON.stringify(field) ?? '').length);
   throw new HearsayError(
@@ -117,11 +117,11 @@ export function decodeRecord(key: string, value: Uint8Array): ServiceRecord | un
   if (!status || !isIntegerWithin(since, 0, Number.MAX_SAFE_INTEGER) || !isIntegerWithin(weight, 1, WEIGHT_MAX))
     return undefined;
   if (!isObject(meta) || !areTexts(tags) || !isHost(host)) return undefined;
-  const life = Number.isSafeInteger(age) ? since - (age as number) : undefined;
+  const bootMs = Number.isSafeInteger(age) ? since - (age as number) : undefined;
   // To freeze something again is a call into V8 all the same.
   if (tags !== NO_TAGS) Object.freeze(tags);
   if (meta !== NO_META) Object.freeze(meta);
-  return { name, id, host, port, status, tags, meta, weight, since, life };
+  return { name, id, host, port, status, tags, meta, weight, since, bootMs };
 }
 
 export function isObject(value: unknown): value is Record<string, unknown> {

@@ -88,7 +88,7 @@ export class Registration implements AsyncDisposable {
   #isChecked = true;
   /** An operator has drained it. */
   #isHeld = false;
-  #hasWarned = false;
+  #isPublished = false;
   #isClosed = false;
 
   /** @internal Made by Registry.register() and announce(). */
@@ -157,7 +157,7 @@ export class Registration implements AsyncDisposable {
     const record = { ...toAnnounced(announcement, since), status };
     const isSame = encodeRecord(record) === encodeRecord(this.#record);
     this.#record = record;
-    if (this.#hasWarned && !this.#isClosed && !isSame) this.#write();
+    if (this.#isPublished && !this.#isClosed && !isSame) this.#write();
   }
 
   /**
@@ -203,12 +203,12 @@ export class Registration implements AsyncDisposable {
     const status = this.#isHeld ? 'draining' : worse(this.#said, this.#isChecked ? 'passing' : 'critical');
     if (this.#isClosed || status === this.#record.status) return;
     this.#record = { ...this.#record, status };
-    if (this.#hasWarned) this.#write();
+    if (this.#isPublished) this.#write();
   }
 
   #write(): void {
-    this.#hasWarned = true;
-    this.#host.map.own.set(this.key, encodeRecord({ ...this.#record, life: this.#host.startedMs }));
+    this.#isPublished = true;
+    this.#host.map.own.set(this.key, encodeRecord({ ...this.#record, bootMs: this.#host.startedMs }));
   }
 }
 

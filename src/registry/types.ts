@@ -3,7 +3,7 @@ export type Meta = Readonly<Record<string, unknown>>;
 
 /** Services by name, with the type of their metadata: `{ web: { build: string } }`. */
 export type Services = Record<string, Meta>;
-/** The same for a type that is declared as an interface. */
+/** Like Services, for a type that is declared as an interface. */
 export type ServicesOf<S> = { readonly [N in keyof S]: object };
 
 /**

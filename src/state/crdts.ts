@@ -157,7 +157,7 @@ export class MultiRegister extends Part {
     return this.#live().map(({ value }) => value.slice());
   }
 
-  /** The same as text. */
+  /** The values, decoded as UTF-8. */
   texts(): string[] {
     return this.values().map(textOf);
   }

@@ -44,7 +44,7 @@ export interface MapOptions {
   readonly gossipIntervalMs?: number | undefined;
   /** To how many members each time. Default 3. */
   readonly gossipFanout?: number | undefined;
-  /** Most bytes of state in one packet. Default 1,200. */
+  /** Maximum number of bytes of state in one packet. Default 1,200. */
   readonly packetBytes?: number | undefined;
   /** How long the records of a node are kept after it is gone, ms. Default 60,000. */
   readonly ownerTtlMs?: number | undefined;
@@ -59,7 +59,7 @@ export interface MapOptions {
   readonly retentionSites?: number | undefined;
   /** How long they keep it, and how long the parts of a counter are kept apart, ms. Default seven days. */
   readonly retentionMs?: number | undefined;
-  /** Most such tombstones that a member keeps. Default 100,000. */
+  /** Maximum number of such tombstones that a member keeps. Default 100,000. */
   readonly retentionMax?: number | undefined;
   /**
    * Secret for the hashes of the map. Set it, the same on all nodes, when unknown senders can choose keys.

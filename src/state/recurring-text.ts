@@ -28,13 +28,13 @@ export function recurringLatin1(bytes: Uint8Array, start: number, end: number): 
   return text;
 }
 
-/** The same for asciiOf(). */
+/** Like asciiOf(), but reuses recurring strings. */
 export function recurringAscii(bytes: Uint8Array, start: number, end: number): string | undefined {
   for (let at = start; at < end; at++) if ((bytes[at] as number) > 127) return undefined;
   return recurringLatin1(bytes, start, end);
 }
 
-/** The same for textOf(). */
+/** Like textOf(), but reuses recurring ASCII strings. */
 export function recurringText(bytes: Uint8Array, start: number, end: number): string {
   return recurringAscii(bytes, start, end) ?? textOf(bytes.subarray(start, end));
 }

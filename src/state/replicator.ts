@@ -17,7 +17,7 @@ import { MapStore } from './store/map-store.ts';
 import { generationOf, nodeOf } from './store/record.ts';
 import type { StoreChange, StoreConflict } from './store/store-types.ts';
 
-/** Most bytes of a map's name. Its length has one byte on the wire. */
+/** Maximum size in bytes of a map's name. Its length has one byte on the wire. */
 const MAP_NAME_BYTES_MAX = 255;
 
 /** A message to the replicator of another member. With `id` ≠ 0, sent() must be called. */

@@ -1,7 +1,7 @@
 import type { Address } from '../util/address.ts';
 import { formatIp, parseIp, socketHost } from '../util/address.ts';
 
-/** Most addresses per cache. A full cache starts again empty, so memory is limited whoever sends to us. */
+/** Maximum number of addresses per cache. A full cache starts again empty, so memory is limited whoever sends to us. */
 const CACHE_ENTRIES_MAX = 16384;
 
 /** Addresses by host and port. */

@@ -50,7 +50,7 @@ export interface PacketSocket {
 
 /** Requested size of both socket buffers. It is halved until the system accepts it, as in memberlist. */
 export const SOCKET_BUFFER_BYTES = 2 * 1024 * 1024;
-/** Most unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
+/** Maximum number of unsent bytes of one socket while the system accepts no more. Further datagrams are dropped. */
 export const SEND_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * Datagrams are delivered in turns of about this many bytes. This is enough for all small datagrams of a

@@ -1,14 +1,15 @@
 import { formatIp, isLoopback } from '../util/address.ts';
 
 /**
- * Most streams that others can have open to us. Each can hold the body of a push/pull, so this limits memory.
+ * Maximum number of streams that others can have open to us. Each can hold the body of a push/pull, so this
+ * limits memory.
  */
 export const STREAMS_ACCEPTED_MAX = 128;
 /**
  * Of these, this many are reserved for the hosts of members, so that unknown senders cannot keep members out.
  */
 export const STREAMS_FOR_MEMBERS = 32;
-/** Most streams from one host, so that a single host cannot keep all others out. */
+/** Maximum number of streams from one host, so that a single host cannot keep all others out. */
 export const STREAMS_PER_HOST_MAX = 32;
 /** An IPv6 host has all addresses that begin with the same 64 bits. */
 const HOST_BYTES = 8;

@@ -9,7 +9,10 @@ import { ReadPace } from './read-pace.ts';
 import { STREAMS_ACCEPTED_MAX, StreamSlots } from './stream-slots.ts';
 import type { StreamConnection } from './transport.ts';
 
-/** Most unsent bytes of one stream. Above this the other side is not reading, and the stream is destroyed. */
+/**
+ * Maximum number of unsent bytes of one stream. Above this the other side is not reading, and the stream is
+ * destroyed.
+ */
 const STREAM_UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface TcpOptions {
@@ -18,9 +21,9 @@ export interface TcpOptions {
   /** Default STREAMS_ACCEPTED_MAX. */
   readonly streamsAcceptedMax?: number | undefined;
   /**
-   * Most streams that one host may have open to us. A host is an IPv4 address, or all addresses that share 64
-   * bits of IPv6. Default STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because whole
-   * clusters run on one machine. A number given here is valid for them too.
+   * Maximum number of streams that one host may have open to us. A host is an IPv4 address, or all addresses
+   * that share 64 bits of IPv6. Default STREAMS_PER_HOST_MAX, without a limit for loopback addresses, because
+   * whole clusters run on one machine. A number given here is valid for them too.
    */
   readonly streamsPerHostMax?: number | undefined;
 }

@@ -17,7 +17,7 @@ export const DESCRIPTOR_FLAG = {
   taken: 4,
 } as const;
 
-/** Most datagrams per receive or send call. */
+/** Maximum number of datagrams per receive or send call. */
 export const BATCH_PACKETS = 64;
 /** Space for one received datagram: the largest that IP allows. */
 export const SLOT_BYTES = 65536;

@@ -42,7 +42,7 @@ export function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
-/** Most arguments of one call. */
+/** Maximum number of arguments of one call. */
 const LATIN1_CHUNK = 8192;
 
 /** Converts each byte of [start, end) to one character. Use it for keys of a Map. */

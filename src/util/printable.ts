@@ -1,4 +1,4 @@
-/** Most characters of a text that appear in a message. */
+/** Maximum number of characters of a text that appear in a message. */
 const SHOWN_CHARACTERS = 60;
 
 /**

@@ -85,7 +85,7 @@ export class PacketSeal {
     return this.#labelHeader.length + (this.#key() ? encryptionOverheadBytes(this.#version) : 0);
   }
 
-  /** The same for gossip packets. They reserve space for encryption whenever there is a key (§14.1). */
+  /** The overhead of gossip packets. They reserve space for encryption whenever there is a key (§14.1). */
   get gossipOverheadBytes(): number {
     const keyring = this.#options.keyring;
     return this.#labelHeader.length + (keyring && keyring.size > 0 ? encryptionOverheadBytes(this.#version) : 0);

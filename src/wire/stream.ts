@@ -76,7 +76,7 @@ export class StreamSeal {
     return atOnce(this.wrapInTurns(inner, initiator));
   }
 
-  /** The same for a message that may be too long for one turn. */
+  /** Like wrap(), for a message that may be too long for one turn. */
   *wrapInTurns(inner: Uint8Array, initiator: boolean): SlicedTask<Uint8Array> {
     const { keyring, verifyOutgoing, protocolVersion, nonces, label } = this.options;
     const header = initiator ? this.#labelHeader : NONE;

@@ -76,7 +76,7 @@ export function encodeSync(message: SyncMessage): Uint8Array {
   return atOnce(encodeSyncInTurns(message));
 }
 
-/** The same for a message that may be too long for one turn. */
+/** Encodes a message that may be too long for one turn. */
 export function* encodeSyncInTurns(message: SyncMessage): SlicedTask<Uint8Array> {
   const { parts, sketch, ranges, blocks, wants, userState } = message;
   const rowBytes = blocks.reduce((sum, block) => sum + block.length + 5, 0);

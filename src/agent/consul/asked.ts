@@ -20,7 +20,7 @@ export const LISTED = {
   dc: 'Only members of this datacenter. Without it those of all.',
 };
 
-/** The same for lists whose entries can be chosen. */
+/** The query parameters of lists that can be filtered. */
 export const FILTER = { ...LISTED, filter: 'Only entries that match this expression, written as for Consul.' };
 
 /** Options that choose other entries, so that their answers have an index of their own. */
@@ -46,7 +46,7 @@ export function answerList<T>(
   return blocking.answer(request, { ...blockingQuery, variant });
 }
 
-/** The same for a list whose entries can be chosen with `?filter=`. */
+/** Answers a blocking query for a list that can be filtered with `?filter=`. */
 export function answerFiltered<T extends object>(
   context: ConsulContext,
   request: HttpRequest,

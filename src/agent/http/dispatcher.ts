@@ -71,7 +71,7 @@ export class Dispatcher {
     };
   }
 
-  /** The same for a request that wants to become a WebSocket. */
+  /** Decides whether a request may upgrade to a WebSocket. */
   admit(head: RequestHead): Admission {
     const { path, query } = split(head);
     const channel = this.channels.get(path);

@@ -32,7 +32,7 @@ export class UwsServer implements ServerFace {
   readonly #dispatcher: Dispatcher;
   readonly #apps: UwsApp[] = [];
   readonly #listening: object[] = [];
-  /** The same for those with a certificate, by where they listen. */
+  /** The listening sockets that use TLS, by endpoint. */
   readonly #secure = new Map<Endpoint, object>();
   readonly #viewers = new Map<string, Set<UwsSocket<ViewerData>>>();
   readonly #clients = new Set<Client>();

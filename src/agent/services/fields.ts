@@ -67,7 +67,7 @@ export class Fields {
     return this.#take(name, [], 'a list of texts', (value) => (Array.isArray(value) ? textsOf(value) : undefined));
   }
 
-  /** The same, or one text with commas between the entries. */
+  /** A list of strings, or one comma-separated string. */
   words(name: string): readonly string[] {
     return this.#take(name, [], 'a list of texts', (value) =>
       typeof value === 'string' ? parseList(value) : textsOf(value),

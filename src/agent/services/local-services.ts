@@ -25,7 +25,7 @@ export interface LocalCheck {
   readonly origin: Origin;
 }
 
-/** Most checks of an agent. Programs without a token may register them. */
+/** Maximum number of checks of an agent. Programs without a token may register them. */
 export const CHECKS_MAX = 10_000;
 
 /** Characters of a check's output that go into the log. */

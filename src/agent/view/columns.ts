@@ -59,7 +59,7 @@ export class Columns {
     return this.#ids.get(name) ?? -1;
   }
 
-  /** Most places or words are of members that are no more. Then the ids should begin anew. */
+  /** True when most rows or words belong to removed members, so that the ids should be reassigned. */
   get isWasteful(): boolean {
     const words = Math.max(...Object.values(this.#dictionaries).map(({ texts }) => texts.length));
     const used = this.#rows.length - this.#empty;

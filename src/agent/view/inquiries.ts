@@ -36,7 +36,7 @@ export class Inquiries {
   /** Suspicions that had not ended when the engine was asked last. */
   waiting: readonly SuspicionReport[] = [];
 
-  /** `onNews`: something is there to be taken. `living`: the number of living members. */
+  /** `onUpdate`: called when there is a result to take. `living`: the number of living members. */
   constructor(cluster: Cluster, clock: Clock, isWatched: () => boolean, onUpdate: () => void, living: () => number) {
     this.#living = living;
     this.#cluster = cluster;

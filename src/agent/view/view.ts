@@ -51,7 +51,7 @@ interface Happening extends Omit<LiveEvent, 'id'> {
 export interface PackedSnapshot {
   readonly etag: string;
   readonly json: string;
-  /** The same, compressed. */
+  /** The JSON, compressed. */
   readonly gzip: Promise<Uint8Array>;
 }
 

@@ -25,7 +25,7 @@ const LIMIT_MS = 60_000;
 /** While there is load, each node writes once in this time, ms. */
 const WRITE_EVERY_MS = 20;
 const DELETES = 0.2;
-/** Most lines that are printed while the replicas become equal. */
+/** Maximum number of lines that are printed while the replicas become equal. */
 const LINES_MAX = 20;
 const MAP = 'services';
 const MAP_OPTIONS = { antiEntropyIntervalMs: 2000, certificateIntervalMs: 4000 } as const;

@@ -5,7 +5,7 @@ import type { MemberLog } from '../../protocol/base/config.ts';
 import { type GossipEvent, ROW_EVENTS, type RowEventName } from '../../protocol/base/types.ts';
 import { bytesOfCopies, MemberRow } from '../members/member-row.ts';
 
-/** Most changes in a run. The program's thread decodes a run at once, in about a ms. */
+/** Maximum number of changes in a run. The program's thread decodes a run at once, in about a ms. */
 export const RUN_CHANGES = 1024;
 /** Buffer size that is kept, in words: enough for a run of typical members. Any excess is freed after use. */
 const WORDS_KEPT = 64 * RUN_CHANGES;

@@ -4,10 +4,10 @@ import type { GossipEvent } from '../../protocol/base/types.ts';
 import { type Changes, eventsOfRun, RUN_CHANGES, type RuntimeEvent } from './change-log.ts';
 import { MergedEvents } from './merge-events.ts';
 
-/** Most events, and most payload bytes, in one batch. A single event may be larger. */
+/** Maximum number of events, and of payload bytes, in one batch. A single event may be larger. */
 const EVENTS_PER_BATCH = 256;
 const BATCH_BYTES = 1024 * 1024;
-/** Most batches that are on their way to the program. */
+/** Maximum number of batches that are on their way to the program. */
 const UNTAKEN_MAX = 2;
 
 /** Limits for events that wait because the program is slow. */

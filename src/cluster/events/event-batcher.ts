@@ -1,4 +1,4 @@
-/** Most events in one turn of the event loop, and the longest turn, ms. */
+/** Maximum number of events in one turn of the event loop, and the longest turn, ms. */
 const SLICE_EVENTS = 256;
 const SLICE_MS = 1;
 

@@ -22,7 +22,7 @@ export interface CombineOptions<C extends Combine = Combine> extends TopicOption
    * the first answers that are not empty.
    */
   readonly combine: C;
-  /** Most answers of `top` and `first`, up to 100. Default 10. */
+  /** Maximum number of answers of `top` and `first`, up to 100. Default 10. */
   readonly limit?: number | undefined;
   /** How long members have to answer, ms. Default 5000, at most 8000. */
   readonly timeoutMs?: number | undefined;

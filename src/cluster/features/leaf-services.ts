@@ -6,7 +6,7 @@ import { HearsayError } from '../../util/errors.ts';
 import { invalidValue } from '../input/describe.ts';
 import type { LeafRequest, LeafService } from '../leaf/request.ts';
 
-/** Most services that one leaf may offer. */
+/** Maximum number of services that one leaf may offer. */
 export const LEAF_SERVICES_MAX = 16;
 /** All leaves together must leave space for the services of this member's own program. */
 export const ALL_LEAVES_SERVICES_MAX = INSTANCES_MAX / 2;

@@ -45,7 +45,7 @@ export interface SubscribeOptions {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Most changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
+   * Maximum number of changes that can wait. Above this the oldest are dropped and counted in `dropped`. Default 1,024.
    */
   readonly capacity?: number | undefined;
 }

@@ -24,7 +24,7 @@ import { AskRouter } from './ask-router.ts';
 import { type Combine, type Combined, type CombineOptions, combineArguments, combinedAnswer } from './combined.ts';
 import { type MemberCalls, prefixed } from './member-calls.ts';
 
-/** Most characters of an error that are sent to the asking member. */
+/** Maximum number of characters of an error that are sent to the asking member. */
 const ERROR_CHARACTERS = 1000;
 const ASK_TIMEOUT_MS = 5000;
 /** Longest request to all members. It has to fit into a packet. */

@@ -7,7 +7,7 @@ import { encodeIntent, encodeSerfState, type Intent, parseIntent, parseSerfState
 /** Agents that get an intent of ours in one round, and that get a relayed one. They gossip it further. */
 const NOTIFIED_MAX = 32;
 const RELAYED = 3;
-/** Most intents per second that the network can make us send. Push/pull repairs what is left out. */
+/** Maximum number of intents per second that the network can make us send. Push/pull repairs what is left out. */
 const REACTIONS_MAX = 64;
 /** Serf's gossip interval on a LAN, ms. */
 const ROUND_MS = 200;

@@ -65,7 +65,7 @@ interface Census {
   zones?: { readonly own: string | undefined; readonly counts: readonly (readonly [string, number])[] };
 }
 
-/** Most answers of oldestOf() that are kept for a list. */
+/** Maximum number of answers of oldestOf() that are kept for a list. */
 const ANSWERS_MAX = 100;
 
 /**

@@ -24,13 +24,16 @@ import { joinFailed, noTopics, targetAddress, unknownTarget } from './targets.ts
 
 /** Limit for a ping on which the engine never reports. Normally the engine gives up after probeTimeoutMs. */
 const PING_TIMEOUT_MS = 5000;
-/** Most name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed again. */
+/**
+ * Maximum number of name conflicts that are checked at a time. Anybody can claim one, and a real one is claimed
+ * again.
+ */
 export const CONFLICT_CHECKS_MAX = 3;
 /** First and last delay between the checks whether other members see this node, ms. The delay doubles each time. */
 const SEEN_PAUSE_MS = 10;
 const SEEN_PAUSE_MAX_MS = 1280;
 
-/** Drives the engine: a ClusterHost with the machine's clock and sockets, or a simulation. */
+/** Drives the engine: a NodeRuntime with the machine's clock and sockets, or a simulation. */
 export interface CommandDriver {
   readonly engine: GossipEngine;
   readonly keyring: Keyring;

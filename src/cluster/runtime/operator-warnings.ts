@@ -18,7 +18,7 @@ import { formatProblems } from './targets.ts';
  * in every round of gossip.
  */
 const CONFLICT_QUIET_MS = 30_000;
-/** Most names whose conflicts are reported in this time. Further ones are only counted. */
+/** Maximum number of names whose conflicts are reported in this time. Further ones are only counted. */
 const CONFLICTS_MAX = 256;
 /** Pause between two checks for rejected senders, ms. */
 const LOOK_MS = 500;
@@ -104,7 +104,7 @@ export class OperatorWarnings {
     return true;
   }
 
-  /** False when isNews() would learn nothing from the join of a member. */
+  /** False when shouldReport() would learn nothing from the join of a member. */
   needsJoin(isLoopback: boolean): boolean {
     return !this.#hasMet || !(isLoopback || this.#settings.keys.length > 0 || this.#reported.has('HEARSAY_OPEN'));
   }

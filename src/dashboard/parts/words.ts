@@ -69,7 +69,7 @@ export function describeMember(picture: Picture, id: number, now: number): strin
   return state === 'alive' && trip !== undefined ? `alive, about ${short(trip)} ms away` : state;
 }
 
-/** The same without its distance. */
+/** A member's state in words, without its round-trip time. */
 export function describeState({ members, agent }: Picture, id: number, now: number): string {
   const since = age(now - (members.since[id] ?? now));
   switch (members.states[id]) {

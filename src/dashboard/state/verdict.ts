@@ -12,7 +12,7 @@ export interface Phrase {
 /** More than this share of the members is trouble of the whole cluster, not of single members. */
 const MANY = 0.01;
 
-/** Most conditions that the headline names. */
+/** Maximum number of conditions that the headline names. */
 const NAMED_MAX = 3;
 
 /** What the headline is derived from. */

@@ -9,7 +9,7 @@ const CLASSES = 5;
 export interface Wave {
   /** When each member heard of it, by id, ms after the first; -1: it has not said. */
   readonly after: Float32Array;
-  /** The same in the order of time. */
+  /** The arrival times in ascending order. */
   readonly times: readonly number[];
   /** When the last one heard. */
   readonly lastMs: number;

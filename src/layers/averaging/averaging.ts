@@ -11,11 +11,11 @@ import {
   parseAverage,
 } from './average-message.ts';
 
-/** Most running averagings that this node has started itself. */
+/** Maximum number of running averagings that this node has started itself. */
 export const AVERAGINGS_MAX = 16;
 /**
- * Most averagings of others in which a node takes part at the same time. Each costs every member some packets
- * per cycle, so one member must not be able to start many.
+ * Maximum number of averagings of others in which a node takes part at the same time. Each costs every member
+ * some packets per cycle, so one member must not be able to start many.
  */
 export const JOINED_MAX = 2;
 /** After this many cycles the error is below 0.1 % for 10,000 members. */

@@ -4,7 +4,7 @@ import type { TreeMessage } from './message.ts';
 
 /** New messages that are handled in one ms of the engine's clock: a few ms of work. */
 const MESSAGES_PER_TURN = 16;
-/** Most queued messages. Senders retransmit those that do not fit. */
+/** Maximum number of queued messages. Senders retransmit those that do not fit. */
 export const BACKLOG_MAX = 4096;
 
 /**

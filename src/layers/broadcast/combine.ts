@@ -17,7 +17,7 @@ export const COMBINE = {
 export interface Combination {
   /** Of COMBINE. */
   readonly kind: number;
-  /** Most answers that are kept, for `top` and `first`. */
+  /** Maximum number of answers that are kept, for `top` and `first`. */
   readonly limit: number;
 }
 

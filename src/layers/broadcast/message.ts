@@ -23,7 +23,7 @@ export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as co
 export const PACKET_BYTES_MAX = 1200;
 /** How long the sender waits for a report, ms. A receiver derives the message's age from the remainder. */
 export const REPORT_MS = 8000;
-/** Most silent members that a message lists, so that the receiver need not detect them itself. */
+/** Maximum number of silent members that a message lists, so that the receiver need not detect them itself. */
 export const AVOIDED_MAX = 8;
 /** Bytes of these names. */
 const NAMES_BYTES_MAX = 1024;

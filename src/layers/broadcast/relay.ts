@@ -46,7 +46,7 @@ const EARLIER_WAITS = 2;
 const LATE = 0.5;
 const LATE_MS_MAX = 1000;
 /**
- * Most data for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
+ * Maximum payload for a member without this layer, bytes: what its own broadcasts can have in a packet of 1,400.
  */
 const PLAIN_BYTES_MAX = 1384;
 /** Members that may wait for our report. Only few ask for one, because they all choose the same delegates. */

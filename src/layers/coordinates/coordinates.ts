@@ -10,7 +10,7 @@ import {
 } from './coordinate-message.ts';
 import { type Coordinate, DIMENSIONS, distance, Vivaldi } from './vivaldi.ts';
 
-/** Most members whose coordinates are remembered. The ones that answered last are kept. */
+/** Maximum number of members whose coordinates are remembered. The ones that answered last are kept. */
 export const COORDINATES_MAX = 16_384;
 
 /** After this many round trips our own coordinate has found its place. */

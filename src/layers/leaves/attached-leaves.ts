@@ -21,7 +21,7 @@ import {
 import { RetransmitTimeout } from './retransmit-timeout.ts';
 import { letterOf, UpdateLog } from './update-log.ts';
 
-/** Most leaves of one core member. Others are sent on to another one. */
+/** Maximum number of leaves of one core member. Others are sent on to another one. */
 export const ATTACHED_LEAVES_MAX = 4096;
 /** A leaf heartbeats every 2 s. After three missing heartbeats it is gone. */
 export const LEASE_MS = 6000;

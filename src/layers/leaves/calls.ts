@@ -8,7 +8,7 @@ import { CORE, words } from './message.ts';
 
 /** Timeout of a request, ms. */
 const TIMEOUT_MS = 4000;
-/** Most open requests, and most requests of others that are remembered. */
+/** Maximum number of open requests, and of remembered requests of others. */
 const CALLS_MAX = 4096;
 /** Longer requests go by stream. */
 const PACKET_BYTES_MAX = 1200;

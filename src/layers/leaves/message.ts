@@ -54,7 +54,7 @@ export const HEARTBEAT = {
   places: 4,
 } as const;
 
-/** Most ids per pulse, so that it fits into one packet. The next pulse carries the following ones. */
+/** Maximum number of ids per pulse, so that it fits into one packet. The next pulse carries the following ones. */
 export const PULSE_IDS_MAX = 128;
 
 const HEADER_BYTES = 9;

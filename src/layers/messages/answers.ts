@@ -4,7 +4,7 @@ import { Fifo } from '../../util/fifo.ts';
 import type { Envelope } from './envelope.ts';
 import { OUTCOME, REQUEST_BYTES_MAX, REQUEST_KIND } from './requests.ts';
 
-/** Most unanswered requests of programs. */
+/** Maximum number of unanswered requests of programs. */
 export const REQUESTS_UNANSWERED_MAX = 1024;
 /** Further ones about keys, services and operations, which a stuck program must not block. */
 export const REQUESTS_RESERVED = 256;

@@ -1,6 +1,6 @@
 /** An id is remembered at least this long, while there is space, ms. */
 const KEPT_MS = 90_000;
-/** Most ids in each of the two halves. */
+/** Maximum number of ids in each of the two halves. */
 export const ENVELOPE_IDS_MAX = 131_072;
 
 /**

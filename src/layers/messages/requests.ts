@@ -16,9 +16,9 @@ export const OUTCOME = {
   unable: 2,
 } as const;
 
-/** Most bytes of a request's data, and of an answer's. */
+/** Maximum size in bytes of a request's data, and of an answer's. */
 export const REQUEST_BYTES_MAX = 65_536;
-/** Most calls of ask() at the same time. */
+/** Maximum number of calls of ask() at the same time. */
 export const ASKS_MAX = 64;
 /** Requests are sent in steps with pauses between them. Each step has at most this many packets. */
 export const REQUESTS_PER_STEP = 20;

@@ -14,7 +14,7 @@ export const HELD_BYTES_MAX = 64 * 1024 * 1024;
 const ASK_INTERVAL_MS = 200;
 /** Number of packets before the request is sent over a stream. */
 const PACKETS = 3;
-/** Most senders whose clocks are remembered. A forgotten sender is asked again. */
+/** Maximum number of senders whose clocks are remembered. A forgotten sender is asked again. */
 const SENDERS_MAX = 131_072;
 
 /** An envelope as it arrived. */

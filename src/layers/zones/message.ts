@@ -15,7 +15,7 @@ export const ZONE_MESSAGE = { request: 0, answer: 1, state: 2, ask: 3, links: 4 
 
 const HEADER_BYTES = 13;
 const STATE_BYTES = 5;
-/** Most zones that a heartbeat lists. */
+/** Maximum number of zones that a heartbeat lists. */
 export const HEARD_MAX = 64;
 
 /** A relay's report on its link to another zone. */
@@ -29,7 +29,7 @@ export interface ZoneLinkReport {
   /** Bytes since the start of the relay. */
   readonly sent: number;
   readonly received: number;
-  /** The same in a second, lately. */
+  /** Recent bytes per second. */
   readonly sentPerSecond: number;
   readonly receivedPerSecond: number;
 }
@@ -44,7 +44,7 @@ const REPORT_FIELDS = [
   'receivedPerSecond',
 ] as const;
 const REPORT_BYTES = 4 + 4 * REPORT_FIELDS.length;
-/** Most zones that a relay reports. So the report fits into a packet. */
+/** Maximum number of zones that a relay reports. So the report fits into a packet. */
 export const REPORTS_MAX = 36;
 export const ZONE_MESSAGE_BYTES_MAX = 1 + REPORT_BYTES * REPORTS_MAX;
 

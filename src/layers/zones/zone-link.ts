@@ -5,7 +5,7 @@ import type { ZoneLinkReport } from './message.ts';
 const SILENT_MS = 3000;
 /** A shorter difference is an update that is still on its way, ms. */
 const DIFFERENCE_MS = 1000;
-/** The same for the second and the third relay, when they are in a hurry. The first one does not wait. */
+/** DIFFERENCE_MS for the second and the third relay during a hurry. The first one does not wait. */
 const HURRIED_MS = 400;
 /** How long a hurry lasts, ms. */
 const EXCHANGE_SOON_MS = 5000;

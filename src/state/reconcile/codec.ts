@@ -21,14 +21,14 @@ import {
 
 /** Version of all message formats in this folder. */
 const FORMAT_VERSION = 1;
-/** Most bytes of a message: a budget, and one record above it. */
+/** Maximum size in bytes of a message: a budget, and one record above it. */
 export const MESSAGE_BYTES_MAX = 2 * VALUE_BYTES_MAX;
 /**
  * Limits for the number of records in a message, and for the bytes of everything else. A receiver can handle
  * this much in a few milliseconds. Senders stay well below.
  */
 const REST_BYTES_MAX = 1 << 18;
-/** Most runs of one writer in a digest. */
+/** Maximum number of runs of one writer in a digest. */
 const RUNS_READ_MAX = 1024;
 
 /** Appends to a buffer that grows. It cannot fail. */
@@ -340,7 +340,7 @@ export class EntryReader {
   }
 }
 
-/** Most bytes of an entry in a message, without its writer's name. */
+/** Maximum size in bytes of an entry in a message, without its writer's name. */
 export function entryBytesMax({ key, value }: StateEntry): number {
   return key.length + value.length + 32;
 }

@@ -1,6 +1,6 @@
 import type { Cover, WriterLogView, WriterVersion } from './port.ts';
 
-/** Most bytes of a version in a message without the writer's name, and of one of its runs. */
+/** Maximum size in bytes of a version in a message without the writer's name, and of one of its runs. */
 const VERSION_BYTES = 20;
 const RUN_BYTES = 8;
 

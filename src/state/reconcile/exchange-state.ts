@@ -16,8 +16,8 @@ export const BUDGET_BYTES_DEFAULT = 65_536;
 const BUDGET_BYTES_MIN = 512;
 const WINDOW_DEFAULT = 128;
 /**
- * Most records in one message. A receiver handles them in about a millisecond, so that no message blocks its
- * event loop for long.
+ * Maximum number of records in one message. A receiver handles them in about a millisecond, so that no message
+ * blocks its event loop for long.
  */
 export const ENTRIES_MAX = 128;
 

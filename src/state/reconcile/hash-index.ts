@@ -16,7 +16,7 @@ const PARTS = 1 << PART_BITS;
 const LOAD_MAX = 4;
 /** Words of a node: count, sum (low, high). */
 const NODE_WORDS = 3;
-/** Most buckets of a part, as a power of two. Positions have 32 bits. */
+/** Maximum number of buckets of a part, as a power of two. Positions have 32 bits. */
 const BITS_MAX = 32 - PART_BITS;
 
 interface Part {

@@ -42,7 +42,7 @@ interface Message {
 
 export interface PeelBackOptions extends ConversationOptions {
   readonly id: number;
-  /** Most records that one side sends before it gives up. Default: all. */
+  /** Maximum number of records that one side sends before it gives up. Default: all. */
   readonly entriesMax?: number;
 }
 

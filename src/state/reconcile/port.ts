@@ -269,13 +269,13 @@ export const WINDOW_MAX = 256;
 
 export interface ConversationOptions {
   /**
-   * Most bytes of one message. Default 65,536, at least 512. A single larger record is sent alone, above this
-   * limit.
+   * Maximum size in bytes of one message. Default 65,536, at least 512. A single larger record is sent alone,
+   * above this limit.
    */
   readonly budgetBytes?: number;
   /**
-   * Most consecutive messages without waiting for an answer. Default 128, which is a megabyte or less. Use 1
-   * when messages are sent as datagrams. At most WINDOW_MAX.
+   * Maximum number of consecutive messages without waiting for an answer. Default 128, which is a megabyte or
+   * less. Use 1 when messages are sent as datagrams. At most WINDOW_MAX.
    */
   readonly window?: number;
   /**

@@ -32,7 +32,7 @@ export interface RangePlan {
   readonly name: string;
   readonly id: number;
   /**
-   * Most children of the root in an opening message, as a power of two. 0 = an opening contains only the
+   * Maximum number of children of the root in an opening message, as a power of two. 0 = an opening contains only the
    * root, and `splitBits` is used for the root too.
    */
   readonly openBits: number;
@@ -47,13 +47,13 @@ export interface RangePlan {
   readonly idWords: 1 | 2;
 }
 
-/** Most bytes of versions in one message. The remaining writers come in a later exchange. */
+/** Maximum number of bytes of versions in one message. The remaining writers come in a later exchange. */
 const VERSIONS_BYTES_MAX = 2048;
-/** Most runs of a writer in one message. */
+/** Maximum number of runs of a writer in one message. */
 const RUNS_MAX = 16;
 /**
- * Most open tasks. A few thousand are already many, because the tree is walked depth first. Tasks that do not fit are
- * found again in the next exchange.
+ * Maximum number of open tasks. A few thousand are already many, because the tree is walked depth first. Tasks
+ * that do not fit are found again in the next exchange.
  */
 const TASKS_MAX = 131_072;
 /**
@@ -62,12 +62,13 @@ const TASKS_MAX = 131_072;
  */
 const LISTED_MAX = 1024;
 /**
- * Most records that are looked at for one message, so that many small requests do not block the event loop.
+ * Maximum number of records that are looked at for one message, so that many small requests do not block the
+ * event loop.
  */
 const VISITS_MAX = 32_768;
 /**
- * Most records that are sent in one exchange: this many times the size of the store, plus some. A side that still asks
- * for more is not honest.
+ * Maximum number of records that are sent in one exchange: this many times the size of the store, plus some. A
+ * side that still asks for more is not honest.
  */
 const SENT_MULT = 4;
 const SENT_EXTRA = 4096;

@@ -47,7 +47,7 @@ export const RANGE_FLAG = {
   stream: 8,
 } as const;
 const FLAGS_ALL = 15;
-/** Most children of one node, as a power of two. */
+/** Maximum number of children of one node, as a power of two. */
 const SPLIT_BITS_MAX = 12;
 
 /** Part of the hash space: the upper `depth` bits, right-aligned. */
@@ -281,5 +281,5 @@ function checked(input: MessageReader, range: Range): Range {
   return range;
 }
 
-/** Most bytes of a message besides its parts, without versions. */
+/** Maximum size in bytes of a message besides its parts, without versions. */
 export const RANGE_HEAD_BYTES = 48 + ENTRY_BYTES_MIN;

@@ -28,7 +28,7 @@ const FLAG = {
 const FLAGS_ALL = 31;
 const HEAD_BYTES = 32;
 const COVER_BYTES = 20;
-/** Most runs of a writer in a digest. Everything after the last one is sent again. */
+/** Maximum number of runs of a writer in a digest. Everything after the last one is sent again. */
 const RUNS_MAX = 256;
 
 interface Message {

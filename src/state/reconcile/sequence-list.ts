@@ -1,4 +1,4 @@
-/** Most records per block. */
+/** Maximum number of records per block. */
 const BLOCK_MAX = 256;
 /** Two neighbouring blocks with no more records than this are merged. */
 const MERGE_MAX = 128;

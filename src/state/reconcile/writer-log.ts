@@ -2,7 +2,7 @@ import type { StateHash } from './hashes.ts';
 import type { RangeSum, WriterLogView, WriterVersion } from './port.ts';
 import { SequenceList } from './sequence-list.ts';
 
-/** Most covered runs above a gap. Further ones are forgotten, which only causes a repetition. */
+/** Maximum number of covered runs above a gap. Further ones are forgotten, which only causes a repetition. */
 const AHEAD_MAX = 256;
 
 /**

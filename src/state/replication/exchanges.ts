@@ -11,7 +11,7 @@ import { STRATEGIES } from '../reconcile/strategies.ts';
 import { packMessage, unpackMessage } from './packing.ts';
 import { Retransmission } from './retransmission.ts';
 
-/** Most exchanges that others may have open with one map. Further ones are asked to try again later. */
+/** Maximum number of exchanges that others may have open with one map. Further ones are asked to try again later. */
 const ACCEPTED_MAX = 8;
 /** Approximate bytes of messages per stream. */
 const BATCH_BYTES = 256 * 1024;
@@ -27,7 +27,7 @@ const FINISHED_MAX = 64;
 const FLAG = { fromOpener: 1, busy: 2, isOneWay: 4, last: 8, over: 16 } as const;
 /** The upper three bits of that byte are the number of a packet. */
 const NUMBER_SHIFT = 5;
-/** Most bytes in front of the message in a packet: id, flags and length. */
+/** Maximum number of bytes in front of the message in a packet: id, flags and length. */
 const PACKET_HEAD_BYTES = 9;
 
 /** Direction of the records: 'pull' = to the opener, 'push' = from it. */
@@ -80,7 +80,7 @@ interface Exchange {
 
 export interface ExchangeOptions {
   readonly store: ReconcileStore;
-  /** Most bytes of a message that is sent as a packet. */
+  /** Maximum size in bytes of a message that is sent as a packet. */
   readonly packetBytes: number;
   /**
    * Sends a message. With `ticket` ≠ 0, call sent() afterwards, because more messages wait. `isDense`: it is

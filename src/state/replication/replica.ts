@@ -24,7 +24,7 @@ const SOON_MS = 1000;
 /** A requested record is not requested again for this time, ms. And the most such records. */
 const ASKED_MS = 2000;
 const ASKED_MAX = 4096;
-/** Most messages that wait while a snapshot is read. */
+/** Maximum number of messages that wait while a snapshot is read. */
 const HELD_MAX = 256;
 
 export interface ReplicaOptions extends SpreaderOptions {

@@ -3,7 +3,7 @@ import type { Refused, StateEntry } from '../reconcile/port.ts';
 import type { MapStore } from '../store/map-store.ts';
 import type { RecordTable } from '../store/record-table.ts';
 
-/** Most new records that wait to be sent. Anti-entropy finds the others. */
+/** Maximum number of new records that wait to be sent. Anti-entropy finds the others. */
 const HOT_MAX = 2048;
 /**
  * A record that needs a larger part of a packet than this is announced by name. Members that do not have it

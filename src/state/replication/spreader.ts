@@ -6,7 +6,7 @@ import { BODY, RECORDS } from './body.ts';
 import type { ReplicaPeers } from './replica-peers.ts';
 import { isSentByName, Rumors } from './rumors.ts';
 
-/** Most packets of rumors for one member per tick. */
+/** Maximum number of packets of rumors for one member per tick. */
 const PACKETS_MAX = 16;
 /** Up to this many members get records from their origin, and more from the slice leaders. */
 const DIRECT_MAX = 32;

@@ -71,7 +71,7 @@ export function checkLength(what: string, length: number, max: number): void {
   );
 }
 
-/** Most bytes of a record's key: two parts and a tag. */
+/** Maximum size in bytes of a record's key: two parts and a tag. */
 export const RECORD_KEY_BYTES_MAX = Math.min(KEY_BYTES_MAX, 3 * 1024);
 
 /** Throws ERR_MAP_LIMIT. */

@@ -77,7 +77,7 @@ export class RecordTable {
     return this.findAt(this.hash.position, key);
   }
 
-  /** The same for the key of a record, whose position may be known. */
+  /** Finds the key of a record, whose hash position may be known. */
   findOf(entry: StateEntry): number {
     this.hash.ofKeyOf(entry);
     return this.findAt(this.hash.position, entry.key);

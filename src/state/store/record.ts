@@ -167,7 +167,7 @@ export interface RecordValue {
   readonly payload: Uint8Array;
 }
 
-/** Most bytes of a head. */
+/** Maximum size in bytes of a head. */
 export const VALUE_HEAD_BYTES = 20;
 
 export function encodeValue({ expiresMs, base, payload }: RecordValue): Uint8Array {
@@ -188,7 +188,7 @@ export function expiryOf(value: Uint8Array): number {
   return headNumber(value, FLAG.expires);
 }
 
-/** The same for the time of its base. */
+/** The time of a value's base, read from its head. */
 export function baseTimeOf(value: Uint8Array): number {
   return headNumber(value, FLAG.base);
 }

@@ -3,8 +3,8 @@ import type { Cover, StateEntry } from '../reconcile/port.ts';
 import type { WriterLog } from '../reconcile/writer-log.ts';
 
 /**
- * Most writers with refused records. A writer is forgotten this long after its last refusal, ms, because the
- * refused record has been replaced by then.
+ * Maximum number of writers with refused records. A writer is forgotten this long after its last refusal, ms,
+ * because the refused record has been replaced by then.
  */
 const REFUSALS_MAX = 4096;
 const REFUSAL_MS = 600_000;

@@ -23,7 +23,7 @@ const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, purged: 6 
 const HEAD_BYTES = 5;
 const HASH_BYTES = 8;
 const FRAME_BYTES = 65_536;
-/** Most records in one frame, because readers accept no more. */
+/** Maximum number of records in one frame, because readers accept no more. */
 const ENTRIES_MAX = 512;
 const VERSIONS_MAX = 256;
 const DORMANT_MAX = 1024;

@@ -46,7 +46,7 @@ export interface StoreOptions {
   readonly limits: MapLimits;
   /** How far another clock may be ahead of ours, ms. Records that are further ahead are refused. */
   readonly driftMaxMs: number;
-  /** Most dormant tombstones. */
+  /** Maximum number of dormant tombstones. */
   readonly dormantMax: number;
   /**
    * How long a member may be away, ms: the parts of counters are kept apart for so long. Default for ever.
@@ -60,7 +60,7 @@ export interface StoreOptions {
   readonly clockRefused?: (node: string, aheadMs: number) => void;
   /** Called when a record was accepted that may be new for others. */
   readonly fresh?: (slot: number, isLocal: boolean) => void;
-  /** The same with the record itself, for checkers. */
+  /** Like `fresh`, with the record itself, for checkers. */
   readonly taken?: (entry: StateEntry, isLocal: boolean) => void;
 }
 
