@@ -233,7 +233,9 @@ function writeTypes(entries) {
     for (const [, , target] of text.matchAll(address)) {
       wanted.add(relative(modules, join(modules, dirname(file), `${target}.d.ts`)).replaceAll('\\', '/'));
     }
-    write(join(dist, 'cjs/types', file.replace(/\.d\.ts$/, '.d.cts')), text.replace(address, '$1$2.cjs$3'));
+    // Tabs keep the package small.
+    const tabbed = text.replace(/^(?: {4})+/gm, (indent) => '\t'.repeat(indent.length / 4));
+    write(join(dist, 'cjs/types', file.replace(/\.d\.ts$/, '.d.cts')), tabbed.replace(address, '$1$2.cjs$3'));
   }
   for (const file of entries) {
     const up = '../'.repeat(file.split('/').length + 1);
