@@ -1,7 +1,7 @@
-import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChaosRun } from '../../src/sim/chaos/run.ts';
 import type { HostTestbed } from '../../src/sim/chaos/shards/hosts.ts';
+import { ledgerFile } from '../shards/ledger-file.ts';
 import type { MemberProcess } from './member-process.ts';
 import type { NamespaceTestbed } from './namespace-testbed.ts';
 
@@ -11,7 +11,6 @@ export function hostTestbedOf<Program, Entry>(
   testbed: NamespaceTestbed,
   open: (member: MemberProcess, ledger: string) => Promise<unknown>,
 ): HostTestbed<Program, Entry> {
-  // All processes append to one file, so its lines are in the order of the events.
   const ledger = join(testbed.folderOf('conductor'), 'ledger');
   return {
     get nowMs() {
@@ -35,11 +34,6 @@ export function hostTestbedOf<Program, Entry>(
       testbed
         .member(name)
         .evaluate(({ host }, key) => Reflect.get(host as object, key).call(host), String(method)) as Promise<never>,
-    record: (entry) => appendFileSync(ledger, `${JSON.stringify(entry)}\n`),
-    ledger: () =>
-      readFileSync(ledger, 'utf8')
-        .split('\n')
-        .slice(0, -1)
-        .map((line) => JSON.parse(line)),
+    ...ledgerFile<Entry>(ledger),
   };
 }

@@ -1,6 +1,5 @@
 // The process of one member. It is bundled into a project that has installed the package. It reads Requests
 // from standard input and writes Replies to standard output, one line of JSON each.
-import { appendFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,14 +11,13 @@ import type { ProcessId, Report } from '../../src/sim/chaos/history.ts';
 import { type Operation, Program } from '../../src/sim/chaos/program.ts';
 import type { ShardSetup } from '../../src/sim/chaos/shards/ledger.ts';
 import { ShardProgram } from '../../src/sim/chaos/shards/program.ts';
-import { Counters, perform } from '../shards/counters.ts';
+import { ledgerFile } from '../shards/ledger-file.ts';
 
 /** What a function can use that a scenario evaluates in this process. */
 export interface Scope {
   readonly hearsay: typeof hearsay;
   readonly cluster: hearsay.Cluster;
   readonly program: Program;
-  counters(call: Parameters<typeof perform>[1]): unknown;
   /** These start `host`, which appends its entries to the file `ledger`. */
   hostLists(setup: ShardSetup, ledger: string): void;
   hostAccounts(setup: ActorSetup, ledger: string, database: { readonly url: string; readonly packages: string }): void;
@@ -37,10 +35,7 @@ export type Reply =
 
 const reply = (line: Reply): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
 
-const portOf = (ledger: string) => ({
-  record: (entry: object): void => appendFileSync(ledger, `${JSON.stringify(entry)}\n`),
-  sleep,
-});
+const portOf = (ledger: string) => ({ record: ledgerFile<object>(ledger).record, sleep });
 
 async function evaluate(scope: Scope, id: number, source: string, argument: unknown): Promise<void> {
   try {
@@ -59,12 +54,10 @@ process.on('warning', ({ code = '', message }: Error & { code?: string }) =>
 );
 const cluster = await hearsay.Cluster.start(options);
 const program = new Program(cluster, processId, (report) => reply({ report }));
-const counters = new Counters(cluster);
 const scope: Scope = {
   hearsay,
   cluster,
   program,
-  counters: (call) => perform(counters, call),
   hostLists(setup, ledger) {
     scope.host = new ShardProgram(cluster, setup, portOf(ledger));
   },

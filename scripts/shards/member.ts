@@ -1,12 +1,14 @@
-// One process of `make shards`:  member.ts NAME [SEED]. Its transport can drop traffic, for the partition.
+// One process of `make shards`:  member.ts NAME LEDGER [SEED...]. Its transport can drop traffic, for the partition.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, FaultyNetwork, FaultyTransport, NetTransport } from 'hearsay';
-import { Counters, type Method, perform } from './counters.ts';
-import { REJOIN_INTERVAL_MS } from './play.ts';
+import { ShardProgram } from '../../src/sim/chaos/shards/program.ts';
+import { ledgerFile } from './ledger-file.ts';
+import { SETUP } from './play.ts';
 
-/** Each request gets one reply. The first message of the process is its port. */
-export type Request = { readonly call: readonly [Method, unknown] } | { readonly cutPorts: readonly number[] };
+/** Each request gets one reply with its id. The first message of the process is its port. */
+export type Request = { readonly call: keyof ShardProgram } | { readonly cutPorts: readonly number[] };
 
-const [name = '', ...seeds] = process.argv.slice(2);
+const [name = '', ledger = '', ...seeds] = process.argv.slice(2);
 const network = new FaultyNetwork(1);
 let cutPorts: readonly number[] = [];
 network.add(({ to }) => (cutPorts.includes(to.port) ? 'drop' : undefined));
@@ -16,15 +18,14 @@ const cluster = await Cluster.start({
   seeds,
   thread: 'inline',
   transport: new FaultyTransport(sockets, network),
-  rejoinIntervalMs: REJOIN_INTERVAL_MS,
 });
-const counters = new Counters(cluster);
+const program = new ShardProgram(cluster, SETUP, { ...ledgerFile(ledger), sleep });
 
 process.on('warning', ({ message }) => console.log(`         ${name} warns: ${message}`));
-process.on('message', async (request: Request) => {
+process.on('message', async (request: Request & { readonly id: number }) => {
   if ('cutPorts' in request) cutPorts = request.cutPorts;
-  process.send?.({ result: 'call' in request ? await perform(counters, request.call) : undefined });
+  process.send?.({ id: request.id, result: 'call' in request ? await program[request.call]() : undefined });
 });
 process.once('SIGTERM', () => void cluster.leave().then(() => process.exit(0)));
 process.once('disconnect', () => process.exit(1));
-process.send?.({ result: cluster.self.port });
+process.send?.({ id: 0, result: cluster.self.port });

@@ -1,22 +1,19 @@
 // Five hosts under load go through a rolling restart, a kill -9 and a partition.
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { type Counters, type Method, type Ownership, QUORUM, type Tally } from './counters.ts';
+import type { HostTestbed } from '../../src/sim/chaos/shards/hosts.ts';
+import type { LedgerEntry, ShardSetup } from '../../src/sim/chaos/shards/ledger.ts';
+import type { ShardProgram } from '../../src/sim/chaos/shards/program.ts';
+import { ShardRun } from '../../src/sim/chaos/shards/run.ts';
+import { splitOff } from '../../src/sim/chaos/testbed.ts';
 
-/** The member that makes the calls. It is the seed of the hosts. */
-export const CLIENT = 'client';
 export const HOSTS = ['host-1', 'host-2', 'host-3', 'host-4', 'host-5'] as const;
-/** A healed partition is noticed within this time, ms. The default would only make the run longer. */
-export const REJOIN_INTERVAL_MS = 1000;
+const QUORUM = 3;
+export const SETUP: ShardSetup = { options: { quorum: QUORUM }, hasMerge: false, callbackMs: 0, writeMs: 20 };
 const RECOVERY_MS = 3000;
+const POLL_MS = 50;
+/** The violations of checkLedger() that have a row of their own. */
+const ROWS = { lost: 'writes lost by running hosts', twice: 'calls that ran twice', stale: 'shards with two owners' };
 
-/** Processes that run Counters. */
-export interface Fleet {
-  start(name: string): Promise<void>;
-  stop(name: string, how: 'leave' | 'kill'): Promise<void>;
-  /** Cuts these members off from all others. An empty list heals. */
-  isolate(names: readonly string[]): Promise<void>;
-  call(name: string, method: Method, argument?: unknown): Promise<unknown>;
-}
+export type ShardTestbed = HostTestbed<ShardProgram, LedgerEntry>;
 
 export interface Finding {
   readonly stage: string;
@@ -25,104 +22,77 @@ export interface Finding {
   readonly measured: number;
 }
 
-export interface PlayOptions {
-  /** Path of a file that all processes can write. */
-  readonly ledger: string;
-  /** A state of 16 MiB also moves in each restart. */
-  readonly hasLargeState: boolean;
-  say(text: string): void;
-}
-
-export async function playShards(fleet: Fleet, { ledger, hasLargeState, say }: PlayOptions): Promise<Finding[]> {
+export async function playShards(testbed: ShardTestbed, say: (text: string) => void): Promise<Finding[]> {
+  const run = new ShardRun(testbed, SETUP);
+  const { hosts } = run;
   const findings: Finding[] = [];
-  const client = <M extends Method>(method: M, argument?: unknown) =>
-    fleet.call(CLIENT, method, argument) as Promise<Awaited<ReturnType<Counters[M]>>>;
-  const start = async (name: string): Promise<void> => {
-    await fleet.start(name);
-    await fleet.call(name, 'host', ledger);
-    if (hasLargeState) await fleet.call(name, 'hostLargeState');
-  };
-  let overlaps = 0;
-  /** Calls to the shards in `excused` may be lost. */
-  const judge = (
-    stage: string,
-    tally: Tally,
-    excused: readonly number[],
-    more: Record<string, [number, number]>,
-  ): void => {
-    const before = overlaps;
-    overlaps = readLedger(ledger).overlaps;
-    const lost = tally.lost.filter((id) => !excused.includes(id)).length;
-    const rows: Record<string, [number, number]> = {
-      [excused.length > 0 ? 'counts lost on other hosts' : 'counts lost']: [0, lost],
-      'calls that ran twice': [0, tally.ranTwice],
-      'shards with two owners': [0, overlaps - before],
-      ...more,
-    };
-    for (const [what, [limit, measured]] of Object.entries(rows)) findings.push({ stage, what, limit, measured });
+  const count = (first: number, ...types: LedgerEntry['type'][]): number =>
+    testbed.ledger().filter(({ type }, i) => i >= first && types.includes(type)).length;
+  /** `play` returns further rows, each with its limit and what happened. */
+  const stage = async (name: string, play: (first: number) => Promise<Record<string, [number, number]>>) => {
+    const first = testbed.ledger().length;
+    await hosts.startLoad();
+    const more = await play(first);
+    const problem = await run.check().then(
+      () => '',
+      ({ message }: Error) => message,
+    );
+    const isListed = problem === '' || Object.keys(ROWS).some((kind) => problem.startsWith(`${kind}:`));
+    if (!isListed) throw new Error(problem);
+    for (const [kind, what] of Object.entries(ROWS))
+      findings.push({ stage: name, what, limit: 0, measured: Number(problem.startsWith(`${kind}:`)) });
+    for (const [what, [limit, measured]] of Object.entries(more)) findings.push({ stage: name, what, limit, measured });
     say(
-      `${stage}: ${tally.acknowledged} calls acknowledged, ${tally.failed} failed, ${tally.lost.length} counters reset`,
+      `${name}: ${count(first, 'acknowledged')} calls acknowledged, ${count(first, 'refused', 'failed')} failed ${problem}`.trim(),
     );
   };
 
-  writeFileSync(ledger, '');
-  await fleet.start(CLIENT);
-  await Promise.all(HOSTS.map(start));
-  await client('settled', HOSTS.length);
-  const hash = hasLargeState && (await client('hashLargeState'));
-  await client('startLoad');
-  await client('takeTally');
-  say(`${HOSTS.length} hosts with a quorum of ${QUORUM} serve counters`);
+  await run.play(HOSTS, []);
+  say(`${HOSTS.length} hosts with a quorum of ${QUORUM} serve lists of writes`);
 
-  for (const name of HOSTS) {
-    await fleet.stop(name, 'leave');
-    await start(name);
-    await client('settled', HOSTS.length);
-    say(`${name} was restarted`);
-  }
-  const isIntact = !hasLargeState || hash === (await client('hashLargeState'));
-  const restarts = await client('takeTally');
-  judge('rolling restart', restarts, [], {
-    'calls that failed': [0, restarts.failed],
-    ...(hasLargeState && { 'states of 16 MiB lost': [0, isIntact ? 0 : 1], suspicions: [0, restarts.suspicions] }),
+  await stage('rolling restart', async (first) => {
+    const hash = await testbed.call(hosts.oldest, 'hashLargeState');
+    for (const name of HOSTS) {
+      await testbed.call(name, 'stopLoad');
+      await hosts.inflict({ kind: 'restart', hosts: [name] });
+      await hosts.settle();
+      say(`${name} was restarted`);
+    }
+    const isIntact = hash === (await testbed.call(hosts.oldest, 'hashLargeState'));
+    return {
+      'calls that failed': [0, count(first, 'refused', 'failed')],
+      ...(hash !== undefined && { 'states of 16 MiB lost': [0, Number(!isIntact)] }),
+    };
   });
 
-  const [victim] = HOSTS;
-  const ofVictim = readLedger(ledger).shardsOf([victim]);
-  await fleet.stop(victim, 'kill');
-  appendFileSync(ledger, ofVictim.map((id) => `${JSON.stringify({ host: victim, id, isGain: false })}\n`).join(''));
-  say(`${victim} was killed`);
-  const crash = await client('takeTally');
-  judge('kill -9', crash, ofVictim, { 'ms until its shards answer again': [RECOVERY_MS, crash.longestGapMs] });
-  await start(victim);
-  await client('settled', HOSTS.length);
+  await stage('kill -9', async () => {
+    const [victim] = HOSTS;
+    const killedMs = testbed.nowMs;
+    await hosts.inflict({ kind: 'kill', hosts: [victim] });
+    say(`${victim} was killed`);
+    while (!(await testbed.call(hosts.oldest, 'isServed'))) await testbed.wait(POLL_MS);
+    const gapMs = Math.round(testbed.nowMs - killedMs);
+    await hosts.inflict({ kind: 'join', hosts: [victim] });
+    return { 'ms until its shards answer again': [RECOVERY_MS, gapMs] };
+  });
 
-  const minority = HOSTS.slice(QUORUM);
-  const ofMinority = readLedger(ledger).shardsOf(minority);
-  await fleet.isolate(minority);
-  say(`${minority.join(' and ')} are cut off`);
-  await client('settled', QUORUM);
-  const stillOpen = readLedger(ledger).shardsOf(minority).length;
-  await fleet.isolate([]);
-  say('the majority serves all shards; the partition heals');
-  await client('settled', HOSTS.length);
-  judge('partition', await client('takeTally'), ofMinority, { 'shards that the minority kept open': [0, stillOpen] });
+  await stage('partition', async () => {
+    const minority: string[] = HOSTS.slice(QUORUM);
+    testbed.record({ type: 'split' });
+    await testbed.setNetwork({ isCut: splitOff(...minority) });
+    say(`${minority.join(' and ')} are cut off`);
+    while ((await testbed.call(HOSTS[0], 'settledHosts')) !== QUORUM) await testbed.wait(POLL_MS);
+    const signs = { gain: 1, lose: -1 } as const;
+    const stillOpen = testbed
+      .ledger()
+      .reduce(
+        (sum, one) =>
+          sum + ((one.type === 'gain' || one.type === 'lose') && minority.includes(one.host) ? signs[one.type] : 0),
+        0,
+      );
+    await testbed.setNetwork({});
+    say('the majority serves all shards; the partition heals');
+    return { 'shards that the minority kept open': [0, stillOpen] };
+  });
   return findings;
-}
-
-/** `overlaps` counts the gains of a shard that another host still owned. */
-function readLedger(path: string): { overlaps: number; shardsOf(hosts: readonly string[]): number[] } {
-  const owners = new Map<number, Set<string>>();
-  let overlaps = 0;
-  for (const line of readFileSync(path, 'utf8').split('\n').slice(0, -1)) {
-    const { host, id, isGain } = JSON.parse(line) as Ownership;
-    const hosts = owners.get(id) ?? new Set();
-    if (isGain && hosts.size > 0) overlaps++;
-    if (isGain) owners.set(id, hosts.add(host));
-    else hosts.delete(host);
-  }
-  return {
-    overlaps,
-    shardsOf: (hosts) => [...owners].flatMap(([id, names]) => (hosts.some((host) => names.has(host)) ? [id] : [])),
-  };
 }

@@ -33,7 +33,7 @@ async function whileAllRun(run: ChaosRun, fault: () => Promise<void>): Promise<v
 export const MISLEADING: readonly Scenario[] = [
   {
     name: 'refusals',
-    claim: 'a proxy that restarts and a firewall that rejects are no crash, and dead TCP causes a warning',
+    claim: 'with duplicated datagrams, a proxy that restarts and a firewall that rejects are no crash; dead TCP warns',
     isExclusive: true,
     async play(run, testbed) {
       const names = ['seed', 'a', 'b', 'proxied'];
@@ -47,6 +47,9 @@ export const MISLEADING: readonly Scenario[] = [
       let proxy = await startProxy();
       testbed.setUp('proxied', { options: { advertise: `${ip}:${PROXY_PORT}` } });
       await form(run, 'seed', ...names.slice(1));
+      const twice = `table ip twice {\n${chain('postrouting', 'meta l4proto udp dup to ip daddr')}\n}\n`;
+      // Not every kernel can duplicate packets.
+      for (const name of names) await (await testbed.host(name)).edge.run('nft -f - || true', twice);
       for (let i = 0; i < 3; i++)
         await whileAllRun(run, async () => {
           proxy.kill('SIGKILL');

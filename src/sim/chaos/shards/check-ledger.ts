@@ -79,6 +79,8 @@ export function checkLedger(ledger: readonly LedgerEntry[], { options, hasMerge 
         since = { isSplit: false, hasEnded: false };
         break;
       }
+      case 'failed':
+        break;
       default:
         outcomes[entry.type].add(entry.write);
     }

@@ -5,7 +5,7 @@ import type { HostEvent } from './hosts.ts';
 export type LedgerEntry =
   | { readonly type: 'gain' | 'lose'; readonly host: string; readonly id: number; readonly writes: readonly string[] }
   | { readonly type: 'ran'; readonly host: string; readonly id: number; readonly write: string }
-  | { readonly type: 'acknowledged' | 'refused'; readonly write: string }
+  | { readonly type: 'acknowledged' | 'refused' | 'failed'; readonly write: string }
   | {
       readonly type: 'loss';
       readonly id: number;
@@ -25,4 +25,6 @@ export interface ShardSetup {
   readonly callbackMs: number;
   /** Pause between the writes of each host, ms. */
   readonly writeMs: number;
+  /** The hosts also run a singleton with a random state of this size. */
+  readonly largeStateBytes?: number;
 }

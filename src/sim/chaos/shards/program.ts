@@ -1,7 +1,8 @@
 import type { Cluster } from '../../../cluster/cluster.ts';
-import type { Shards } from '../../../cluster/features/shards.ts';
+import type { Shards, Singleton } from '../../../cluster/features/shards.ts';
 import { textOf } from '../../../util/bytes.ts';
 import type { HearsayError } from '../../../util/errors.ts';
+import { HASH_START, hashBytes } from '../../../util/hash.ts';
 import { Prng } from '../../../util/prng.ts';
 import { hashOf } from '../../../util/rendezvous.ts';
 import type { ProgramPort } from './hosts.ts';
@@ -16,6 +17,7 @@ export class ShardProgram {
   readonly #cluster: Cluster;
   readonly #port: ProgramPort<LedgerEntry>;
   readonly #shards: Shards;
+  readonly #large: Singleton | undefined;
   readonly #prng: Prng;
   readonly #running = new Set<Promise<unknown>>();
   #writes = 0;
@@ -23,7 +25,7 @@ export class ShardProgram {
 
   constructor(
     cluster: Cluster,
-    { options, hasMerge, callbackMs, writeMs }: ShardSetup,
+    { options, hasMerge, callbackMs, writeMs, largeStateBytes }: ShardSetup,
     port: ProgramPort<LedgerEntry>,
   ) {
     const { record, sleep } = port;
@@ -58,6 +60,14 @@ export class ShardProgram {
       },
       onLoss: ({ id, reason, state }) => record({ type: 'loss', id, reason, writes: parse(state) }),
     });
+    if (largeStateBytes)
+      this.#large = cluster.singleton('large', {
+        ...(options.quorum && { quorum: options.quorum }),
+        gain: ({ state }): Uint8Array =>
+          state ?? new Uint8Array(new Uint32Array(largeStateBytes / 4).map(() => this.#prng.next()).buffer),
+        answer: (state) => String(hashBytes(HASH_START, state)),
+        lose: (state) => state,
+      });
     for (const event of ['dead', 'zoneUnreachable'] as const) cluster.on(event, () => record({ type: 'split' }));
     void this.#load(writeMs);
   }
@@ -81,6 +91,18 @@ export class ShardProgram {
     return (await Promise.all(KEYS.map((key) => this.#shards.ask(key)))).flatMap(parse);
   }
 
+  /** True when all shards answer. */
+  isServed(): Promise<boolean> {
+    return this.read().then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async hashLargeState(): Promise<string | undefined> {
+    return this.#large && textOf(await this.#large.ask('', { timeoutMs: 0 }));
+  }
+
   /** The number of hosts; 0 until the shards have settled. */
   async settledHosts(): Promise<number> {
     const { isSettled, hosts } = await this.#shards.status();
@@ -98,7 +120,7 @@ export class ShardProgram {
     const write = `${name}/${self.startedAt}/${++this.#writes}`;
     const call = this.#shards.ask(key, write).then(
       () => record({ type: 'acknowledged', write }),
-      ({ code }: HearsayError) => code === 'ERR_SHARD_UNAVAILABLE' && record({ type: 'refused', write }),
+      ({ code }: HearsayError) => record({ type: code === 'ERR_SHARD_UNAVAILABLE' ? 'refused' : 'failed', write }),
     );
     this.#running.add(call);
     await call;

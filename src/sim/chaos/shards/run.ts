@@ -18,15 +18,16 @@ export class ShardRun {
   async play(names: readonly string[], episodes: readonly (readonly HostFault[])[]): Promise<void> {
     const { hosts } = this;
     for (const name of names) await hosts.start(name);
-    await this.#check();
+    await this.check();
     for (const faults of episodes) {
       await hosts.startLoad();
       await Promise.all(faults.map((fault) => hosts.inflict(fault)));
-      await this.#check();
+      await this.check();
     }
   }
 
-  async #check(): Promise<void> {
+  /** Lets the shards settle, and throws when the ledger shows a violation. */
+  async check(): Promise<void> {
     const testbed = this.#testbed;
     const { names, oldest } = this.hosts;
     await this.hosts.settle();
