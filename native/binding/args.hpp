@@ -45,7 +45,7 @@ class Args {
     return array<uint8_t>(index, name, napi_uint8_array, "a Uint8Array");
   }
 
-  /// The same for an Int32Array.
+  /// The memory of an Int32Array. Valid during this call only.
   std::span<uint32_t> words(size_t index, const char* name) {
     return array<uint32_t>(index, name, napi_int32_array, "an Int32Array");
   }

@@ -1,6 +1,6 @@
 /** Deeper nesting is refused. That also ends a circular reference. */
 const DEPTH_MAX = 100;
-/** Most characters of a path in an error. */
+/** Maximum number of characters of a path in an error. */
 const PATH_CHARACTERS = 200;
 
 /** A text that JSON leaves as it is. This test is several times faster than JSON.stringify() in Node 20. */

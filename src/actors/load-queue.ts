@@ -1,6 +1,6 @@
 import type { ShardClock } from '../index.ts';
 
-/** Most loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
+/** Maximum number of loads at a time, so that a burst of cold keys cannot delay commits beyond their deadline. */
 export const LOADS_MAX = 128;
 /**
  * New loads are refused while one has waited this share of the limit. Otherwise further calls would queue at their

@@ -14,7 +14,7 @@ import { decodeAnswer, describeCall, encodeRequest, Refusal } from './wire.ts';
 
 /** Above the limit of a method and that of a commit together, so the caller hears which one has hung. */
 const CALL_TIMEOUT_MS = 10_000;
-/** Most methods whose options are kept. */
+/** Maximum number of methods whose options are kept. */
 const METHODS_MAX = 1024;
 
 interface Limits {

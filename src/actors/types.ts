@@ -65,7 +65,7 @@ export interface ActorsOptions<State, Methods> extends Pick<ShardsOptions, 'coun
   readonly idleMs?: number | undefined;
   /** The limit for one method, and for one operation of the store, ms. Default 4000. */
   readonly timeoutMs?: number | undefined;
-  /** Most unanswered calls of one key. Default 1024. */
+  /** Maximum number of unanswered calls of one key. Default 1024. */
   readonly mailbox?: number | undefined;
   /** How long the actors of a silent host wait for it, ms. Default 1000 with a store, and otherwise 10,000. */
   readonly takeoverMs?: number | undefined;

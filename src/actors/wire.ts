@@ -3,9 +3,12 @@ import { ERROR_CODES, type ErrorCode } from '../util/errors.ts';
 import { CallRefused } from './call-refused.ts';
 import { toJson } from './json.ts';
 
-/** Most bytes of a state, of a call and of a result, as JSON. The last two are the limits of a shard's call. */
+/**
+ * Maximum number of bytes of a state, of a call and of a result, as JSON. The last two are the limits of a shard's
+ * call.
+ */
 export const ACTOR_BYTES_MAX = 1024 * 1024;
-/** Most characters of a key in a message. */
+/** Maximum number of characters of a key in a message. */
 const KEY_CHARACTERS = 100;
 
 /** A running method that waits for a call: its actor, and an id of that run. */

@@ -110,7 +110,7 @@ const QUEUE_SIZES = {
 } as const;
 
 /**
- * The same for thousands of engines in one process: a tenth of the memory. An engine that needs more grows.
+ * Queue sizes for thousands of engines in one process: a tenth of the memory. An engine that needs more grows.
  */
 const COMPACT_QUEUE_SIZES = {
   // Not smaller: growing costs as much as a dozen updates, and all engines would grow at the same

@@ -306,7 +306,7 @@ export interface BroadcastQueue extends Kernel {
  * different times, and they need not reconcile that. The interners keep the keyed hashes of names and profiles.
  */
 export interface Digest extends Kernel {
-  /** Most rows of a table. */
+  /** Maximum number of rows of a table. */
   readonly capacity: number;
   readonly cellCapacity: number;
   readonly rangeCapacity: number;
@@ -357,7 +357,7 @@ export interface Digest extends Kernel {
  * for one call only.
  */
 export interface Delta extends Kernel {
-  /** Most rows per encode(). */
+  /** Maximum number of rows per encode(). */
   readonly capacity: number;
   readonly blockBytes: number;
   readonly slotsOffset: number;

@@ -26,7 +26,7 @@ export const HEADER = {
   magic: 0,
   layoutVersion: 4,
   kernelId: 8,
-  /** Most entries (ids, packets, rows, queue entries). */
+  /** Maximum number of entries (ids, packets, rows, queue entries). */
   capacity: 12,
   /** Entries that are in use. */
   live: 16,
@@ -385,7 +385,7 @@ export const DELTA_FLAG = {
   sameMeta: 64,
   sameIp: 128,
 } as const;
-/** Most bytes that one row can add to a column. Columns are longer than a block by this number. */
+/** Maximum number of bytes that one row can add to a column. Columns are longer than a block by this number. */
 export const DELTA_ROW_BYTES_MAX = 1152;
 
 /** Rounds up to the alignment of sections. */

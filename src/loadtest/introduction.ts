@@ -6,7 +6,7 @@ import { EXT, START_BIT } from '../wire/constants.ts';
 import { encodeNodeState, encodePushPullHeader } from '../wire/messages.ts';
 import { addressOf, nameOf } from './addresses.ts';
 
-/** Most bytes of one node state. */
+/** Maximum number of bytes of one node state. */
 const STATE_BYTES = 160;
 
 /**

@@ -565,7 +565,7 @@ const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
 /** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
 const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;
-/** Most streams that others may have open to the nodes of one thread. */
+/** Maximum number of streams that others may have open to the nodes of one thread. */
 const STREAMS_MAX = 4096;
 /**
  * Buffer size of the socket that serves all nodes of a thread. In production each node has 2 MiB. Without the necessary

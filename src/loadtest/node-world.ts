@@ -14,7 +14,7 @@ export interface ThreadWorld extends Pick<NodeWorld, 'now' | 'soon' | 'after' | 
 }
 
 /**
- * The same for one node. It is one small object. Functions of its own would each be another wait for memory
+ * The world of one node. It is one small object. Functions of its own would each be another wait for memory
  * in each turn.
  */
 export class WorldOfNode implements NodeWorld {

@@ -7,9 +7,9 @@ import { Wheel } from './wheel.ts';
 
 /** Buffer for queued packets, bytes per node of the thread. */
 const MAIL_BYTES = 8192;
-/** Most packets that wait for a paused node. A socket's buffer holds about as many. */
+/** Maximum number of packets that wait for a paused node. A socket's buffer holds about as many. */
 const PAUSED_PACKETS_MAX = 256;
-/** Most turns of nodes in one call of run(). */
+/** Maximum number of turns of nodes in one call of run(). */
 const TURNS_MAX = 64;
 /** Periodic work that has waited for so long gets one of so many turns. */
 const WAIT_MS_MAX = 1000;

@@ -1,6 +1,6 @@
 import type { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 
-/** Most silences that one call reports, and by how much their lengths may differ, ms. */
+/** Maximum number of silences that one call reports, and by how much their lengths may differ, ms. */
 const SILENCES_MAX = 8;
 const SAME_AGE_MS = 50;
 /** A longer pause between two calls means that the machine is behind. Then a call reports more. */

@@ -88,9 +88,9 @@ export interface MemberRef {
 export interface LayerLimits {
   /** Longest accepted body, in a packet and on a stream. */
   readonly bodyBytes: number;
-  /** Most accepted messages per member and second. */
+  /** Maximum number of accepted messages per member and second. */
   readonly perSecond: number;
-  /** Most messages that the layer may send while it handles one. */
+  /** Maximum number of messages that the layer may send while it handles one. */
   readonly answers: number;
   /** Longest part of an ack, at most ACK_BYTES_MAX together with all other layers. Default 0. */
   readonly ackBytes?: number | undefined;

@@ -12,7 +12,7 @@ import type { ShardsStatus } from './types.ts';
 
 /** Names of shards and singletons. */
 export const NAME_PATTERN = /^[\w.:/-]{1,128}$/;
-/** Most names that one member opens. */
+/** Maximum number of names that one member opens. */
 export const SHARD_NAMES_MAX = 1024;
 /** How long an overview waits for the first comparison, ms. */
 const OVERVIEW_SYNC_MS = 2000;

@@ -4,7 +4,7 @@ import type { HostLosses } from './types.ts';
 
 /** A host that is gone is remembered for this long, ms. It is also the highest `takeoverMs`. */
 export const TAKEOVER_MS_MAX = 3_600_000;
-/** Most of them that are remembered after the map has dropped their records. */
+/** Maximum number of them that are remembered after the map has dropped their records. */
 const DEPARTURES_MAX = 1024;
 
 /** A host that is no longer living. */

@@ -1,7 +1,7 @@
 /** A claim begins a generation, and each handoff counts one move. */
 export type Epoch = readonly [generation: number, moves: number];
 
-/** Most generations that a lineage remembers. A copy that is further behind counts as a conflict. */
+/** Maximum number of generations that a lineage remembers. A copy that is further behind counts as a conflict. */
 export const LINEAGE_MAX = 16;
 
 /** Where the state of a copy comes from. */

@@ -15,12 +15,12 @@ import type { CallHeaders, ShardPhase } from './types.ts';
  * Version 1 lacks all three, and the optional fields.
  */
 
-/** Most bytes of a call's data and of its answer. */
+/** Maximum number of bytes of a call's data and of its answer. */
 export const SHARD_CALL_BYTES_MAX = 1024 * 1024;
 export const SHARD_STATE_BYTES_MAX = 16 * 1024 * 1024;
 /** Longest key, in UTF-16 units. */
 export const KEY_LENGTH_MAX = 1024;
-/** Most bytes of a call's headers, as JSON. */
+/** Maximum number of bytes of a call's headers, as JSON. */
 export const CALL_HEADERS_BYTES_MAX = 8192;
 export const STORE_ERROR_CHARACTERS = 200;
 /** Twice the findings of a survey of all shards. */

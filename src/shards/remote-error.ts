@@ -1,8 +1,8 @@
 import { type Fields, jsonOf } from './messages.ts';
 
-/** Most characters of an exception's message, name and code that are sent to the caller. */
+/** Maximum number of characters of an exception's message, name and code that are sent to the caller. */
 const TEXT_CHARACTERS = 1000;
-/** The same for its stack: about a hundred frames. */
+/** Maximum number of characters of its stack: about a hundred frames. */
 const STACK_CHARACTERS = 8000;
 
 /** The `cause` of ERR_ANSWER_FAILED: what `answer` has thrown at the owner. */

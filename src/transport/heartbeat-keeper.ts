@@ -2,7 +2,7 @@ import type { Address } from '../util/address.ts';
 
 /**
  * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
- * packets of a member when idle, and repeat the same bytes, also with encryption. So a driver can deal with them without the
+ * packets of an idle member, and repeat the same bytes, also with encryption. So a driver can deal with them without the
  * engine.
  */
 export interface HeartbeatKeeper {

@@ -100,7 +100,7 @@ export function encryptInto(
   return at + 1 + box.length;
 }
 
-/** The same for a message that may be too long for one turn. */
+/** Like encryptInto(), for a message that may be too long for one turn. */
 export function* encryptInTurns(
   ...[out, at, key, version, nonces, plain, aad]: Parameters<typeof encryptInto>
 ): SlicedTask<number> {

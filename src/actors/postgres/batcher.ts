@@ -10,7 +10,7 @@ import {
   rollbackCode,
 } from './pool.ts';
 
-/** Most operations of one statement, and the length of their states from which it takes no more. */
+/** Maximum number of operations of one statement, and the length of their states from which it takes no more. */
 export const BATCH_OPERATIONS_MAX = 256;
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 /** The share of its time after which an operation is no longer sent, so that it fails with a known outcome. */
@@ -22,7 +22,7 @@ const LANES = 2;
 /** A conflict is retried at once this often, and then after a pause that doubles up to the limit, ms. */
 const QUICK_TRIES = 3;
 const PAUSE_MAX_MS = 400;
-/** Most tries on connections that turn out to be dead. Each failure removes one from the pool. */
+/** Maximum number of tries on connections that turn out to be dead. Each failure removes one from the pool. */
 const CONNECTION_TRIES = 32;
 const LOCK_NOT_AVAILABLE = '55P03';
 /** A serialization failure and a deadlock. */

@@ -15,14 +15,14 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 
 /** Sizes of a broadcast queue. All memory is allocated at once; the queue never grows by itself. */
 export interface BroadcastQueueArenaOptions {
-  /** Most messages that can wait. */
+  /** Maximum number of messages that can wait. */
   capacity: number;
   /** Bytes of the heap. Queued messages may fill three quarters of it. At least 4,096. */
   heapBytes: number;
-  /** Most packets that one fill() can make. */
+  /** Maximum number of packets that one fill() can make. */
   requestCapacity: number;
   /**
-   * Most tokens that one call can report. At least capacity + inItemCapacity, so that no token gets lost;
+   * Maximum number of tokens that one call can report. At least capacity + inItemCapacity, so that no token gets lost;
    * smaller values are raised.
    */
   finishedCapacity: number;
@@ -30,7 +30,7 @@ export interface BroadcastQueueArenaOptions {
   inBytes: number;
   /** Bytes of the section in which packets are written. */
   outBytes: number;
-  /** Most messages that one enqueue() can take. */
+  /** Maximum number of messages that one enqueue() can take. */
   inItemCapacity: number;
   /** True: use a SharedArrayBuffer. */
   shared: boolean;

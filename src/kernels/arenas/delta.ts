@@ -5,7 +5,7 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 
 /** Capacities of a delta. */
 export interface DeltaArenaOptions {
-  /** Most rows per encode(). */
+  /** Maximum number of rows per encode(). */
   readonly capacity: number;
   /** Longest block. Default 32 KiB. */
   readonly blockBytes?: number;

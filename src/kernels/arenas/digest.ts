@@ -4,13 +4,13 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 
 /** Capacities of a digest. */
 export interface DigestArenaOptions {
-  /** Most rows of a table. */
+  /** Maximum number of rows of a table. */
   readonly capacity: number;
-  /** Most cells of a sketch, ours or theirs. Default 6144, enough for about 4,000 differing items. */
+  /** Maximum number of cells of a sketch, ours or theirs. Default 6144, enough for about 4,000 differing items. */
   readonly cellCapacity?: number;
-  /** Most ranges. Default 1024. */
+  /** Maximum number of ranges. Default 1024. */
   readonly rangeCapacity?: number;
-  /** Most names that peel() can find or match() can look for. Default 8192. */
+  /** Maximum number of names that peel() can find or match() can look for. Default 8192. */
   readonly nameCapacity?: number;
   readonly shared?: boolean;
 }

@@ -3,7 +3,7 @@ import { align8, BLOCK_BYTES_MAX, HEADER, INTERNER, INTERNER_ENTRY, KERNEL_ID } 
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
 export interface InternerArenaOptions {
-  /** Most byte strings at the same time. */
+  /** Maximum number of byte strings at the same time. */
   readonly capacity: number;
   /** Heap size for the strings, bytes. Each string takes the smallest of BLOCK_SIZES that holds it. */
   readonly heapBytes: number;

@@ -4,11 +4,11 @@ import { align8, CHANGE, HEADER, KERNEL_ID, ROW, TABLE } from '../layout.ts';
 import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaHeader } from './header.ts';
 
 export interface MemberTableArenaOptions {
-  /** Most members that can be known, dead ones included. At most 2^21. */
+  /** Maximum number of members that can be known, dead ones included. At most 2^21. */
   readonly capacity: number;
   /** Capacity of the interner of names that belongs to this table. */
   readonly nameCapacity: number;
-  /** Most changes that one call can list. Default 1024. */
+  /** Maximum number of changes that one call can list. Default 1024. */
   readonly outCapacity?: number;
   /**
    * Working space of sample(), in slots. At least three times the largest count that will be asked for.

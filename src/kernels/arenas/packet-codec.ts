@@ -4,9 +4,9 @@ import { allocateArena, checkArenaEnd, checkArenaHeader, checkCount, writeArenaH
 
 /** Sizes of a packet codec. They are fixed until the arena is grown. */
 export interface PacketCodecOptions {
-  /** Most datagrams per index() call. */
+  /** Maximum number of datagrams per index() call. */
   readonly packetCapacity: number;
-  /** Most messages per index() call, or node states per indexState() call. */
+  /** Maximum number of messages per index() call, or node states per indexState() call. */
   readonly recordCapacity: number;
   /** Bytes for received datagrams, or for one push/pull body. */
   readonly inboxBytes: number;

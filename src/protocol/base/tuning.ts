@@ -77,8 +77,8 @@ export const TUNING = {
    */
   deadNodeReclaimMs: { default: 1, min: 0, max: 0x7fffffff },
   /**
-   * Most members that are kept. Updates about more members are refused and counted, so that nobody can fill
-   * the memory.
+   * Maximum number of members that are kept. Updates about more members are refused and counted, so that
+   * nobody can fill the memory.
    */
   membersMax: { default: 131072, min: 1, max: 1 << 20 },
   /** Exchange only the differences with members that can do this too. Needs `extensions`. */

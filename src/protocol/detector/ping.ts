@@ -8,7 +8,7 @@ import { UPDATE_BYTES_MAX } from '../packets/direct-updates.ts';
 import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 
-/** Most bytes of a ping or indirect ping: two names of 512 bytes and the rest. */
+/** Maximum number of bytes of a ping or indirect ping: two names of 512 bytes and the rest. */
 export const PING_BYTES_MAX = 1536;
 /** All engines of a thread use it, each during one call. */
 const scratch = new Uint8Array(2 * PING_BYTES_MAX);

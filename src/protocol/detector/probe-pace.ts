@@ -5,7 +5,7 @@ import { BURST } from '../table/join-burst.ts';
 
 /** A member rests after this many periods without a late answer. */
 const CALM_PERIODS = 5;
-/** A member when idle works in one of this many periods. */
+/** An idle member works in one of this many periods. */
 export const REST_PERIODS = 4;
 
 /**

@@ -10,7 +10,7 @@ import type { ProbeParts } from './parts.ts';
 import { RingProbe } from './ring-probe.ts';
 import { AWAITS_LIST_MS } from './timing.ts';
 
-/** Most successors that are probed one after the other without a pause, when each turns out to be dead. */
+/** Maximum number of successors that are probed one after the other without a pause, when each turns out to be dead. */
 const WALK_MAX = 8;
 /** So many forwarded acks in a row show that the direct path is broken. */
 const FORWARDED_MAX = 10;

@@ -5,7 +5,7 @@ import { scaledProbeIntervalMs } from '../base/math.ts';
 /** A timer of the ring that fires this late shows that we are busy: answers may be unread. */
 export const isLateOnRing = (config: Config, lateMs: number): boolean => lateMs > config.ringTimeoutMs >> 2;
 
-/** The same for a timer of the walk. */
+/** A timer of the walk that fires this late shows that we are busy. */
 export const isLateOnWalk = (config: Config, lateMs: number): boolean => lateMs > config.probeTimeoutMs >> 2;
 
 /** The time of a probe of the walk. It grows with the health score (Lifeguard). */

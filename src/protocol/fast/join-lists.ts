@@ -29,7 +29,7 @@ const JOIN_MS = 20;
 const PAUSE_MS = 20;
 /** A leader begins a round at most this often, ms. Anybody can send it a list. */
 export const REPEAT_MS = 500;
-/** Most members that are sent a list concurrently; fewer when the lists have many rows. */
+/** Maximum number of members that are sent a list concurrently; fewer when the lists have many rows. */
 const AT_ONCE = 8;
 const ROWS_AT_ONCE = 8192;
 

@@ -2,7 +2,7 @@ import { transmitLimit } from '../base/math.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 
-/** Most messages of layers that are gossiped at the same time. A new one removes the oldest. */
+/** Maximum number of messages of layers that are gossiped at the same time. A new one removes the oldest. */
 const MESSAGES_MAX = 1024;
 
 interface Item {

@@ -13,7 +13,7 @@ import { LayerViews } from './layer-view.ts';
 import { MemberRefs } from './member-refs.ts';
 import { type ZoneActions, zoneViewOf } from './zone-view.ts';
 
-/** Most payload bytes of our acks. More would leave no space for updates. */
+/** Maximum number of payload bytes of our acks. More would leave no space for updates. */
 export const ACK_BYTES_MAX = 512;
 /** Layers of programs have ids from here on. Lower ids are hearsay's own. */
 const PROGRAM_ID_MIN = 16;

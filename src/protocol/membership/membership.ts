@@ -27,7 +27,7 @@ const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
   onChange(nowMs: number, slot: number): void;
-  /** The same for a run of living members. */
+  /** A run of living members has changed. */
   onRun(nowMs: number, slots: Int32Array): void;
   /** Is called once after one or more changes. */
   afterChanges(nowMs: number): void;
@@ -365,7 +365,7 @@ export class Membership {
   }
 
   /**
-   * The same for a run of new metadata. Only the changes from `keptFrom` on are remembered. Returns false when each
+   * Acts on a run of new metadata. Only the changes from `keptFrom` on are remembered. Returns false when each
    * needs handling of its own.
    */
   #applyUpdates(nowMs: number, first: number, slots: Int32Array, keptFrom: number): boolean {

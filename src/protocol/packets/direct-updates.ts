@@ -5,7 +5,7 @@ import type { Context } from '../table/context.ts';
 import { pickedSlot } from '../table/table-fields.ts';
 import { type Outbox, SEND } from './outbox.ts';
 
-/** Most bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
+/** Maximum number of bytes of an update, also together with a ping: four fields of 512 bytes, and the rest. */
 export const UPDATE_BYTES_MAX = 2304;
 /** All engines of a thread use it, each during one call. */
 const parts = new Uint8Array(UPDATE_BYTES_MAX);
@@ -111,7 +111,7 @@ export class DirectUpdates {
 }
 
 /**
- * Most packets in answer to one datagram. An honest datagram carries one request and gets an ack, or from a relay a
- * nack and a late ack.
+ * Maximum number of packets in answer to one datagram. An honest datagram carries one request and gets an
+ * ack, or from a relay a nack and a late ack.
  */
 export const ANSWERS_MAX = 3;

@@ -1,6 +1,6 @@
 import type { Address } from '../../util/address.ts';
 
-/** Most buffers that wait for an outbox, and the longest memory for messages that is kept. */
+/** Maximum number of buffers that wait for an outbox, and the longest memory for messages that is kept. */
 const IDLE_MAX = 16;
 const KEPT_BYTES_MAX = 65536;
 

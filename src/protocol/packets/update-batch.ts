@@ -4,7 +4,7 @@ import type { TableView } from '../table/table-view.ts';
 import { UPDATE_BYTES_MAX } from './direct-updates.ts';
 import { COMPOUND_HEADER_BYTES, type Outbox, PART_BYTES, SEND } from './outbox.ts';
 
-/** Most bytes of waiting updates. */
+/** Maximum number of bytes of waiting updates. */
 const WAITING_BYTES_MAX = 65536;
 /** All engines of a thread use it, each during one call. */
 const update = new Uint8Array(UPDATE_BYTES_MAX);

@@ -4,7 +4,7 @@ import type { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
 import { BLOCK_BYTES_MAX, finishedToken, queueCounter, setItem } from '../table/queue-fields.ts';
 
-/** Most queued broadcasts, and the average bytes reserved for each. */
+/** Maximum number of queued broadcasts, and the average bytes reserved for each. */
 export const ENTRIES_MAX = 8192;
 const ENTRY_BYTES = 256;
 const GROWTH = 3;

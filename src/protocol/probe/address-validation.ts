@@ -12,7 +12,7 @@ import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
 import { RecordView } from '../table/record-view.ts';
 
-/** Most newcomers that we ask at the same time. Updates about more are ignored. */
+/** Maximum number of newcomers that we ask at the same time. Updates about more are ignored. */
 export const VALIDATIONS_MAX = 1024;
 
 /** Pings to a newcomer that does not answer. */

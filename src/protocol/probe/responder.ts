@@ -15,9 +15,11 @@ import { type Outbox, SEND } from '../packets/outbox.ts';
 import type { Context } from '../table/context.ts';
 import type { RecordView } from '../table/record-view.ts';
 
-/** Most pings on behalf of others at the same time. More are refused, so that nobody can fill our memory. */
+/**
+ * Maximum number of pings on behalf of others at the same time. More are refused, so that nobody can fill our memory.
+ */
 export const RELAYS_MAX = 1024;
-/** Most connections that we try at the same time as the witness of a crash. */
+/** Maximum number of connections that we try at the same time as the witness of a crash. */
 export const WITNESS_STREAMS_MAX = 8;
 /** A relay sends up to two packets: a nack, and an ack that comes later. */
 const RELAY_ANSWERS = 2;

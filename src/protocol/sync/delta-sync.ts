@@ -45,7 +45,7 @@ const LONG_STEP_ROWS = 1024;
 const WAIT_TURNS_MAX = 256;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
-/** Most addresses that are remembered for a full exchange next time. */
+/** Maximum number of addresses that are remembered for a full exchange next time. */
 const DISTRUSTED_MAX = 1024;
 
 /** A message that is being made. All of them have the same shape, which V8 handles much faster. */

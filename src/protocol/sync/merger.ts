@@ -21,7 +21,7 @@ import { VersionCheck } from './versions.ts';
  */
 const TURN_POINTS = 1000;
 /**
- * The same for the answer to a request of ours. Usually it belongs to a join, which somebody waits for. With
+ * The work per turn on the answer to a request of ours. Usually it belongs to a join, which somebody waits for. With
  * short turns the pauses would take as long as the work, and on a busy machine three times as long.
  */
 const OWN_TURN_POINTS = 5000;
@@ -34,7 +34,9 @@ const LISTED_POINTS = 4;
 /** Node states per call of the codec, while checking and while merging. */
 const CHECK_NODES = 512;
 const APPLY_NODES = 160;
-/** Most bytes for one call of the codec, and how many bytes cost a point. A node state has at most 64 KiB. */
+/**
+ * Maximum number of bytes for one call of the codec, and how many bytes cost a point. A node state has at most 64 KiB.
+ */
 const CALL_BYTES = 256 * 1024;
 const POINT_BYTES = 256;
 /** Reserve for node states that are longer than the others. */

@@ -5,7 +5,7 @@ import type { Pings } from '../probe/pings.ts';
 import type { Context } from '../table/context.ts';
 import type { PushPull } from './push-pull.ts';
 
-/** Most moves that are checked at the same time. Anybody can report one. */
+/** Maximum number of moves that are checked at the same time. Anybody can report one. */
 export const MOVE_CHECKS_MAX = 3;
 /** Unanswered pings to the old address before we believe that nobody is there. */
 const PINGS = 3;

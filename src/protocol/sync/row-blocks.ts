@@ -5,7 +5,7 @@ import { blockNeeds } from '../../wire/sync-message.ts';
 import { scratchBytes, setInboxLength } from '../table/codec-fields.ts';
 import { encodedBlock, selectRows } from '../table/sync-fields.ts';
 
-/** Most rows of one block. */
+/** Maximum number of rows of one block. */
 export const BLOCK_ROWS = 8192;
 
 /** A block of rows of the member table. `used`: how many slots are done; with 0, not even one row fits. */

@@ -20,7 +20,7 @@ const FEW_ROWS = 32;
 /** Rows per call of the kernel. */
 const MERGE_ROWS = 64;
 /**
- * Most changes of the table in one turn. Each causes an event and updates to pass on, about 16 us without
+ * Maximum number of changes of the table in one turn. Each causes an event and updates to pass on, about 16 us without
  * C++.
  */
 const TURN_CHANGES = 256;

@@ -106,7 +106,7 @@ export class RecordView implements AliveParts {
   isNamed(name: Uint8Array): boolean {
     return this.#equals(RECORD.nameOffset, name);
   }
-  /** The same for `from`. */
+  /** True when `from` has these bytes. */
   isFrom(name: Uint8Array): boolean {
     return this.#equals(RECORD.fromOffset, name);
   }

@@ -36,7 +36,7 @@ export interface Scope {
   reset(): void;
 }
 
-/** Most remote zones that we send updates to. Bounded because anybody can invent zones. */
+/** Maximum number of remote zones that we send updates to. Bounded because anybody can invent zones. */
 export const ZONES_MAX = 64;
 
 /** The scope of a member that has a zone. */

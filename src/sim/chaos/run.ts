@@ -15,9 +15,9 @@ export const REPAIR_MS = 90_000;
 const ROLL_CALL_MS = 5000;
 /** A process that waits this long for a CPU may rightly be declared dead, ms. */
 const STARVED_MS = 200;
-/** Most roll calls of one checkpoint. The last one counts, whatever disturbs it. */
+/** Maximum number of roll calls of one checkpoint. The last one counts, whatever disturbs it. */
 const ROLL_CALLS_MAX = 4;
-/** Most members that call all others at a checkpoint: half of them the youngest, half drawn. */
+/** Maximum number of members that call all others at a checkpoint: half of them the youngest, half drawn. */
 const CALLERS_MAX = 8;
 /** The pause between two comparisons of the views grows from the first value to the second, ms. */
 const POLL_MS = { first: 250, max: 2000 } as const;

@@ -1,6 +1,6 @@
 import { nameOf, type View } from './history.ts';
 
-/** Most differing items that a problem names. */
+/** Maximum number of differing items that a problem names. */
 const NAMED_MAX = 3;
 
 /** Says how the members' lists differ from the running processes; undefined when they do not. */

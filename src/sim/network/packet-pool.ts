@@ -1,8 +1,8 @@
-/** Most buffers that are kept per length. */
+/** Maximum number of buffers that are kept per length. */
 const KEPT_PER_LENGTH = 1024;
 /** Longer buffers are left to the garbage collector. */
 const LENGTH_MAX = 2048;
-/** Most memory that is kept. */
+/** Maximum memory that is kept. */
 const BYTES_MAX = 32 * 1048576;
 
 /**

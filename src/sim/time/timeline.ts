@@ -1,6 +1,6 @@
 import { EventHeap } from './event-heap.ts';
 
-/** Most steps at the same virtual time. With more, engines are probably triggering each other for ever. */
+/** Maximum number of steps at the same virtual time. With more, engines are probably triggering each other for ever. */
 const STEPS_AT_ONE_TIME_MAX = 1_000_000;
 
 /** What the timeline needs to know of a node. */

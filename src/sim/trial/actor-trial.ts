@@ -8,7 +8,7 @@ import { describeFault, SHARDS_SETTLE_MS } from '../chaos/shards/hosts.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
-/** Most hosts at once, and a quorum above half of them. */
+/** Maximum number of hosts at once, and a quorum above half of them. */
 const HOSTS_MAX = 5;
 const QUORUM = 3;
 const EPISODES = 2;

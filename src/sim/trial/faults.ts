@@ -5,7 +5,7 @@ import type { Simulation } from '../simulation.ts';
 import { drawFalseState, drawLie, LIAR } from './lies.ts';
 import { type Fault, SAFETY_PERIODS } from './parameters.ts';
 
-/** Most messages that one node broadcasts at once: more than its queue can hold. */
+/** Maximum number of messages that one node broadcasts at once: more than its queue can hold. */
 const FLOOD_MAX = 200;
 const LIES_PER_PERIOD = 2;
 

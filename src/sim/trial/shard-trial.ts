@@ -6,7 +6,7 @@ import { ShardRun } from '../chaos/shards/run.ts';
 import { SimulatedHostTestbed } from '../chaos/shards/simulated-testbed.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
-/** Most hosts at once, and a quorum above half of them. */
+/** Maximum number of hosts at once, and a quorum above half of them. */
 const HOSTS_MAX = 5;
 const QUORUM = 3;
 const EPISODES = 2;
