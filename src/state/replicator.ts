@@ -228,6 +228,8 @@ export class Replicator {
   }
 
   #receiveForMap(nowMs: number, from: string, message: Uint8Array): void {
+    // A record that lost against a wrong stamp would count as seen, and stay lost. An exchange brings it later.
+    if (this.#clock.awaitsVote(nowMs)) return;
     const length = message[0] ?? 0;
     if (from === '' || length === 0 || message.length < length + 2) {
       this.stats.refused++;

@@ -72,6 +72,8 @@ export class ClusterClock {
   /** The machine's clock has jumped since the last vote. */
   #hasJumped = false;
   #isConfirmed = false;
+  /** We have followed a jump because nobody answered. */
+  #hasFollowed = false;
   #vote: Vote | undefined;
   #votedMs = Number.NEGATIVE_INFINITY;
   /** When tick() is due. */
@@ -102,6 +104,11 @@ export class ClusterClock {
   /** True while a vote runs, or is needed and about to begin. */
   get isVoting(): boolean {
     return this.#vote !== undefined || (this.#peers.size > 0 && !Number.isFinite(this.#votedMs));
+  }
+
+  /** True when our latest stamps may be wrong, and a vote is about to show whether they are. */
+  awaitsVote(nowMs: number): boolean {
+    return this.#hasFollowed && (this.#vote !== undefined || this.#peers.size === 0 || this.dueMs <= nowMs);
   }
 
   /** `isLive`: it is another live member that has maps. */
@@ -187,6 +194,7 @@ export class ClusterClock {
     const own = this.#ownBallot();
     this.#isConfirmed = ballots.size > 0;
     if (this.#isConfirmed) {
+      this.#hasFollowed = false;
       const chosenMs = choose(own, [...ballots.values()], voters.length + 1);
       if (agree(chosenMs, own.machineMs)) this.#correct(0, true);
       else if (!agree(chosenMs, own.usedMs)) this.#correct(chosenMs - own.machineMs, true);
@@ -204,6 +212,7 @@ export class ClusterClock {
     this.#correctionMs = correctionMs;
     if (Math.abs(byMs) <= TOLERANCE_MS / 2) return;
     this.#sinceMs = this.#port.now();
+    this.#hasFollowed = !isVoted;
     this.#port.stepped(byMs, isVoted);
   }
 

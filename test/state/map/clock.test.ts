@@ -62,7 +62,11 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
   });
 
   // Guarantee map-12
-  it('while its node is cut off keeps the order of its writes and those of the others', () => {
+  it.each([
+    [0, true],
+    [510, false],
+    [680, false],
+  ])('while its node is cut off keeps the order of all writes (healed after %i ms, by join(): %s)', (ms, joins) => {
     const { simulation, maps } = mapCluster(3);
     const [first, other] = maps as [ReplicatedMap, ReplicatedMap];
     for (const key of ['a', 'b', 'd']) other.set(key, 'old');
@@ -77,8 +81,9 @@ describe.each([-300_000, 300_000, -1_600_000_000_000])('a clock that is wrong by
     first.delete('d');
     simulation.run(2000);
     other.set('b', 'second');
+    simulation.run(ms);
     heal();
-    simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
+    if (joins) simulation.act('n0', (engine, now) => engine.join(now, [simulation.node('n1').address]));
     simulation.run(30_000);
     for (const map of maps) expect(contentOf(map)).toEqual({ a: 'second', b: 'second' });
   });
