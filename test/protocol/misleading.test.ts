@@ -65,6 +65,20 @@ it('a member that is heard only through others stays alive, and its watcher name
   expect(unreached).toEqual([{ at: watcher, type: 'unreached', name: 'n0', by: 'packet' }]);
 });
 
+it('a suspicion that follows a failed stream ping has an open poll, whose veto keeps the member alive', () => {
+  const sim = acquainted(12, { seed: 1, history: 0 }, 10_000);
+  const [suspicions, deaths] = [eventsOf(sim, 'suspect'), eventsOf(sim, 'dead')];
+  const watcher = watcherOf(sim, 'n0');
+  const friend = sim.up.find(({ name }) => name !== 'n0' && name !== watcher).name;
+  // Every other heartbeat arrives, and only one member reaches their sender.
+  sim.rule(({ from, to, nowMs }) =>
+    (to === 'n0' && from !== friend) || (from === 'n0' && to === watcher && nowMs % 500 < 250) ? 'drop' : undefined,
+  );
+  sim.run(20_000);
+  expect(suspicions.length).toBeGreaterThan(0);
+  expect(deaths).toEqual([]);
+});
+
 it('a member that takes no connections stays alive, and its watcher names it', () => {
   const sim = acquainted(5, { seed: 1, history: 0 }, 10_000);
   const [unreached, deaths] = [eventsOf(sim, 'unreached'), eventsOf(sim, 'dead')];
