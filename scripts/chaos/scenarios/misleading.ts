@@ -55,7 +55,7 @@ export const MISLEADING: readonly Scenario[] = [
           proxy.kill('SIGKILL');
           await once(proxy, 'exit');
           proxy = await startProxy();
-          await run.work(2000);
+          await testbed.wait(2000);
         });
       const { edge } = await testbed.host('b');
       const resets = `tcp dport ${PORT} reject with tcp reset`;
@@ -68,6 +68,8 @@ export const MISLEADING: readonly Scenario[] = [
         names.some((name) => warningOf(run, name, 'HEARSAY_TCP_BLOCKED')?.startsWith('"b"')),
       );
       await edge.setTable('firewall', '');
+      // An unreliable send() would arrive twice.
+      for (const name of names) await (await testbed.host(name)).edge.run('nft delete table ip twice || true');
       await run.settle();
     },
   },

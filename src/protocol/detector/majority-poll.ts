@@ -11,7 +11,6 @@ import { SIZE_KEPT_MS, vetoMs } from './timing.ts';
 const LEAD = 16;
 /** The sample doubles with each attempt, from LEAD members up to this many. */
 const POLLED_MAX = 64;
-const ATTEMPTS = 3;
 
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
@@ -69,7 +68,6 @@ export class MajorityPoll {
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
   #sampleSize: number;
-  #attempts = 0;
   #vetoEndMs: number | undefined;
 
   constructor(
@@ -111,7 +109,7 @@ export class MajorityPoll {
 
   /** Asks those who have not answered. Call it only together with a packet to the accused. */
   send(): void {
-    if (this.witness !== undefined || this.isWon || this.#attempts++ >= ATTEMPTS) return;
+    if (this.witness !== undefined || this.isWon || this.#sampleSize > POLLED_MAX) return;
     for (const voter of this.#voters.slice(this.#asked.length, this.#sampleSize)) {
       const ping = new Ping(this.#port, this.#hasCrashed ? voter : this.#accused, (isAck) =>
         this.#onVote(voter, isAck),
