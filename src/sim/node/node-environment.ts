@@ -31,6 +31,7 @@ export function blockProgram(node: SimNode, ms: number, timeline: Timeline, flow
 
 /** The clock for a node's program. After a crash it never calls back. */
 export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
+  const { life } = node;
   const asInput =
     (run: () => void): (() => void) =>
     () => {
@@ -41,10 +42,11 @@ export function clockOf(node: SimNode, timeline: Timeline, flow: Flow): Clock {
   return {
     now: () => node.clockMs(timeline.nowMs),
     wallMs: () => node.wallMs(timeline.nowMs),
-    soon: (run) => timeline.at(0, node, asInput(run)),
+    // Promises of an ended process may still continue.
+    soon: (run) => node.life === life && timeline.at(0, node, asInput(run)),
     after: (ms, run) => {
       // A timer may be cancelled while it is in the backlog.
-      let isWanted = true;
+      let isWanted = node.life === life;
       const cancel = timeline.timer(
         ms,
         node,
