@@ -18,8 +18,8 @@ export class Retransmission {
   #timeoutMs = FIRST_TIMEOUT_MS;
   /** Our turn goes over streams, and no answer has come. */
   #isStreaming = false;
-  /** The numbers of the other side's last two packets; undefined before its first message. */
-  #heard: readonly number[] | undefined;
+  /** The number of the other side's last packet, 0 = none; undefined before its first message. */
+  #heard: number | undefined;
   /** The other side's first message, if it has no number. A copy of it is recognized by its bytes. */
   #opening: Uint8Array | undefined;
 
@@ -56,10 +56,12 @@ export class Retransmission {
   /** Notes a message of the other side. Returns false when it has arrived before. */
   accept(number: number, isRepeated: boolean, body: Uint8Array): boolean {
     const heard = this.#heard;
-    if (number > 0 && heard?.includes(number)) return false;
-    if (number === 0 && heard && (isRepeated || (this.#opening && bytesEqual(this.#opening, body)))) return false;
-    if (number === 0 && !heard) this.#opening = body;
-    this.#heard = number > 0 ? [heard?.at(-1) ?? 0, number] : (heard ?? []);
+    // The sides take turns, so any number but the next belongs to a late copy.
+    if (number > 0 && number !== ((heard ?? 0) % NUMBERS) + 1) return false;
+    const isFirst = heard === undefined;
+    if (number === 0 && !isFirst && (isRepeated || (this.#opening && bytesEqual(this.#opening, body)))) return false;
+    if (number === 0 && isFirst) this.#opening = body;
+    this.#heard = number > 0 ? number : (heard ?? 0);
     this.#isStreaming = false;
     this.dueMs = Number.POSITIVE_INFINITY;
     return true;
