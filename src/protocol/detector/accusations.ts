@@ -66,7 +66,9 @@ export class Accusations implements AccusationScreen {
       if (slot < 0 && record.isNamed(self.name) && this.#isDeaf()) record.refuse();
       if (slot < 0 || members.ext(slot) === 0) continue;
       if (scope.has(slot)) {
-        if (members.status(slot) === STATUS.alive)
+        // Our own suspicion is long when the member looked invented.
+        const isDeclared = status === STATUS.dead && policyOf(this.#context, slot).checksFirst;
+        if (isDeclared || members.status(slot) === STATUS.alive)
           this.#check(slot, MESSAGE.suspect, self.name, status === STATUS.dead ? 'dead' : 'suspect');
       } else if (status === STATUS.dead) {
         // Only a known sender can pass on the dead declaration of another zone.
