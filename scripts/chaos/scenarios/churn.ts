@@ -10,13 +10,13 @@ export const CHURN: readonly Scenario[] = [
   {
     name: 'long-partition',
     claim: 'two halves that were apart for longer than every default timeout become one, with all their writes',
-    async play(run) {
+    async play(run, testbed) {
       await form(run, 'seed', 'a', 'b', 'c', 'd', 'e');
       await run.setNetwork({ isCut: splitOff('c', 'd', 'e') });
       await run.work(130_000);
       await run.settle();
-      const told = new Set(eventsOf(run, 'rejoined'));
-      assert.equal(told.size, 6, `all six were declared dead, but only these got 'rejoined': ${[...told]}`);
+      // The notices are held for a second, which may be longer than the merge takes.
+      await within(testbed, 5000, "all six get 'rejoined'", () => new Set(eventsOf(run, 'rejoined')).size === 6);
     },
   },
   {
