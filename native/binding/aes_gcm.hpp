@@ -43,6 +43,8 @@ class AesGcm : public Handle<AesGcm> {
     return info.Env().Undefined();
   }
 
+  io::AesGcm* cipher() { return &cipher_; }
+
  private:
   io::AesGcm cipher_;
 };

@@ -26,17 +26,21 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
   Napi::Value merge(const Napi::CallbackInfo& info) {
     Args args(info);
     const double now_ms = args.f64(0, "nowMs");
-    const auto codec = args.bytes(1, "codec");
-    const uint32_t first = args.u32(2, "first");
-    const uint32_t count = args.u32(3, "count");
+    const auto [view, first, count] = records_of(args);
     const uint32_t flags = args.u32(4, "flags");
-    kernels::RecordView view;
-    if (!args.failed() && !view.attach(codec.data(), codec.size())) args.reject("codec", "the arena of a packet codec");
-    if (!args.failed() && uint64_t{first} + count > view.capacity()) {
-      args.reject("first + count", "at most the record capacity");
-    }
     if (args.failed()) return {};
     return number(info, kernel_.merge(now_ms, view, first, count, flags));
+  }
+
+  /// (nowMs: f64, codec, first, count as for merge, ip: Uint8Array, port: u32) -> 1 when all records are done, else 0.
+  Napi::Value absorb(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const double now_ms = args.f64(0, "nowMs");
+    const auto [view, first, count] = records_of(args);
+    const auto ip = args.bytes(4, "ip");
+    const uint32_t port = args.u32(5, "port");
+    if (args.failed()) return {};
+    return number(info, kernel_.absorb(now_ms, view, first, count, ip, port));
   }
 
   /// (nowMs: f64, slot: i32, kind: u32, incarnation: u32, evidence: u32) -> number of changes listed.
@@ -60,22 +64,24 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
     return number(info, kernel_.next_probe(now_ms, reap_after_ms));
   }
 
-  /// (ext: u32) -> void.
+  /// (ext: u32, nowMs: f64) -> void.
   Napi::Value set_own_ext(const Napi::CallbackInfo& info) {
     Args args(info);
     const uint32_t ext = args.u32(0, "ext");
+    const double now_ms = args.f64(1, "nowMs");
     if (args.failed()) return {};
-    kernel_.set_own_ext(ext);
+    kernel_.set_own_ext(ext, now_ms);
     return info.Env().Undefined();
   }
 
-  /// (slot: i32, ext: u32) -> 1 if a change was listed, else 0.
+  /// (slot: i32, ext: u32, nowMs: f64) -> 1 if a change was listed, else 0.
   Napi::Value note_ext(const Napi::CallbackInfo& info) {
     Args args(info);
     const int32_t slot = args.i32(0, "slot");
     const uint32_t ext = args.u32(1, "ext");
+    const double now_ms = args.f64(2, "nowMs");
     if (args.failed()) return {};
-    return number(info, kernel_.note_ext(static_cast<uint32_t>(slot), ext));
+    return number(info, kernel_.note_ext(static_cast<uint32_t>(slot), ext, now_ms));
   }
 
   /// (out: Uint8Array, at: u32, first: u32, count: u32) -> end offset, or -(length that `out` must have).
@@ -105,6 +111,25 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
   }
 
  private:
+  struct Records {
+    kernels::RecordView view;
+    uint32_t first;
+    uint32_t count;
+  };
+
+  /// Arguments 1 to 3.
+  static Records records_of(Args& args) {
+    const auto codec = args.bytes(1, "codec");
+    const uint32_t first = args.u32(2, "first");
+    const uint32_t count = args.u32(3, "count");
+    kernels::RecordView view;
+    if (!args.failed() && !view.attach(codec.data(), codec.size())) args.reject("codec", "the arena of a packet codec");
+    if (!args.failed() && uint64_t{first} + count > view.capacity()) {
+      args.reject("first + count", "at most the record capacity");
+    }
+    return {view, first, count};
+  }
+
   HandleRef<Interner> names_;
   HandleRef<Interner> profiles_;
 };
@@ -116,6 +141,7 @@ inline void register_member_table(Napi::Env env, AddonData& data, Napi::Object e
        MemberTable::method<&MemberTable::accuse>("accuse"), MemberTable::method<&MemberTable::next_probe>("nextProbe"),
        MemberTable::method<&MemberTable::set_own_ext>("setOwnExt"),
        MemberTable::method<&MemberTable::note_ext>("noteExt"), MemberTable::method<&MemberTable::copy_rows>("copyRows"),
+       MemberTable::method<&MemberTable::absorb>("absorb"),
        MemberTable::method<&MemberTable::encode_state>("encodeState")});
 }
 

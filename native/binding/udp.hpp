@@ -8,6 +8,8 @@
 //   watch(writable) -> 0 or -errno                    true: call onEvents when sending is possible
 //   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat board on a timer and on received datagrams
 //   planHeartbeats()                                  sets that timer again
+//   useTable(row, table)                              receive() finishes the usual datagrams of this row of the board
+//   useSeal(cipher, header, label)                    how they are sealed; null: no key; a foreign cipher: finish none
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kClosed) follows when it is done
 //
@@ -19,11 +21,15 @@
 
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <new>
+#include <vector>
 
 #include "../io/heartbeats.hpp"
 #include "../io/udp_batch.hpp"
+#include "aes_gcm.hpp"
 #include "handle.hpp"
+#include "member_table.hpp"
 #include "uv.hpp"
 
 namespace hearsay::binding {
@@ -62,7 +68,7 @@ class UdpSocket : public Handle<UdpSocket> {
     if (args.failed()) return {};
     if (!is_open()) return number(info, -EBADF);
     const int count = state_->socket.receive(ring);
-    state_->heartbeats.take(ring, count);
+    state_->heartbeats.take(ring, count, intake_.get());
     return number(info, count);
   }
 
@@ -79,6 +85,34 @@ class UdpSocket : public Handle<UdpSocket> {
     }
     napi_create_reference(info.Env(), info[0], 1, &state_->board);
     state_->plan();
+    return info.Env().Undefined();
+  }
+
+  Napi::Value use_table(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const uint32_t row = args.u32(0, "row");
+    if (args.failed() || !is_open()) return {};
+    if (row >= state_->heartbeats.rows()) {
+      args.reject("row", "a row of the board");
+      return {};
+    }
+    tables_.resize(state_->heartbeats.rows());
+    if (!tables_[row].set(info, 1, "table")) return {};
+    intake().use_table(row, tables_[row]->kernel());
+    return info.Env().Undefined();
+  }
+
+  Napi::Value use_seal(const Napi::CallbackInfo& info) {
+    Args args(info);
+    const auto header = args.bytes(1, "header");
+    const auto label = args.bytes(2, "label");
+    if (args.failed()) return {};
+    intake().forget_seal();
+    if (info[0].IsNull()) {
+      intake().use_seal(nullptr, header, label);
+    } else if (unwrap<AesGcm>(info.Env(), info[0], addon_data(info)) != nullptr && cipher_.set(info, 0, "cipher")) {
+      intake().use_seal(cipher_->cipher(), header, label);
+    }
     return info.Env().Undefined();
   }
 
@@ -284,7 +318,16 @@ class UdpSocket : public Handle<UdpSocket> {
 
   bool is_open() const { return state_ != nullptr && !state_->closing; }
 
+  io::Intake& intake() {
+    if (!intake_) intake_ = std::make_unique<io::Intake>();
+    return *intake_;
+  }
+
   State* state_ = nullptr;
+  /// Only receive() uses it, so these references outlive each use.
+  std::unique_ptr<io::Intake> intake_;
+  std::vector<HandleRef<MemberTable>> tables_;
+  HandleRef<AesGcm> cipher_;
 };
 
 inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {
@@ -296,6 +339,7 @@ inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {
        UdpSocket::method<&UdpSocket::unref>("unref"), UdpSocket::method<&UdpSocket::kernel_drops>("kernelDrops"),
        UdpSocket::method<&UdpSocket::keep_heartbeats>("keepHeartbeats"),
        UdpSocket::method<&UdpSocket::plan_heartbeats>("planHeartbeats"),
+       UdpSocket::method<&UdpSocket::use_table>("useTable"), UdpSocket::method<&UdpSocket::use_seal>("useSeal"),
        UdpSocket::method<&UdpSocket::close>("close")});
 }
 

@@ -73,9 +73,10 @@ class AesGcm {
   }
 
   /// Decrypts the text of a box into `plain`, which has its length. After false, `plain` must not be used.
-  bool open(std::span<uint8_t> box, std::span<const uint8_t> aad, std::span<uint8_t> plain) {
+  bool open(std::span<const uint8_t> box, std::span<const uint8_t> aad, std::span<uint8_t> plain) {
     if (box.size() != kNonceBytes + plain.size() + kTagBytes) return false;
-    uint8_t* tag = box.last(kTagBytes).data();
+    // OpenSSL only reads it.
+    auto* tag = const_cast<uint8_t*>(box.last(kTagBytes).data());
     return (run(box, aad, plain.data(), 0) && EVP_CIPHER_CTX_ctrl(context_, kSetTag, kTagBytes, tag) == 1 &&
             finish()) ||
            failed();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "../kernels/heartbeat_board.hpp"
+#include "intake.hpp"
 #include "udp_batch.hpp"
 
 namespace hearsay::io {
@@ -22,15 +23,29 @@ class Heartbeats {
   }
 
   bool is_attached() const { return board_.rows() > 0; }
+  uint32_t rows() const { return board_.rows(); }
 
-  /// Marks the heartbeats among these received datagrams as taken.
-  void take(std::span<uint8_t> ring, int count) {
+  /// Takes the heartbeats among these received datagrams, lets `intake` finish others, and marks both.
+  void take(std::span<uint8_t> ring, int count, Intake* intake) {
+    using namespace udp_descriptor;
     if (!is_taking()) return;
     const double now_ms = std::floor(now());
+    // A datagram must not overtake an earlier one for the same member.
+    uint32_t waiting[kUdpBatch];
+    uint32_t* waiting_end = waiting;
     for (int i = 0; i < count; i++) {
       UdpDescriptor descriptor(ring.data(), static_cast<uint32_t>(i));
-      if (take_one(now_ms, descriptor, ring))
-        descriptor.set<uint8_t>(udp_descriptor::flags, udp_descriptor::flag_taken);
+      const uint32_t row = row_of(descriptor);
+      const kernels::Datagram datagram = datagram_of(descriptor, ring);
+      Outcome outcome = board_.take(row, now_ms, datagram) ? Outcome::finished : Outcome::passed_on;
+      if (outcome == Outcome::passed_on && intake != nullptr && std::find(waiting, waiting_end, row) == waiting_end)
+        outcome = intake->take(board_, row, now_ms, datagram);
+      if (outcome == Outcome::passed_on) {
+        *waiting_end++ = row;
+        continue;
+      }
+      count_taken(datagram);
+      *descriptor.bytes(flags) |= outcome == Outcome::has_news ? flag_taken | flag_news : flag_taken;
     }
   }
 
@@ -38,7 +53,9 @@ class Heartbeats {
   /// needs fewer system calls, so this does nothing.
   bool take_next() {
     if (!is_taking() || first_ip_ != 0 || !socket_.peek(batch_)) return false;
-    if (!take_one(std::floor(now()), UdpDescriptor(batch_.data(), 0), batch_)) return false;
+    const kernels::Datagram datagram = datagram_of(UdpDescriptor(batch_.data(), 0), batch_);
+    if (datagram.bytes.empty() || !board_.take(0, std::floor(now()), datagram)) return false;
+    count_taken(datagram);
     socket_.discard();
     return true;
   }
@@ -67,19 +84,23 @@ class Heartbeats {
     return board_.now(static_cast<double>(time.tv_sec) * 1e3 + static_cast<double>(time.tv_nsec) / 1e6);
   }
 
-  bool take_one(double now_ms, UdpDescriptor descriptor, std::span<uint8_t> memory) {
+  uint32_t row_of(UdpDescriptor descriptor) const {
+    return first_ip_ == 0 ? 0 : ntohl(descriptor.get<uint32_t>(udp_descriptor::local_ip)) - first_ip_;
+  }
+
+  /// Without bytes when they are not all in `memory`.
+  static kernels::Datagram datagram_of(UdpDescriptor descriptor, std::span<uint8_t> memory) {
     const size_t offset = descriptor.get<uint32_t>(udp_descriptor::offset);
     const size_t length = descriptor.get<uint32_t>(udp_descriptor::length);
-    if (length > board_.packet_bytes() || offset + length > memory.size()) return false;
-    const uint32_t row = first_ip_ == 0 ? 0 : ntohl(descriptor.get<uint32_t>(udp_descriptor::local_ip)) - first_ip_;
     const size_t ip_length = descriptor.get<uint8_t>(udp_descriptor::peer_ip_length) == 4 ? 4 : 16;
-    const kernels::Datagram datagram{{descriptor.bytes(udp_descriptor::peer_ip), ip_length},
-                                     descriptor.get<uint16_t>(udp_descriptor::peer_port),
-                                     memory.subspan(offset, length)};
-    if (!board_.take(row, now_ms, datagram)) return false;
+    return {{descriptor.bytes(udp_descriptor::peer_ip), ip_length},
+            descriptor.get<uint16_t>(udp_descriptor::peer_port),
+            offset + length > memory.size() ? std::span<uint8_t>{} : memory.subspan(offset, length)};
+  }
+
+  void count_taken(const kernels::Datagram& datagram) {
     board_.add(kernels::board::packets_received, 1);
-    board_.add(kernels::board::bytes_received, static_cast<double>(length));
-    return true;
+    board_.add(kernels::board::bytes_received, static_cast<double>(datagram.bytes.size()));
   }
 
   void add(uint32_t row, const kernels::Datagram& datagram) {

@@ -3,10 +3,12 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <limits>
+#include <optional>
 #include <span>
 
 namespace hearsay::kernels {
@@ -35,7 +37,12 @@ inline constexpr size_t timeout_ms = 8;
 inline constexpr size_t heard_ms = 16;
 inline constexpr size_t sent = 24;
 inline constexpr size_t taken = 32;
-inline constexpr size_t datagrams = 40;
+inline constexpr size_t digest_at = 40;
+inline constexpr size_t is_renewed = 48;
+inline constexpr size_t closed_until_ms = 56;
+inline constexpr size_t absorbed = 64;
+inline constexpr size_t absorbed_bytes = 72;
+inline constexpr size_t datagrams = 80;
 }  // namespace board_row
 
 namespace board_datagram {
@@ -61,7 +68,7 @@ class HeartbeatBoard {
   /// Returns false when the rows do not fit.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes) {
     if (rows == 0 || packet_bytes > kPacketBytesMax) return false;
-    const uint64_t stride = board_row::datagrams + 2 * (board_datagram::bytes + packet_bytes);
+    const uint64_t stride = board_row::datagrams + 3 * (board_datagram::bytes + packet_bytes);
     if (board::header_bytes + rows * (2 * sizeof(double) + stride) > memory.size()) return false;
     memory_ = memory.data();
     rows_ = rows;
@@ -90,17 +97,39 @@ class HeartbeatBoard {
 
   /// True when the member of this row expects this datagram. Then there is nothing else to do for it.
   bool take(uint32_t row, double now_ms, const Datagram& got) {
-    if (row >= rows_ || get(due_at(row)) == kNever) return false;
-    const size_t at = row_at(row);
-    const Datagram expected = datagram(at + board_row::datagrams);
-    if (expected.port != got.port || !std::ranges::equal(expected.bytes, got.bytes) ||
-        !std::ranges::equal(expected.ip, got.ip)) {
-      return false;
-    }
-    set(at + board_row::heard_ms, now_ms);
-    set(due_at(row), now_ms + get(at + board_row::timeout_ms));
-    add(at + board_row::taken, 1);
+    if (!is_expected(row, got) || !std::ranges::equal(datagram(datagram_at(row, 0)).bytes, got.bytes)) return false;
+    hear(row, now_ms);
     return true;
+  }
+
+  /// Takes a heartbeat that differs from the expected one only in its digest, and returns that.
+  std::optional<uint32_t> renew(uint32_t row, double now_ms, const Datagram& got, std::span<const uint8_t> plain) {
+    if (!is_expected(row, got)) return {};
+    const auto known = datagram(datagram_at(row, 2)).bytes;
+    const double offset = get(row_at(row) + board_row::digest_at);
+    if (known.size() != plain.size() || !(offset >= 1 && offset + 4 <= static_cast<double>(plain.size()))) return {};
+    const auto at = static_cast<size_t>(offset);
+    if (!std::ranges::equal(known.first(at), plain.first(at)) ||
+        !std::ranges::equal(known.subspan(at + 4), plain.subspan(at + 4))) {
+      return {};
+    }
+    std::ranges::copy(plain, memory_ + datagram_at(row, 2) + board_datagram::bytes);
+    std::ranges::copy(got.bytes, memory_ + datagram_at(row, 0) + board_datagram::bytes);
+    set(row_at(row) + board_row::is_renewed, 1);
+    hear(row, now_ms);
+    return (uint32_t{plain[at]} << 24) | (uint32_t{plain[at + 1]} << 16) | (uint32_t{plain[at + 2]} << 8) |
+           plain[at + 3];
+  }
+
+  /// True when updates for the member of this row may be finished without TypeScript.
+  bool is_open(uint32_t row, double now_ms) const {
+    return row < rows_ && now_ms >= get(row_at(row) + board_row::closed_until_ms);
+  }
+
+  /// For a row that is open.
+  void count_absorbed(uint32_t row, size_t bytes) {
+    add(row_at(row) + board_row::absorbed, 1);
+    add(row_at(row) + board_row::absorbed_bytes, static_cast<double>(bytes));
   }
 
   /// Calls send(row, datagram) for each heartbeat that is due, and plans the next call. Returns true when an
@@ -126,6 +155,25 @@ class HeartbeatBoard {
   size_t due_at(uint32_t row) const { return send_at(rows_) + size_t{row} * sizeof(double); }
   size_t row_at(uint32_t row) const { return due_at(rows_) + row * stride_; }
 
+  size_t datagram_at(uint32_t row, size_t index) const {
+    return row_at(row) + board_row::datagrams + index * (board_datagram::bytes + packet_bytes_);
+  }
+
+  /// True when the row listens for datagrams of this length from this address.
+  bool is_expected(uint32_t row, const Datagram& got) const {
+    if (row >= rows_ || get(due_at(row)) == kNever) return false;
+    const Datagram expected = datagram(datagram_at(row, 0));
+    return expected.port == got.port && expected.bytes.size() == got.bytes.size() &&
+           std::ranges::equal(expected.ip, got.ip);
+  }
+
+  void hear(uint32_t row, double now_ms) {
+    const size_t at = row_at(row);
+    set(at + board_row::heard_ms, now_ms);
+    set(due_at(row), now_ms + get(at + board_row::timeout_ms));
+    add(at + board_row::taken, 1);
+  }
+
   Datagram datagram(size_t at) const {
     const size_t ip_length = get<uint8_t>(at + board_datagram::ip_length) == 4 ? 4 : 16;
     const size_t length = std::min<size_t>(get<uint16_t>(at + board_datagram::length), packet_bytes_);
@@ -137,11 +185,10 @@ class HeartbeatBoard {
   Datagram next_heartbeat(uint32_t row, double now_ms) {
     const size_t at = row_at(row);
     const double every_ms = get(at + board_row::every_ms);
-    // Keep the phase, unless this is more than one interval late.
-    const double next_ms = get(send_at(row)) + every_ms;
-    set(send_at(row), next_ms > now_ms ? next_ms : now_ms + every_ms);
+    // The phase is kept. Otherwise all rows would fall into step after a pause.
+    set(send_at(row), now_ms + every_ms - std::fmod(now_ms - get(send_at(row)), every_ms));
     add(at + board_row::sent, 1);
-    return datagram(at + board_row::datagrams + board_datagram::bytes + packet_bytes_);
+    return datagram(datagram_at(row, 1));
   }
 
   uint8_t* memory_ = nullptr;

@@ -15,7 +15,7 @@
 
 /// X(C++ name, TypeScript name, value)
 #define HEARSAY_SCALARS(X) \
-  X(kLayoutVersion, LAYOUT_VERSION, 4) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
+  X(kLayoutVersion, LAYOUT_VERSION, 5) X(kArenaMagic, ARENA_MAGIC, 0x59535248) X(kHeaderBytes, HEADER_BYTES, 64)      \
   X(kBlockBytesMax, BLOCK_BYTES_MAX, 2048) X(kNoRecord, NO_RECORD, 0xffffffff)                                        \
   X(kChainMax, CHAIN_MAX, 64) X(kCrowded, CROWDED, 0xffffffff) X(kLeapMax, LEAP_MAX, 0x1000000)                       \
   X(kLeapPauseMs, LEAP_PAUSE_MS, 1000) X(kMessagesMax, MESSAGES_MAX, 255)                                             \
@@ -59,15 +59,20 @@
   X(selfSlot, 64) X(incarnation, 68) X(probeIndex, 72) X(freeRow, 76) X(rowTop, 80) X(nameCapacity, 84)               \
   X(outCapacity, 88) X(outCount, 92) X(need, 96) X(aliveCount, 100) X(suspectCount, 104) X(deadCount, 108)            \
   X(leftCount, 112) X(leaving, 116) X(pickCapacity, 120) X(defaultPort, 124) X(deadReclaimMs, 128)                    \
-  X(leapMs, 136) X(nameDigest, 144) X(stateDigest, 148) X(outOffset, 192)
+  X(leapMs, 136) X(nameDigest, 144) X(stateDigest, 148) X(journalEnd, 152) X(unread, 156) X(successor, 160)           \
+  X(predecessor, 164) X(leader, 168) X(absorbs, 172) X(changedMs, 176) X(journalOffset, 192) X(outOffset, 4288)
+
+#define HEARSAY_JOURNAL(X) \
+  X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(nameId, 12) X(accuser, 16)      \
+  X(evidence, 20) X(timeMs, 24) X(stride, 32) X(entries, 128)
 
 #define HEARSAY_CHANGE(X) \
   X(kind, 0) X(prevStatus, 1) X(status, 2) X(flags, 3) X(slot, 4) X(incarnation, 8) X(record, 12) X(nameId, 16)       \
-  X(ext, 20) X(update, 24) X(accuser, 28) X(stride, 32)
+  X(ext, 20) X(update, 24) X(stride, 32)
 
 #define HEARSAY_ROW(X) \
   X(nameId, 0) X(profileId, 4) X(incarnation, 8) X(status, 12) X(flags, 13) X(generation, 14) X(statusSinceMs, 16)    \
-  X(orderIndex, 24) X(ext, 28) X(stride, 32)
+  X(position, 24) X(ext, 28) X(stride, 32)
 
 #define HEARSAY_ROW_FLAG(X) \
   X(suspicion, 1) X(self, 2) X(heard, 4) X(disputed, 8) X(evidence, 48)
@@ -139,7 +144,10 @@
   X(user, 8) X(compress, 9) X(nack, 11) X(hasCrc, 12) X(rumor, 200) X(layer, 204)
 
 #define HEARSAY_EXT(X) \
-  X(stalled, 2) X(state, 32) X(sequenceShift, 8)
+  X(stalled, 2) X(fast, 16) X(state, 32) X(sequenceShift, 8)
+
+#define HEARSAY_EVIDENCE(X) \
+  X(confirmed, 32)
 
 #define HEARSAY_REJECT(X) \
   X(none, 0) X(empty, 1) X(crcMismatch, 2) X(unknownType, 3) X(malformed, 4) X(truncated, 5) X(nestedTooDeep, 6)      \
@@ -149,7 +157,7 @@
   X(layers, 0) X(vsn, 4) X(port, 10) X(ipLength, 12) X(ip, 13)
 
 #define HEARSAY_NEED(X) \
-  X(none, 0) X(out, 1) X(rows, 2) X(names, 3) X(profiles, 4) X(refusal, 5)
+  X(none, 0) X(out, 1) X(rows, 2) X(names, 3) X(profiles, 4) X(refusal, 5) X(engine, 6)
 
 #define HEARSAY_CHANGE_KIND(X) \
   X(alive, 1) X(suspect, 2) X(confirm, 3) X(dead, 4) X(refute, 5) X(conflict, 6) X(reap, 7) X(ext, 8)
@@ -159,7 +167,7 @@
   X(self, 64) X(restarted, 128)
 
 #define HEARSAY_MERGE_FLAG(X) \
-  X(bootstrap, 1)
+  X(bootstrap, 1) X(absorb, 2)
 
 #define HEARSAY_LANE(X) \
   X(membership, 0) X(user, 1)
@@ -177,7 +185,8 @@
   X(DELTA_COLUMN, delta_column) X(DELTA_FLAG, delta_flag)                                                             \
   X(STATUS, status) X(ROW_COPY, row_copy) X(MAP_RECORD, map_record) X(MAP_LIMIT, map_limit)                              \
   X(MESSAGE, message) X(EXT, ext) X(REJECT, reject) X(PROFILE, profile) X(NEED, need) X(CHANGE_KIND, change_kind)     \
-  X(CHANGE_FLAG, change_flag) X(MERGE_FLAG, merge_flag) X(LANE, lane) X(PICK, pick)
+  X(CHANGE_FLAG, change_flag) X(MERGE_FLAG, merge_flag) X(LANE, lane) X(PICK, pick) X(JOURNAL, journal)               \
+  X(EVIDENCE, evidence)
 
 // clang-format on
 

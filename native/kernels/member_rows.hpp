@@ -1,5 +1,5 @@
-// The memory of a member table: rows, probe list, index by name id and list of changes. It knows nothing
-// about the protocol. The specification is src/kernels/js/member-rows.ts.
+// The memory of a member table: rows, probe list, index by name id, list of changes and journal. It knows
+// nothing about the protocol. The specification is src/kernels/js/member-rows.ts.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ struct Row {
   uint8_t flags;
   uint16_t generation;
   double status_since_ms;
-  uint32_t order_index;
+  uint32_t position;
   uint32_t ext;
 };
 static_assert(sizeof(Row) == layout::row::stride);
@@ -32,7 +32,7 @@ static_assert(offsetof(Row, status) == layout::row::status);
 static_assert(offsetof(Row, flags) == layout::row::flags);
 static_assert(offsetof(Row, generation) == layout::row::generation);
 static_assert(offsetof(Row, status_since_ms) == layout::row::statusSinceMs);
-static_assert(offsetof(Row, order_index) == layout::row::orderIndex);
+static_assert(offsetof(Row, position) == layout::row::position);
 static_assert(offsetof(Row, ext) == layout::row::ext);
 
 struct Change {
@@ -46,7 +46,7 @@ struct Change {
   uint32_t name_id;
   uint32_t ext;
   uint32_t update;
-  uint32_t accuser;
+  uint32_t unused;
 };
 static_assert(sizeof(Change) == layout::change::stride);
 static_assert(offsetof(Change, prev_status) == layout::change::prevStatus);
@@ -58,11 +58,33 @@ static_assert(offsetof(Change, record) == layout::change::record);
 static_assert(offsetof(Change, name_id) == layout::change::nameId);
 static_assert(offsetof(Change, ext) == layout::change::ext);
 static_assert(offsetof(Change, update) == layout::change::update);
-static_assert(offsetof(Change, accuser) == layout::change::accuser);
+
+struct JournalEntry {
+  uint8_t kind;
+  uint8_t prev_status;
+  uint8_t status;
+  uint8_t flags;
+  uint32_t slot;
+  uint32_t incarnation;
+  uint32_t name_id;
+  uint32_t accuser;
+  uint32_t evidence;
+  double time_ms;
+};
+static_assert(sizeof(JournalEntry) == layout::journal::stride);
+static_assert(offsetof(JournalEntry, name_id) == layout::journal::nameId);
+static_assert(offsetof(JournalEntry, time_ms) == layout::journal::timeMs);
+static_assert(layout::table::journalOffset + layout::journal::entries * sizeof(JournalEntry) ==
+              layout::table::outOffset);
 
 class MemberRows {
  public:
   static constexpr uint32_t kNone = 0xffffffffu;
+
+  /// What the journal says about the changes of the present call. Absorbed ones are not listed in OUT.
+  double now_ms = 0;
+  bool is_absorbing = false;
+  uint32_t accuser = 0;
 
   /// Uses an arena of `length` bytes whose header was checked. Returns false, and changes nothing, when its
   /// sections do not fit.
@@ -153,7 +175,7 @@ class MemberRows {
 
   /// Makes a row at a random position of the probe list: dead, with incarnation 0 and without a time. Call
   /// has_row() first.
-  uint32_t create(uint32_t name_id, uint32_t profile_id) {
+  uint32_t create(uint32_t name_id, uint32_t profile_id, uint32_t ring_position) {
     uint32_t& free = word(layout::table::freeRow);
     uint32_t& top = word(layout::table::rowTop);
     const bool is_reused = free != 0 && free <= capacity_;
@@ -173,14 +195,15 @@ class MemberRows {
     at.flags = 0;
     at.generation++;
     at.status_since_ms = -1;
+    at.position = ring_position;
     at.ext = 0;
     slot_of_[name_id] = slot + 1;
     word(layout::table::deadCount)++;
     word(layout::header::live) = count + 1;
 
     const uint32_t position = prng::below(prng(), count + 1);
-    if (position != count) place(count, slot_at(position));
-    place(position, slot);
+    if (position != count) order_[count] = slot_at(position);
+    order_[position] = slot;
     return slot;
   }
 
@@ -192,7 +215,7 @@ class MemberRows {
     const uint32_t last = live() - 1;
     count(at.status, 0xffffffffu);
     if (at.name_id < name_capacity_) slot_of_[at.name_id] = 0;
-    if (position != last) place(position, slot_at(last));
+    if (position != last) order_[position] = slot_at(last);
     order_[last] = 0;
     word(layout::header::live) = last;
     at.name_id = 0;
@@ -201,7 +224,7 @@ class MemberRows {
     at.status = 0;
     at.flags = 0;
     at.status_since_ms = 0;
-    at.order_index = 0;
+    at.position = 0;
     at.ext = word(layout::table::freeRow);
     word(layout::table::freeRow) = slot + 1;
   }
@@ -212,12 +235,12 @@ class MemberRows {
     for (uint32_t i = count == 0 ? 0 : count - 1; i > 0; i--) {
       const uint32_t j = prng::below(prng(), i + 1);
       const uint32_t slot = slot_at(i);
-      place(i, slot_at(j));
-      place(j, slot);
+      order_[i] = slot_at(j);
+      order_[j] = slot;
     }
   }
 
-  void set_status(uint32_t slot, uint32_t status, double now_ms) {
+  void set_status(uint32_t slot, uint32_t status) {
     Row& at = row(slot);
     count(at.status, 0xffffffffu);
     count(status, 1);
@@ -242,23 +265,45 @@ class MemberRows {
     using namespace layout;
     if (is_out_full()) return;
     const Row& at = row(slot);
+    const auto all_flags = static_cast<uint8_t>(flags | ((at.flags & row_flag::self) != 0 ? change_flag::self : 0));
+    if (kind != change_kind::confirm && kind != change_kind::conflict) {
+      mark_changed();
+      if (kind != change_kind::reap) note(kind, slot, prev_status, all_flags);
+    }
+    if (is_absorbing) return;
     Change& to = out_[word(table::outCount)++];
     to.kind = static_cast<uint8_t>(kind);
     to.prev_status = static_cast<uint8_t>(prev_status);
     to.status = at.status;
-    to.flags = static_cast<uint8_t>(flags | ((at.flags & row_flag::self) != 0 ? change_flag::self : 0));
+    to.flags = all_flags;
     to.slot = slot;
     to.incarnation = incarnation;
     to.record = record;
     to.name_id = at.name_id;
     to.ext = at.ext;
     to.update = 0;
-    to.accuser = 0;
-    if (kind != change_kind::confirm && kind != change_kind::conflict) mark_changed();
   }
 
-  /// Completes the last change. There is one.
-  void set_accuser(uint32_t name_id) { out_[change_count() - 1].accuser = name_id; }
+  /// Appends the present content of a row to the journal.
+  void note(uint32_t kind, uint32_t slot, uint32_t prev_status, uint8_t flags) {
+    using namespace layout;
+    const Row& at = row(slot);
+    auto* const entries = reinterpret_cast<JournalEntry*>(words_ + table::journalOffset / 4);
+    JournalEntry& to = entries[word(table::journalEnd)++ % journal::entries];
+    to.kind = static_cast<uint8_t>(kind);
+    to.prev_status = static_cast<uint8_t>(prev_status);
+    to.status = at.status;
+    to.flags = flags;
+    to.slot = slot;
+    to.incarnation = at.incarnation;
+    to.name_id = at.name_id;
+    to.accuser = is_absorbing ? accuser : 0;
+    to.evidence = at.flags & row_flag::evidence;
+    to.time_ms = now_ms;
+    if (is_absorbing) word(table::unread)++;
+    if ((prev_status > status::suspect) != (at.status > status::suspect))
+      std::memcpy(words_ + table::changedMs / 4, &now_ms, sizeof now_ms);
+  }
 
   uint32_t change_count() const { return std::min(word(layout::table::outCount), out_capacity_); }
   /// `index` is below change_count().
@@ -272,11 +317,6 @@ class MemberRows {
     double value = 0;
     std::memcpy(&value, words_ + offset / 4, sizeof value);
     return value;
-  }
-
-  void place(uint32_t position, uint32_t slot) {
-    order_[position] = slot;
-    rows_[slot].order_index = position;
   }
 
   void count(uint32_t status, uint32_t by) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <span>
 
+#include "absorb.hpp"
 #include "interner.hpp"
 #include "layout.hpp"
 #include "member_rows.hpp"
@@ -42,6 +43,8 @@ class MemberTable {
   /// against view.capacity().
   uint32_t merge(double now_ms, const RecordView& view, uint32_t first, uint32_t count, uint32_t flags) {
     const bool began = rows_.begin();
+    rows_.now_ms = now_ms;
+    rows_.is_absorbing = (flags & layout::merge_flag::absorb) != 0;
     rows_.word(layout::table::outCount) = 0;
     rows_.word(layout::table::need) = layout::need::none;
     uint32_t used = 0;
@@ -54,14 +57,24 @@ class MemberTable {
         break;
       }
     }
+    rows_.is_absorbing = false;
     rows_.end(began);
     return used;
+  }
+
+  /// Merges the records of a datagram from this address, as far as they need no decision. Returns true when that
+  /// was all of them.
+  bool absorb(double now_ms, const RecordView& view, uint32_t first, uint32_t count, std::span<const uint8_t> ip,
+              uint32_t port) {
+    return is_usual_datagram(rows_, *names_, *profiles_, view, first, count, ip, port) &&
+           merge(now_ms, view, first, count, layout::merge_flag::absorb) == count;
   }
 
   uint32_t accuse(double now_ms, uint32_t slot, uint32_t kind, uint32_t incarnation, uint32_t evidence) {
     using namespace layout;
     if (!rows_.is_used(slot) || (kind != message::suspect && kind != message::dead)) return 0;
     const bool began = rows_.begin();
+    rows_.now_ms = now_ms;
     rows_.word(table::outCount) = 0;
     // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4).
     const uint32_t claimed = rows_.is_self(slot) ? status::left : status::dead;
@@ -95,7 +108,7 @@ class MemberTable {
     return -1;
   }
 
-  void set_own_ext(uint32_t ext) {
+  void set_own_ext(uint32_t ext, double now_ms = 0) {
     const uint32_t slot = rows_.word(layout::table::selfSlot) - 1;
     if (!rows_.is_used(slot) || rows_.row(slot).ext == ext) return;
     const bool began = rows_.begin();
@@ -103,10 +116,13 @@ class MemberTable {
     rows_.row(slot).ext = ext;
     tally(rows_.row(slot), kPlus);
     rows_.mark_changed();
+    rows_.now_ms = now_ms;
+    rows_.note(layout::change_kind::ext, slot, rows_.row(slot).status, layout::change_flag::self);
     rows_.end(began);
   }
 
-  uint32_t note_ext(uint32_t slot, uint32_t ext) {
+  uint32_t note_ext(uint32_t slot, uint32_t ext, double now_ms = 0) {
+    rows_.now_ms = now_ms;
     rows_.word(layout::table::outCount) = 0;
     if (!rows_.is_used(slot) || rows_.is_self(slot)) return 0;
     const bool began = rows_.begin();
@@ -164,9 +180,8 @@ class MemberTable {
   /// Takes a row out of the digests before it changes, and puts it back afterwards.
   void tally(const Row& row, uint32_t sign) {
     if (row.status > layout::status::suspect) return;
-    const uint32_t position = ring_position(names_->bytes(row.name_id));
-    rows_.word(layout::table::nameDigest) += sign * position;
-    rows_.word(layout::table::stateDigest) += sign * state_hash(position, row.incarnation, row.ext);
+    rows_.word(layout::table::nameDigest) += sign * row.position;
+    rows_.word(layout::table::stateDigest) += sign * state_hash(row.position, row.incarnation, row.ext);
   }
 
   /// Looks up the names of some records, and asks for the memory of all their rows and profiles at once. In a
@@ -287,16 +302,15 @@ class MemberTable {
     // A record before this one may have brought the same new name.
     if (found.id == 0) found = names_->find(name, found.hash);
     const uint32_t slot = rows_.slot_of(found.id);
-    if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
-    if (slot == MemberRows::kNone) return need::none;
     const bool has_accuser = record.kind == message::dead && view.is_inside(record.from_offset, record.from_length);
     const auto accuser = has_accuser ? view.bytes(record.from_offset, record.from_length) : decltype(name){};
     if (same_bytes(accuser, name)) claim = status::left;
-    const Row& row = rows_.row(slot);
-    const bool was_alive = row.status == status::alive && !rows_.is_self(slot);
-    accuse_row(now_ms, slot, claim, record.number, index, record.ext);
-    if (has_accuser && was_alive && row.status == status::dead && rows_.change_count() > 0)
-      rows_.set_accuser(names_->lookup(accuser.data(), accuser.size()));
+    if (rows_.is_absorbing) {
+      rows_.accuser = has_accuser ? names_->lookup(accuser.data(), accuser.size()) : 0;
+      if (!is_usual_update(rows_, *profiles_, view, record, claim, slot)) return need::engine;
+    }
+    if (claim == status::alive) return apply_alive(now_ms, view, record, index, name, found, slot, merge_flags);
+    if (slot != MemberRows::kNone) accuse_row(now_ms, slot, claim, record.number, index, record.ext);
     return need::none;
   }
 
@@ -399,7 +413,7 @@ class MemberTable {
         row.ext = record.ext;
       }
     }
-    if (known_status != status::alive) rows_.set_status(slot, status::alive, now_ms);
+    if (known_status != status::alive) rows_.set_status(slot, status::alive);
     tally(row, kPlus);
     rows_.list_change(change_kind::alive, slot, known_status, incarnation, index, flags | change_flag::rebroadcast);
     return need::none;
@@ -462,7 +476,7 @@ class MemberTable {
       profiles_->release(profile_id);
       return name_id == kCrowded ? need::refusal : need::names;
     }
-    slot = rows_.create(name_id, profile_id);
+    slot = rows_.create(name_id, profile_id, ring_position(name));
     return slot == MemberRows::kNone ? need::rows : need::none;
   }
 
@@ -493,7 +507,7 @@ class MemberTable {
         tally(row, kMinus);
         row.incarnation = incarnation;
         if (is_suspect) row.flags |= row_flag::suspicion;
-        rows_.set_status(slot, claim, now_ms);
+        rows_.set_status(slot, claim);
         tally(row, kPlus);
         if (claim == status::dead) row.flags |= static_cast<uint8_t>(evidence & row_flag::evidence);
         rows_.list_change(is_suspect ? change_kind::suspect : change_kind::dead, slot, known_status, incarnation,

@@ -1,5 +1,4 @@
 import type { GossipEvent, MemberInfo } from '../protocol/base/types.ts';
-import type { Address } from '../util/address.ts';
 import { BoundedMap } from '../util/bounded-map.ts';
 import type { Prng } from '../util/prng.ts';
 import { STATUS } from '../wire/constants.ts';
@@ -13,14 +12,8 @@ export const REMEMBER_COUNT_MAX = 1024;
 const SEEKERS = 3;
 /** About this many members take part in a quick round. */
 const QUICK_SEEKERS = 4;
-/** Values of an event in each of the two arrays. */
-const STRIDE = 2;
-/** In place of the time of a failure: the member is back or has left. */
-const NEVER = -1;
-const INITIAL_LENGTH = (STRIDE * REMEMBER_COUNT_MAX) / 8;
 
 export type FailedMember = Pick<MemberInfo, 'name' | 'address' | 'startedMs'>;
-type Known = Map<string, FailedMember & { readonly atMs: number }>;
 
 /**
  * Remembers failed members, so that a divided cluster becomes one again. memberlist forgets a dead member
@@ -30,79 +23,37 @@ type Known = Map<string, FailedMember & { readonly atMs: number }>;
  */
 export class FailedMembers {
   /** By name, oldest first. */
-  readonly #known: Known = new BoundedMap(REMEMBER_COUNT_MAX);
-  /**
-   * The events since somebody last asked: name and address, and the times of start and failure. Many members may
-   * fail at once, and few members look for them. Keeping the events themselves would burden the garbage collector.
-   */
-  #heard: (string | Address)[] = [];
-  #heardMs: number[] = [];
-  #heardEnd = 0;
+  readonly #failed = new BoundedMap<string, FailedMember & { readonly atMs: number }>(REMEMBER_COUNT_MAX);
 
   get size(): number {
     return this.#failed.size;
   }
 
-  /** Faster than `size`. True also when the only members that had failed are back. */
-  get mayHaveSome(): boolean {
-    return this.#heardEnd > 0 || this.#known.size > 0;
+  add({ name, address, startedMs }: FailedMember, nowMs: number): void {
+    this.#failed.set(name, { name, address, startedMs, atMs: nowMs });
   }
 
   /** Adds failed members, and removes those that are back. Members that left on purpose are not added. */
   onEvent(event: GossipEvent, nowMs: number): void {
     if (event.type !== 'join' && event.type !== 'dead' && event.type !== 'leave') return;
-    const hasFailed = event.type === 'dead' && event.member.status === STATUS.dead;
-    if (!hasFailed && !this.mayHaveSome) return;
-    if (this.#heardEnd === this.#heard.length) this.#ensureCapacity();
-    const at = this.#heardEnd;
-    this.#heard[at] = event.member.name;
-    this.#heard[at + 1] = event.member.address;
-    this.#heardMs[at] = event.member.startedMs;
-    this.#heardMs[at + 1] = hasFailed ? nowMs : NEVER;
-    this.#heardEnd += STRIDE;
-  }
-
-  #ensureCapacity(): void {
-    const { length } = this.#heard;
-    if (length >= STRIDE * REMEMBER_COUNT_MAX) this.#takeHeard();
-    else {
-      this.#heard = this.#heard.concat(new Array(length || INITIAL_LENGTH).fill(''));
-      this.#heardMs = this.#heardMs.concat(new Array(length || INITIAL_LENGTH).fill(Number.NaN));
-    }
-  }
-
-  get #failed(): Known {
-    if (this.#heardEnd > 0) this.#takeHeard();
-    return this.#known;
-  }
-
-  #takeHeard(): void {
-    const known = this.#known;
-    for (let i = 0; i < this.#heardEnd; i += STRIDE) {
-      const [name, address] = this.#heard.slice(i, i + STRIDE) as [string, Address];
-      const [startedMs, atMs] = this.#heardMs.slice(i, i + STRIDE) as [number, number];
-      if (atMs === NEVER) known.delete(name);
-      else known.set(name, { name, address, startedMs, atMs });
-    }
-    this.#heardEnd = 0;
+    if (event.type === 'dead' && event.member.status === STATUS.dead) this.add(event.member, nowMs);
+    else if (this.size > 0) this.#failed.delete(event.member.name);
   }
 
   /** True when this very process had failed, and not an earlier one of its name. Ask before onEvent(). */
   has({ name, startedMs }: FailedMember): boolean {
-    return startedMs !== 0 && this.mayHaveSome && this.#failed.get(name)?.startedMs === startedMs;
+    return startedMs !== 0 && this.size > 0 && this.#failed.get(name)?.startedMs === startedMs;
   }
 
   /**
    * The failed members that we look for in this interval, the latest first: our random share, as one of
-   * `alive` members. `isBack` is for drivers that get no 'join' events.
+   * `alive` members.
    */
-  due(prng: Prng, nowMs: number, alive: number, isBack?: (name: string) => boolean): FailedMember[] {
+  due(prng: Prng, nowMs: number, alive: number): FailedMember[] {
     const due: FailedMember[] = [];
     for (const [name, member] of this.#failed) {
-      if (nowMs - member.atMs > REMEMBER_MS) this.#known.delete(name);
-      else if (prng.unit() * alive >= SEEKERS) continue;
-      else if (isBack?.(name)) this.#known.delete(name);
-      else due.push(member);
+      if (nowMs - member.atMs > REMEMBER_MS) this.#failed.delete(name);
+      else if (prng.unit() * alive < SEEKERS) due.push(member);
     }
     return due.reverse();
   }

@@ -46,7 +46,7 @@ export class Rejoiner {
 
   /** False while no member has failed. Then onEvent() does not need joins. */
   get hasFailed(): boolean {
-    return this.#failed.mayHaveSome;
+    return this.#failed.size > 0;
   }
 
   /** Call this with every event of the engine. */
@@ -58,7 +58,7 @@ export class Rejoiner {
       this.#hasReturn = true;
     }
     this.#failed.onEvent(event, this.#port.clock.now());
-    if (this.#cancelRound === undefined && this.#failed.mayHaveSome) this.#planRound();
+    if (this.#cancelRound === undefined && this.hasFailed) this.#planRound();
     if (event.type === 'dead') this.#onFailure();
   }
 
@@ -90,7 +90,7 @@ export class Rejoiner {
     const { clock, engine, intervalMs, prng } = this.#port;
     const pauseMs = Math.max(QUICK_MS, (clock.now() - this.#failedMs) / QUICK_ROUNDS);
     this.#cancelQuick = undefined;
-    if (pauseMs >= intervalMs || !this.#failed.mayHaveSome) return;
+    if (pauseMs >= intervalMs || !this.hasFailed) return;
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
       const { refutations } = engine.stats;

@@ -8,6 +8,8 @@
  * a result < 0 a status. Nothing allocates after attach. Only programmer errors throw.
  */
 
+import type { Address } from '../util/address.ts';
+
 /** Memory that a kernel borrows. It is shared when other threads read it. */
 export type Arena = ArrayBuffer | SharedArrayBuffer;
 
@@ -26,7 +28,7 @@ export const PROFILE = { layers: 0, vsn: 4, port: 10, ipLength: 12, ip: 13 } as 
  * Why merge() stopped before the last record. The engine enlarges that arena and continues. With `refusal` it marks the
  * record as refused instead: its name or profile was made to collide with others, and more space does not help.
  */
-export const NEED = { none: 0, out: 1, rows: 2, names: 3, profiles: 4, refusal: 5 } as const;
+export const NEED = { none: 0, out: 1, rows: 2, names: 3, profiles: 4, refusal: 5, engine: 6 } as const;
 
 export const CHANGE_KIND = {
   /** The member became alive, or an alive member has a new address, new metadata or a new incarnation. */
@@ -66,6 +68,8 @@ export const CHANGE_FLAG = {
 export const MERGE_FLAG = {
   /** The record is our own start or metadata update, so it needs no refutation (protocol §9.2 step 9). */
   bootstrap: 1,
+  /** The call of absorb(). It stops with NEED.engine before a record that needs a decision. */
+  absorb: 2,
 } as const;
 
 export const LANE = { membership: 0, user: 1 } as const;
@@ -196,6 +200,13 @@ export interface MemberTable extends Kernel {
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number;
 
   /**
+   * Merges the records of one datagram as far as they need no decision (js/absorb.ts), and returns true when that was
+   * all of them. Otherwise pass the whole datagram to merge(). Its changes are only in the journal, where TABLE.unread
+   * counts them. The engine acts on them before it calls anything else.
+   */
+  absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean;
+
+  /**
    * Like merge() for one local decision without a record: `kind` is MESSAGE.suspect or MESSAGE.dead, about
    * `slot` at `incarnation`, from ourselves. (While TABLE.leaving is set, dead about our own slot means that
    * we leave.) `evidence` consists of EVIDENCE bits. Returns 1 if a change was listed, else 0.
@@ -223,12 +234,12 @@ export interface MemberTable extends Kernel {
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
 
   /** Sets our own extension word in our row. The incarnation stays the same. */
-  setOwnExt(ext: number): void;
+  setOwnExt(ext: number, nowMs?: number): void;
   /**
    * Notes an extension word that the member itself has sent (ping, ack). Returns 1 if it was newer and a
    * change was listed, else 0.
    */
-  noteExt(slot: number, ext: number): number;
+  noteExt(slot: number, ext: number, nowMs?: number): number;
 
   /**
    * Writes members as push/pull node states (§7.6) into `out` from `at`, in the order of their slots: `count`

@@ -8,7 +8,7 @@
  * heap section, so that an arena can grow by copying sections.
  */
 
-export const LAYOUT_VERSION = 4;
+export const LAYOUT_VERSION = 5;
 /** "HRSY" in little-endian. */
 export const ARENA_MAGIC = 0x59535248;
 
@@ -155,7 +155,7 @@ export const RECORD_FLAG = {
   refused: 1,
 } as const;
 
-/** MemberTable: header 64, sub-header 128, out, picks, rows, order, slotOf. */
+/** MemberTable: header 64, sub-header 128, journal, out, picks, rows, order, slotOf. */
 export const TABLE = {
   selfSlot: 64, // slot + 1 of the local member, 0 = none yet
   incarnation: 68, // own incarnation counter (the last one used)
@@ -177,7 +177,33 @@ export const TABLE = {
   leapMs: 136, // f64: until this time, incarnations far above the known one are ignored (precedence.ts)
   nameDigest: 144, // sum of the ring positions of the living members
   stateDigest: 148, // sum of their stateHash()
-  outOffset: 192,
+  journalEnd: 152, // entries that were ever written to the journal (wraps)
+  unread: 156, // so many of the last entries were written by absorb(), and the engine has not acted on them
+  successor: 160, // the three watched members, each as slot + 1 or 0. Written by the engine
+  predecessor: 164,
+  leader: 168,
+  absorbs: 172, // 1 when absorb() may merge. Written by the engine
+  changedMs: 176, // f64: when a living member last joined, failed or left
+  journalOffset: 192,
+  outOffset: 4288,
+} as const;
+/**
+ * The latest changes of members, without confirmations, conflicts and removals. Entry n is at n modulo `entries`. The
+ * fields up to `incarnation` are those of CHANGE.
+ */
+export const JOURNAL = {
+  kind: 0,
+  prevStatus: 1,
+  status: 2,
+  flags: 3,
+  slot: 4,
+  incarnation: 8,
+  nameId: 12,
+  accuser: 16, // name id, only for a death that absorb() has merged
+  evidence: 20, // the EVIDENCE bits of a death
+  timeMs: 24, // f64
+  stride: 32,
+  entries: 128,
 } as const;
 /** The effects of merge() and similar calls, one record per visible effect. */
 export const CHANGE = {
@@ -191,7 +217,6 @@ export const CHANGE = {
   nameId: 16,
   ext: 20,
   update: 24, // written by the engine for BroadcastQueue.relay(): 0, or 1 + the transmits that count as made
-  accuser: 28, // name id of the accuser when a dead message has ended an unsuspected member, else 0
   stride: 32,
 } as const;
 export const NO_RECORD = 0xffffffff;
@@ -203,7 +228,7 @@ export const ROW = {
   flags: 13, // u8: ROW_FLAG
   generation: 14, // u16, incremented when the row gets another member, or another life of its member
   statusSinceMs: 16, // f64: when the status last changed; -1 = never
-  orderIndex: 24, // position in the order section
+  position: 24, // ringPosition() of the name
   ext: 28, // extension word; in a free row the link to the next one
   stride: 32,
 } as const;

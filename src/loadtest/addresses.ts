@@ -1,3 +1,5 @@
+import type { Interner } from '../kernels/contract.ts';
+import { stringLength, stringOffset } from '../protocol/table/interned.ts';
 import type { Address } from '../util/address.ts';
 
 /**
@@ -40,8 +42,14 @@ export function addressOf(index: number, ports: readonly number[]): Address {
 
 /** Index of a node by its name. */
 export function indexOfName(name: string): number {
-  // Number() would need a new string for each of a million dead declarations.
+  return Number(name.slice(1));
+}
+
+/** The same by its id, without a string for each of a million dead declarations. */
+export function indexOfInterned(names: Interner, id: number): number {
+  const start = stringOffset(names, id);
   let index = 0;
-  for (let i = 1; i < name.length; i++) index = 10 * index + name.charCodeAt(i) - ZERO;
+  for (let at = start + 1, end = start + stringLength(names, id); at < end; at++)
+    index = 10 * index + (names.u8[at] as number) - ZERO;
   return index;
 }

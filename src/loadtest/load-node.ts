@@ -1,15 +1,15 @@
-import type { FailedMembers } from '../driver/failed-members.ts';
 import type { NodeDriver } from '../driver/node-driver.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
 import type { PacketSocket } from '../transport/packet-socket.ts';
 import type { Address } from '../util/address.ts';
+import type { NodeView } from './view.ts';
 
 /** After any time of a load test. V8 keeps an integer of this size in the object, but not infinity. */
 export const NEVER_MS = 2 ** 31 - 1;
 
 /** One node of a load test. */
-export interface LoadNode {
+export interface LoadNode extends NodeView {
   readonly index: number;
   engine: GossipEngine;
   driver: NodeDriver;
@@ -24,11 +24,13 @@ export interface LoadNode {
   /** When each wheel of the scheduler will check the node. This may be earlier. */
   urgentMs: number;
   periodicMs: number;
-  /** True when the engine passed on urgent updates at its last timer. */
+  /** True when the engine led its slice at the end of its last turn. */
   isLeader: boolean;
   socket: PacketSocket;
-  /** Members that the node tries to reach again. */
-  failed: FailedMembers;
+  /** The entries of the table's journal before this one were counted. */
+  journalRead: number;
+  /** True when the socket has finished a datagram on which the engine has not acted yet. */
+  hasNews: boolean;
   packetsBefore: number;
   bytesBefore: number;
 }

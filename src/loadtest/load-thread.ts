@@ -7,8 +7,10 @@ import { type Backend, chooseBackend } from '../kernels/backend.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import { broadcast } from '../layers/broadcast/index.ts';
 import { type EngineConfig, PROFILES } from '../protocol/base/config.ts';
+import { sealOptionsOf } from '../protocol/base/derived.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
 import { GossipEngine } from '../protocol/engine.ts';
+import { busyPauseMs } from '../protocol/fast/two-hop.ts';
 import { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 import { tendByTimer } from '../transport/heartbeat-timer.ts';
 import { nativeUdp } from '../transport/native.ts';
@@ -32,11 +34,11 @@ import { type LoadNode, NEVER_MS } from './load-node.ts';
 import { PortPerNode } from './loopback.ts';
 import { type ThreadWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
-import { Silences } from './silences.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
+import { ThreadProgress } from './thread-progress.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
-import { viewSizes } from './view.ts';
+import { noteView, viewSizes } from './view.ts';
 
 /**
  * Some nodes of a load test on one thread. Each node has the engine and driver of production. All share a
@@ -52,7 +54,9 @@ export class LoadThread {
   readonly #byIndex: (LoadNode | undefined)[];
   readonly #scheduler: Scheduler;
   readonly #heartbeats: HeartbeatBoard;
-  readonly #silences: Silences;
+  readonly #progress: ThreadProgress;
+  #lagMs = 0;
+  #mayHaveSilences = false;
   #stopHeartbeats: (() => void) | undefined;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
@@ -67,18 +71,19 @@ export class LoadThread {
   #ports: readonly number[] = [];
   #timer: NodeJS.Timeout | undefined;
   #world: ThreadWorld | undefined;
-  /** When the present batch of packets, and the present events of a node, began to be handled. */
+  /** When the present batch of packets began to be handled. */
   #packetsMs: number | undefined;
-  #eventsMs: number | undefined;
   #isTurnPlanned = false;
   readonly #faults = new Faults();
   readonly #tally: Tally;
+  /** The nodes that some node of this thread has declared dead. */
+  readonly #failed = new FailedMembers();
   readonly #broadcasts = new Broadcasts();
   #dropsBefore = 0;
   #sentBefore = 0;
-  /** Packets since timers were last handled, and how often timers had to wait for more packets. */
+  /** Packets that the sockets have passed on, and all that they had received when timers were last handled. */
   #received = 0;
-  #deferrals = 0;
+  #receivedBefore = 0;
   #pendingJoins: LoadNode[] = [];
   readonly #rejoiner: NodeJS.Timeout;
   #stopped = false;
@@ -86,17 +91,18 @@ export class LoadThread {
   constructor(input: ThreadInput) {
     this.#input = input;
     this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
-    this.#tally = new Tally(input.nodes);
+    this.#tally = new Tally(input.nodes, (index) =>
+      this.#failed.add({ name: nameOf(index), address: addressOf(index, this.#ports), startedMs: 0 }, this.#now()),
+    );
     this.#byIndex = Array.from({ length: input.nodes });
-    const ownNodes = Math.ceil(input.nodes / input.threads);
-    this.#scheduler = new Scheduler(this.#byIndex, ownNodes, this.#now(), input.readingThreads);
+    this.#scheduler = new Scheduler(this.#now());
     this.#heartbeats = new HeartbeatBoard({
       rows: input.nodes,
       packetBytes: HEARTBEAT_BYTES,
       firstIp: FIRST_IP,
       stepMs: STEP_MS,
     });
-    this.#silences = new Silences(this.#heartbeats);
+    this.#progress = new ThreadProgress(input.progress, input.index);
     this.#backend = chooseBackend(input.backend);
     this.#keyring = input.key && Keyring.create([], input.key).useCiphers(this.#backend.createCipher);
     this.#luck = new Prng(input.seed ^ (input.index * 7919));
@@ -153,13 +159,13 @@ export class LoadThread {
     if (this.#translation) this.#translation.ports = ports;
     const { index: first, nodes, threads } = this.#input;
     let shared: EngineKernels | undefined;
+    this.#keepHeartbeats();
     for (let index = first; index < nodes; index += threads) {
       const node = this.#startEngine(index, 0, shared);
       shared ??= node.kernels;
       this.#nodes.push(node);
       this.#byIndex[index] = node;
     }
-    this.#keepHeartbeats();
     // To create thousands of nodes takes long. So they start afterwards, and no timer is late.
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.start(now));
     this.#wake();
@@ -167,7 +173,7 @@ export class LoadThread {
 
   #keepHeartbeats(): void {
     const alarm = (): void => {
-      this.#silences.mayHaveSome = true;
+      this.#mayHaveSilences = true;
     };
     const heartbeats = { board: this.#heartbeats, now: () => this.#now(), alarm };
     this.#heartbeats.setClock(this.#time.nowMs);
@@ -180,11 +186,13 @@ export class LoadThread {
   #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
     this.#world ??= this.#makeWorld(kernels);
+    const socket = (this.#sockets[Math.floor(index / this.#input.threads)] ?? this.#sockets[0]) as PacketSocket;
+    if (socket instanceof BatchedSocket) socket.absorbInto(index, kernels.table, sealOptionsOf(engine.config, kernels));
     return {
       index,
       pausedUntilMs: 0,
       held: [],
-      socket: (this.#sockets[Math.floor(index / this.#input.threads)] ?? this.#sockets[0]) as PacketSocket,
+      socket,
       engine,
       driver: new NodeDriver(engine, new WorldOfNode(this.#world, index)),
       kernels,
@@ -193,7 +201,10 @@ export class LoadThread {
       urgentMs: NEVER_MS,
       periodicMs: NEVER_MS,
       isLeader: false,
-      failed: new FailedMembers(),
+      journalRead: 0,
+      viewSize: 0,
+      digest: 0,
+      hasNews: false,
       packetsBefore: 0,
       bytesBefore: 0,
     };
@@ -219,7 +230,8 @@ export class LoadThread {
       heartbeats: this.#heartbeats.keeper(index),
       keyring: this.#keyring,
       ...tuning,
-      memberEvents: COUNTED_EVENTS,
+      memberEvents: [],
+      memberLog: { append() {}, appendAll() {}, copy: () => this.#readJournal(index, this.#now()) },
       startedMs: Date.now(),
       nonces: NONCES,
       name: nameOf(index),
@@ -256,6 +268,7 @@ export class LoadThread {
     this.#time.stop(nowMs);
     this.#heartbeats.setClock(nowMs, false);
     for (const { driver, engine } of this.#nodes) driver.turn((now) => engine.tableWritten(now));
+    this.#nodes.forEach(noteView);
   }
 
   /** The clock runs again. Call this on all threads at the same time, or some members seem to be dead. */
@@ -415,6 +428,7 @@ export class LoadThread {
         const to = index ?? (localIp ? indexOf(localIp) : -1);
         if (!this.#faults.isLost(this.#arrivalMs(), indexOf(from.ip), to, this.#luck)) this.#receive(from, bytes, to);
       },
+      news: (localIp) => this.#onNews(localIp ? indexOf(localIp) : -1),
       turn: () => this.#turn(),
       error: () => undefined,
     };
@@ -424,6 +438,17 @@ export class LoadThread {
   #arrivalMs(): number {
     this.#packetsMs ??= this.#now();
     return this.#packetsMs;
+  }
+
+  #onNews(index: number): void {
+    this.#readJournal(index, this.#arrivalMs());
+    this.#scheduler.onNews(this.#arrivalMs(), this.#byIndex[index] as LoadNode);
+  }
+
+  #readJournal(index: number, nowMs: number): void {
+    const node = this.#byIndex[index] as LoadNode;
+    noteView(node);
+    node.journalRead = this.#tally.countJournal(index, node.kernels, node.journalRead, this.#shared(nowMs));
   }
 
   #onSilence(node: LoadNode, dueMs: number): void {
@@ -472,7 +497,6 @@ export class LoadThread {
         nodeAt(index).dueMs = dueMs;
       },
       onTurnEnd: (index) => {
-        this.#eventsMs = undefined;
         this.#scheduler.schedule(nodeAt(index));
         this.#planTurn();
       },
@@ -507,21 +531,35 @@ export class LoadThread {
    */
   #wake(): void {
     if (this.#stopped) return;
-    if (this.#fireTimers(this.#now())) setImmediate(() => this.#wake());
-    else this.#timer = setTimeout(() => this.#wake(), STEP_MS);
+    // Immediates run right after the sockets were read.
+    const next = (): unknown => setImmediate(() => this.#wake());
+    if (this.#fireTimers(this.#now())) next();
+    else this.#timer = setTimeout(next, this.#lagMs > 0 ? 1 : STEP_MS);
     this.#turn();
   }
 
   /** Returns true when there are more. */
   #fireTimers(now: number): boolean {
-    // As in production, handle packets first: an ack in the socket is more important than the timer that
-    // reports its absence.
-    const isBehind = this.#received >= BEHIND_PACKETS;
-    this.#received = 0;
-    if (isBehind && this.#deferrals++ < DEFERRALS_MAX) return true;
-    this.#deferrals = 0;
-    this.#silences.report(now, (index, dueMs) => this.#onSilence(this.#byIndex[index] as LoadNode, dueMs));
-    return this.#scheduler.run(now);
+    const [socket] = this.#sockets;
+    const received = socket instanceof BatchedSocket ? socket.stats.packetsReceived : this.#received;
+    const isDrained = received - this.#receivedBefore < PASS_PACKETS;
+    this.#receivedBefore = received;
+    const sharedMs = TIME_ORIGIN_MS + performance.now();
+    this.#lagMs = this.#progress.lagMs(sharedMs, isDrained);
+    if (this.#mayHaveSilences) this.#reportSilences(now - this.#lagMs);
+    const hasMore = this.#scheduler.run(now, now - this.#lagMs, sharedMs < this.#progress.busyUntilMs);
+    const { leaderLateMs } = this.#scheduler;
+    if (leaderLateMs > 0) this.#progress.busyUntilMs = sharedMs + busyPauseMs(leaderLateMs) + leaderLateMs;
+    return hasMore;
+  }
+
+  #reportSilences(untilMs: number): void {
+    this.#mayHaveSilences = false;
+    const { dueMs } = this.#heartbeats;
+    for (let index = this.#input.index; index < dueMs.length; index += this.#input.threads) {
+      const atMs = dueMs[index] as number;
+      if (this.#heartbeats.endSilence(index, untilMs)) this.#onSilence(this.#byIndex[index] as LoadNode, atMs);
+    }
   }
 
   /**
@@ -532,23 +570,16 @@ export class LoadThread {
     const now = this.#now();
     const chance = REJOIN_LOOK_MS / this.#input.rejoinIntervalMs;
     for (const node of this.#nodes) {
-      if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance || !node.failed.mayHaveSome) continue;
-      const isBack = (name: string): boolean => (node.engine.member(name)?.status ?? STATUS.dead) <= STATUS.suspect;
-      for (const { name, address } of node.failed.due(this.#luck, now, node.engine.aliveCount, isBack))
-        node.driver.turn((nowMs) => node.engine.reconnect(nowMs, name, address));
+      if (!node.isUp || node.pausedUntilMs > now || this.#luck.unit() >= chance) continue;
+      for (const { name, address } of this.#failed.due(this.#luck, now, node.engine.aliveCount))
+        if ((node.engine.member(name)?.status ?? STATUS.dead) > STATUS.suspect)
+          node.driver.turn((nowMs) => node.engine.reconnect(nowMs, name, address));
     }
   }
 
   #onEvent(node: LoadNode, event: GossipEvent): void {
-    // All events of a turn are ready at the same time.
-    this.#eventsMs ??= this.#now();
-    const nowMs = this.#eventsMs;
-    node.failed.onEvent(event, nowMs);
-    this.#broadcasts.count(node.index, event, this.#shared(nowMs));
-    if (event.type !== 'done') {
-      this.#tally.count(node.index, event, this.#shared(nowMs));
-      return;
-    }
+    this.#broadcasts.count(node.index, event, this.#shared(this.#now()));
+    if (event.type !== 'done') return;
     const join = this.#joinDone.get(node);
     if (join?.request !== event.request) return;
     this.#joinDone.delete(node);
@@ -563,8 +594,6 @@ const NONCES = systemNonces();
 /** Space for a heartbeat between nodes with the longest names, encrypted. */
 const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
-/** Nobody counts joins. When thousands of nodes join, their events would cost more than the rest. */
-const COUNTED_EVENTS = ['suspect', 'alive', 'dead', 'leave'] as const;
 /** Maximum number of streams that others may have open to the nodes of one thread. */
 const STREAMS_MAX = 4096;
 /**
@@ -576,17 +605,7 @@ const BUFFER_BYTES = 256 * 1024 * 1024;
 const REJOIN_LOOK_MS = 500;
 /** Time limit for merging all nodes, ms. */
 const MERGE_MS_MAX = 30_000;
-/**
- * After this many packets the timers are checked. The socket may contain more packets, but timers wait only a
- * limited number of times.
- */
-const BEHIND_PACKETS = 256;
-/**
- * So many packets are handled before timers, however long it takes. When the system lets other processes run
- * for some ms in between, a time limit alone would let timers fire while the acks for them wait in the
- * socket.
- */
-const PASS_PACKETS = 2 * BEHIND_PACKETS;
-const DEFERRALS_MAX = 12;
+/** A socket delivers at least so many packets before timers have their turn, if it has them. */
+const PASS_PACKETS = 256;
 /** How often timers are checked, ms. */
 const STEP_MS = 4;

@@ -12,6 +12,7 @@ import { KilledNodes } from './killed-nodes.ts';
 import { hasOneLoopbackAddress } from './loopback.ts';
 import { LATE_MS_MAX, type LoadTestReport, processFacts, reportOf, viewOf } from './report.ts';
 import { JOIN_MS, SCENARIOS, type Scenario, type Stage } from './scenarios.ts';
+import { progressMemory } from './thread-progress.ts';
 import type { Fault, FromThread, Sample, ThreadInput, ToThread } from './types.ts';
 import { haveOneDigest } from './view.ts';
 
@@ -27,7 +28,7 @@ export interface LoadTestOptions {
   readonly start: 'acquainted' | 'join';
   readonly durationMs: number;
   readonly settleMs: number;
-  /** Let some nodes fail and restart before the measurement. Default no. */
+  /** Let some spare nodes fail before the measurement. Default no. */
   readonly rehearse?: boolean;
   /** Encrypt all traffic. Default no. */
   readonly keys?: boolean;
@@ -66,8 +67,10 @@ const YOUNG_MB = 128;
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
-const REHEARSAL_NODES = 10;
-const REHEARSAL_SETTLES = 3;
+/** The rehearsal kills spare nodes so often, each time one for so many of the others. */
+const REHEARSAL_KILLS = 3;
+const NODES_PER_SPARE = 150;
+const REHEARSAL_SETTLES = 2;
 const REHEARSAL_MS_MAX = 30_000;
 /** Longest wait for late timers after the rehearsal, ms. */
 const BACKLOG_MS_MAX = 60_000;
@@ -117,6 +120,8 @@ class LoadFleet implements Stage {
   readonly #options: LoadTestOptions;
   readonly #workers: Worker[] = [];
   readonly #killedNodes: KilledNodes;
+  /** Nodes that each kill of the rehearsal takes. They have the highest indexes. */
+  readonly #spares: number;
   #joinMs: number | undefined;
   #refutedMs: number | undefined;
   readonly #trace: [number, number, number, number, number][] = [];
@@ -141,7 +146,9 @@ class LoadFleet implements Stage {
   constructor(options: LoadTestOptions) {
     this.#options = options;
     this.nodes = options.nodes;
-    this.#killedNodes = new KilledNodes(options.nodes, new Prng(options.seed));
+    const { nodes, rehearse, scenario } = options;
+    this.#spares = rehearse && !scenario.rehearse && !scenario.startsAlone ? Math.ceil(nodes / NODES_PER_SPARE) : 0;
+    this.#killedNodes = new KilledNodes(nodes + REHEARSAL_KILLS * this.#spares, new Prng(options.seed));
   }
 
   async run(): Promise<LoadTestReport> {
@@ -273,7 +280,7 @@ class LoadFleet implements Stage {
     this.#phase = 'rehearsing';
     const { scenario } = this.#options;
     if (scenario.rehearse) await scenario.rehearse(this);
-    else await this.#failAndRestart();
+    else for (let i = 0; i < REHEARSAL_KILLS; i++) await this.#killSpares(this.nodes + i * this.#spares);
     await this.#untilOnTime();
     // Gossip of the rehearsal goes on for some seconds, and members rest five periods after that.
     await this.wait(REHEARSAL_SETTLES * this.#options.settleMs);
@@ -282,11 +289,9 @@ class LoadFleet implements Stage {
     this.#trace.length = 0;
   }
 
-  async #failAndRestart(): Promise<void> {
-    const nodes = this.pick(Math.min(REHEARSAL_NODES, Math.ceil(this.nodes / 100)));
-    this.kill(nodes);
-    await this.untilDeclared(REHEARSAL_MS_MAX);
-    this.restart(nodes);
+  async #killSpares(first: number): Promise<void> {
+    await this.#untilOnTime();
+    this.kill(Array.from({ length: this.#spares }, (_, i) => first + i));
     await this.untilViews(REHEARSAL_MS_MAX);
   }
 
@@ -313,11 +318,12 @@ class LoadFleet implements Stage {
   }
 
   async #start(): Promise<void> {
-    const { nodes, threads, profile, tuning, backend, udp, seed } = this.#options;
+    const { threads, profile, tuning, backend, udp, seed } = this.#options;
+    const nodes = this.#killedNodes.live;
     const hasOneAddress = await hasOneLoopbackAddress();
     const key = this.#options.keys ? crypto.getRandomValues(new Uint8Array(32)) : undefined;
     const ports: number[] = [];
-    const readingThreads = new Int32Array(new SharedArrayBuffer(4));
+    const progress = progressMemory(threads);
     this.#waiting = threads;
     const bound = this.#ready();
     for (let index = 0; index < threads; index++) {
@@ -334,7 +340,7 @@ class LoadFleet implements Stage {
         seed,
         rejoinIntervalMs,
         hasOneAddress,
-        readingThreads,
+        progress,
       };
       const worker = new Worker(new URL('../../dist/cli/loadtest-worker.js', import.meta.url), {
         ...workerOptions(process.env),

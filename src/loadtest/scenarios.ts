@@ -33,7 +33,7 @@ export interface Scenario {
   /** True: the nodes do not know each other at the start. */
   readonly startsAlone?: boolean;
   /**
-   * Runs before the measurement, so that V8 has compiled the code. Default: some nodes fail and restart.
+   * Runs before the measurement, so that V8 has compiled the code. Default: some spare nodes fail.
    */
   rehearse?(stage: Stage): Promise<void>;
   run(stage: Stage, durationMs: number): Promise<void>;

@@ -13,7 +13,7 @@ import type { LoadTestOptions } from './run.ts';
 import { JOIN_MS, type Stage } from './scenarios.ts';
 import { Tally } from './tally.ts';
 import type { Fault, Sample } from './types.ts';
-import { haveOneDigest, viewSizes } from './view.ts';
+import { haveOneDigest, viewOfTable, viewSizes } from './view.ts';
 
 /** Virtual time advances in steps of this length, ms. So nobody waits much longer than necessary. */
 const STEP_MS = 50;
@@ -151,7 +151,7 @@ class SimulatedFleet implements Stage {
   async suspect(indices: readonly number[], limitMs: number): Promise<void> {
     const fromMs = this.#simulation.nowMs;
     for (const index of indices) this.#simulation.act(nameOf(index), suspectFalsely);
-    await this.#drive(limitMs, () => haveOneDigest([viewSizes(this.#simulation.up)]));
+    await this.#drive(limitMs, () => haveOneDigest([this.#viewSizes]));
     this.#refutedMs = this.#simulation.nowMs - fromMs;
   }
 
@@ -198,9 +198,13 @@ class SimulatedFleet implements Stage {
   untilViews(limitMs: number): Promise<boolean> {
     const { live } = this.#killedNodes;
     return this.#drive(limitMs, () => {
-      const { min, max } = viewOf([{ view: viewSizes(this.#simulation.up) }]);
+      const { min, max } = viewOf([{ view: this.#viewSizes }]);
       return min === live && max === live;
     });
+  }
+
+  get #viewSizes(): Sample['view'] {
+    return viewSizes(this.#simulation.up.map(({ kernels }) => viewOfTable(kernels)));
   }
 
   async #drive(limitMs: number, isDone: () => boolean): Promise<boolean> {
@@ -218,7 +222,7 @@ class SimulatedFleet implements Stage {
 
   #observe(): void {
     const { nowMs, packetsSent } = this.#simulation;
-    const view = viewOf([{ view: viewSizes(this.#simulation.up) }]);
+    const view = viewOf([{ view: this.#viewSizes }]);
     const packetsPerSecond = Math.round(
       (1000 * (packetsSent - this.#packetsThen)) / Math.max(1, nowMs - this.#sampledMs),
     );
@@ -249,7 +253,7 @@ class SimulatedFleet implements Stage {
     const none = { p50: 0, p99: 0, max: 0 };
     return {
       ...this.#tally.counts,
-      view: viewSizes(up),
+      view: this.#viewSizes,
       packetsSent: this.#simulation.packetsSent,
       kernelDrops: 0,
       sendDrops: 0,

@@ -1,9 +1,14 @@
+import { CHANGE_KIND, type EngineKernels } from '../kernels/contract.ts';
 import type { GossipEvent } from '../protocol/base/types.ts';
-import { indexOfName } from './addresses.ts';
+import { JournalEntry, journalEnd } from '../protocol/table/journal.ts';
+import { STATUS } from '../wire/constants.ts';
+import { indexOfInterned, indexOfName } from './addresses.ts';
 import { LATENCY_BUCKETS, type Sample } from './types.ts';
 
 /** Up to this many different live nodes that were declared dead are counted separately. */
 const ACCUSED_MAX = 1000;
+
+const entry = new JournalEntry();
 
 type Counts = Pick<Sample, 'declarationCount' | 'falsePositives' | 'suspicions' | 'refutations'> & {
   readonly declarations: Uint32Array;
@@ -29,7 +34,11 @@ export class Tally {
   #suspicions = 0;
   #refutations = 0;
 
-  constructor(nodes: number) {
+  readonly #onDeclared: (subject: number) => void;
+
+  /** `onDeclared` is called for the first declaration about a node, and for false ones. */
+  constructor(nodes: number, onDeclared: (subject: number) => void = () => {}) {
+    this.#onDeclared = onDeclared;
     this.#killedAtMs = new Float64Array(nodes).fill(Number.NaN);
     this.#firsts = new Int32Array(nodes).fill(-1);
   }
@@ -51,6 +60,20 @@ export class Tally {
     if (event.type === 'dead') this.#countDeclaration(observer, indexOfName(event.member.name), atMs);
     else if (event.type === 'suspect' && !this.isKilled(indexOfName(event.member.name))) this.#suspicions++;
     else if (event.type === 'alive') this.#refutations++;
+  }
+
+  /** The same for the entries of a node's journal from `first` on. Returns their end. */
+  countJournal(observer: number, { names, table }: EngineKernels, first: number, atMs: number): number {
+    const end = journalEnd(table);
+    for (let n = first; n < end; n++) {
+      const { kind, prevStatus, status } = entry.of(table, n);
+      if (kind === CHANGE_KIND.alive && prevStatus === STATUS.suspect) this.#refutations++;
+      else if (kind === CHANGE_KIND.suspect)
+        this.#suspicions += Number(!this.isKilled(indexOfInterned(names, entry.nameId)));
+      else if (status === STATUS.dead && prevStatus <= STATUS.suspect)
+        this.#countDeclaration(observer, indexOfInterned(names, entry.nameId), atMs);
+    }
+    return end;
   }
 
   /** Resets the counters. */
@@ -85,6 +108,7 @@ export class Tally {
   }
 
   #countDeclaration(observer: number, subject: number, atMs: number): void {
+    if (this.#firsts[subject] === -1 || !this.isKilled(subject)) this.#onDeclared(subject);
     if (!this.isKilled(subject)) {
       if (this.faulty.has(observer) || this.faulty.has(subject)) return;
       this.falsePositives++;

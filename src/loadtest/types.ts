@@ -20,8 +20,8 @@ export interface ThreadInput {
   readonly seed: number;
   /** How often a node tries to reach a failed member, as in a Cluster, ms. */
   readonly rejoinIntervalMs: number;
-  /** One word of shared memory for the Scheduler. */
-  readonly readingThreads: Int32Array;
+  /** Shared by all threads, for ThreadProgress. */
+  readonly progress: Float64Array;
 }
 
 /** A fault of the network. It is applied where a packet arrives. */

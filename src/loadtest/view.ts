@@ -2,16 +2,28 @@ import type { EngineKernels } from '../kernels/contract.ts';
 import { TABLE } from '../kernels/layout.ts';
 import type { Sample } from './types.ts';
 
-/** How many members these nodes know as alive or suspect. */
-export function viewSizes(nodes: readonly { readonly kernels: EngineKernels }[]): Sample['view'] {
+/** A copy of what a sample needs of a node's table. To read thousands of tables would stall their thread. */
+export interface NodeView {
+  /** The members that it knows as alive or suspect. */
+  viewSize: number;
+  digest: number;
+}
+
+export function viewOfTable({ table: { u32 } }: EngineKernels): NodeView {
+  const viewSize = (u32[TABLE.aliveCount >>> 2] as number) + (u32[TABLE.suspectCount >>> 2] as number);
+  return { viewSize, digest: (u32[TABLE.stateDigest >>> 2] as number) | 0 };
+}
+
+export function noteView(node: NodeView & { readonly kernels: EngineKernels }): void {
+  ({ viewSize: node.viewSize, digest: node.digest } = viewOfTable(node.kernels));
+}
+
+export function viewSizes(nodes: readonly NodeView[]): Sample['view'] {
   const view = { min: Number.POSITIVE_INFINITY, sum: 0, max: 0, nodes: nodes.length, digests: [] as number[] };
-  for (const { kernels } of nodes) {
-    const { u32 } = kernels.table;
-    const size = (u32[TABLE.aliveCount >>> 2] as number) + (u32[TABLE.suspectCount >>> 2] as number);
-    view.min = Math.min(view.min, size);
-    view.max = Math.max(view.max, size);
-    view.sum += size;
-    const digest = u32[TABLE.stateDigest >>> 2] as number;
+  for (const { viewSize, digest } of nodes) {
+    view.min = Math.min(view.min, viewSize);
+    view.max = Math.max(view.max, viewSize);
+    view.sum += viewSize;
     if (view.digests.length < 2 && view.digests[0] !== digest) view.digests.push(digest);
   }
   return view;

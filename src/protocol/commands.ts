@@ -122,7 +122,7 @@ export class Commands {
   }
 
   #announceExt(nowMs: number): void {
-    this.#context.kernels.table.setOwnExt(this.#context.self.ext);
+    this.#context.kernels.table.setOwnExt(this.#context.self.ext, nowMs);
     if (!this.#hasLeft) this.#parts.membership.announceExt(nowMs);
   }
 

@@ -80,7 +80,7 @@ export class GossipEngine {
     this.#hasStarted = true;
     this.#advance(nowMs);
     this.#parts.membership.announce(nowMs);
-    this.#parts.kernels.table.setOwnExt(this.#parts.self.ext);
+    this.#parts.kernels.table.setOwnExt(this.#parts.self.ext, nowMs);
     this.#parts.probing.pace.start(nowMs);
     this.#parts.ring.start(nowMs);
     this.#parts.rumors.start();
@@ -120,7 +120,10 @@ export class GossipEngine {
     this.#parts.inbox.add(nowMs, from, bytes);
   }
 
-  /** Handles the datagrams from addPacket(). Returns false when there is nothing to poll afterwards. */
+  /**
+   * Handles the datagrams from addPacket(), and acts on those that a socket has finished itself. Returns false when
+   * there is nothing to poll afterwards.
+   */
   handleInbox(nowMs: number): boolean {
     this.#advance(nowMs);
     return this.#parts.inbox.flush(nowMs);
@@ -167,6 +170,7 @@ export class GossipEngine {
   handleTimeout(nowMs: number): void {
     this.#advance(nowMs);
     this.#parts.ring.heartbeats.count();
+    this.#parts.repair.readKeeper(nowMs);
     for (let timer = this.#parts.timers.pop(nowMs); timer !== undefined; timer = this.#parts.timers.pop(nowMs))
       fireTimer(this.#parts, nowMs, timer);
   }
@@ -536,5 +540,6 @@ export class GossipEngine {
     if (nowMs < timers.nowMs) assert(false, `time never goes back: ${nowMs} after ${timers.nowMs}`);
     assert(this.#hasStarted, 'start() comes first');
     timers.nowMs = nowMs;
+    this.#parts.inbox.catchUp(nowMs);
   }
 }

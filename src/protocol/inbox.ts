@@ -1,7 +1,7 @@
 import type { PacketCodec } from '../kernels/contract.ts';
 import { type Address, sameEndpoint } from '../util/address.ts';
 import { MESSAGE, REJECT, STATUS } from '../wire/constants.ts';
-import { decodeDigests } from '../wire/digests.ts';
+import { decodeDigests, STATE_DIGEST_AT } from '../wire/digests.ts';
 import type { PacketSeal } from '../wire/packet.ts';
 import { SENDER_TAG_BYTES, TAGGED } from '../wire/sender-tag.ts';
 import { HEARTBEAT, type Sequences } from './base/sequences.ts';
@@ -10,6 +10,7 @@ import type { Ring } from './detector/ring.ts';
 import type { RingRepair } from './fast/ring-repair.ts';
 import type { Rumors } from './gossip/rumors.ts';
 import type { Layers } from './layer-runner/layers.ts';
+import type { AbsorbedChanges } from './membership/absorbed-changes.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
@@ -34,6 +35,7 @@ export interface InboxParts {
   readonly seal: PacketSeal;
   readonly gate: Gate;
   readonly membership: Membership;
+  readonly absorbed: AbsorbedChanges;
   readonly validation: AddressValidation;
   readonly direct: DirectUpdates;
   readonly rumors: Rumors;
@@ -76,11 +78,8 @@ export class Inbox {
   /** Number of collected datagrams. Changing the length of an array is slow in V8. */
   #count = 0;
   #top = 0;
-  /**
-   * True when add() has already applied some datagrams, but the caller does not know yet that there may be
-   * something to poll.
-   */
-  #wasFull = false;
+  /** True when something was applied before flush(), so the caller does not know yet that it has to poll. */
+  #hasApplied = false;
 
   constructor(parts: InboxParts) {
     this.#parts = parts;
@@ -93,11 +92,13 @@ export class Inbox {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
     if (this.#count === codec.packetCapacity || this.#top + bytes.length > codec.inboxBytes)
-      this.#wasFull = this.flush(nowMs);
+      this.#hasApplied = this.flush(nowMs);
+    const plain = this.#parts.gate.accepts(from) ? this.#parts.seal.open(bytes) : undefined;
+    const isPing = typeof plain === 'object' && plain[0] === MESSAGE.ping;
+    if (isPing && this.#parts.ring.heartbeats.keeper?.renew(nowMs, from, bytes, plain)) return;
     stats.packetsReceived++;
     stats.bytesReceived += bytes.length;
-    if (!this.#parts.gate.accepts(from)) return;
-    const plain = this.#parts.seal.open(bytes);
+    if (plain === undefined) return;
     if (typeof plain === 'number') {
       this.#reject(plain, from);
       return;
@@ -108,7 +109,12 @@ export class Inbox {
     addPacket(codec, index, this.#top, plain.length);
     this.#top += plain.length;
     this.#froms[index] = from;
-    this.#pings[index] = plain[0] === MESSAGE.ping ? Uint8Array.prototype.slice.call(bytes) : undefined;
+    this.#pings[index] = isPing ? Uint8Array.prototype.slice.call(bytes) : undefined;
+  }
+
+  /** Acts on what the table has absorbed. Call this before anything else changes the table. */
+  catchUp(nowMs: number): void {
+    if (this.#parts.absorbed.apply(nowMs)) this.#hasApplied = true;
   }
 
   /**
@@ -116,8 +122,8 @@ export class Inbox {
    */
   flush(nowMs: number): boolean {
     const count = this.#count;
-    const isFollowed = count > 0 || this.#wasFull;
-    this.#wasFull = false;
+    const isFollowed = this.#parts.repair.readKeeper(nowMs) || count > 0 || this.#hasApplied;
+    this.#hasApplied = false;
     const { codec } = this.#context.kernels;
     // The codec stops when it is full. This can happen with honest updates when many datagrams come at once.
     for (let first = 0; first < count; first = packetsRead(codec)) this.#apply(nowMs, first, codec.index(count, first));
@@ -126,12 +132,32 @@ export class Inbox {
     return isFollowed;
   }
 
-  /** Applies the records of the last index() call, which began with datagram `start`. */
-  #apply(nowMs: number, start: number, records: number): void {
+  /**
+   * Lets the table absorb the datagrams from `packet` on, as the addon's socket does itself. Returns the first that
+   * needs the engine.
+   */
+  #absorb(nowMs: number, packet: number, end: number): number {
+    const { codec, table } = this.#context.kernels;
+    let next = packet;
+    for (; next < end && recordCountOf(codec, next) > 0; next++) {
+      const first = firstRecordOf(codec, next);
+      const { kind } = this.#record.of(codec, first);
+      if (kind !== MESSAGE.alive && kind !== MESSAGE.dead) break;
+      if (!table.absorb(nowMs, codec, first, recordCountOf(codec, next), this.#froms[next] as Address)) break;
+    }
+    this.#parts.absorbed.apply(nowMs);
+    return next;
+  }
+
+  /** Applies the records of the last index() call, which began with this datagram. */
+  #apply(nowMs: number, firstPacket: number, records: number): void {
     const { kernels, stats } = this.#context;
     const { codec } = kernels;
     const end = packetsRead(codec);
     stats.skippedParts += skippedParts(codec);
+    const start = this.#absorb(nowMs, firstPacket, end);
+    if (start === end) return;
+    const firstRecord = firstRecordOf(codec, start);
     let hasUpdates = false;
     let hasAlive = false;
     let hasOthers = false;
@@ -166,12 +192,12 @@ export class Inbox {
     if (hasUpdates) {
       const { members } = this.#context;
       if (hasOthers) incarnation = members.incarnation(members.selfSlot);
-      this.#parts.membership.merge(nowMs, codec, 0, records, 0);
+      this.#parts.membership.merge(nowMs, codec, firstRecord, records - firstRecord, 0);
       if (hasAlive) this.#settleDisputes(start, end);
     }
     if (!hasOthers) return;
     let packet = -1;
-    for (let i = 0; i < records; i++) {
+    for (let i = firstRecord; i < records; i++) {
       const record = this.#record.of(codec, i);
       if (record.packet !== packet) {
         ({ packet } = record);
@@ -232,8 +258,10 @@ export class Inbox {
     const digests = decodeDigests(record.data);
     if (digests) repair.onDigests(nowMs, slot, digests);
     const datagram = this.#pings[packet];
-    if (datagram !== undefined && recordCountOf(codec, packet) === 1 && skippedParts(codec) === 0)
-      ring.expectRepeats(nowMs, slot, this.#froms[packet] as Address, datagram);
+    if (datagram === undefined || recordCountOf(codec, packet) !== 1 || skippedParts(codec) !== 0) return;
+    const plain = packetBytes(codec, packet);
+    const digestAt = digests?.checksums ? record.data.byteOffset - plain.byteOffset + STATE_DIGEST_AT : 0;
+    ring.expectRepeats(nowMs, slot, this.#froms[packet] as Address, { datagram, plain, digestAt });
   }
 
   #dispatch(nowMs: number, record: RecordView, packet: number): void {

@@ -35,8 +35,9 @@ import { Rumors } from './gossip/rumors.ts';
 import { GOSSIP_ONLY, ROUTE, URGENCY } from './gossip/urgent-path.ts';
 import { Inbox } from './inbox.ts';
 import { type LayerCarrier, Layers } from './layer-runner/layers.ts';
+import { AbsorbedChanges } from './membership/absorbed-changes.ts';
 import { MemberEvents } from './membership/member-events.ts';
-import { Membership } from './membership/membership.ts';
+import { Membership, type TableWatcher } from './membership/membership.ts';
 import { DirectUpdates } from './packets/direct-updates.ts';
 import { Gate } from './packets/gate.ts';
 import { Mail } from './packets/mail.ts';
@@ -58,7 +59,7 @@ import { FarthestMember } from './table/farthest-member.ts';
 import { JoinBurst } from './table/join-burst.ts';
 import { Everybody } from './table/scope.ts';
 import { SuspicionLog } from './table/suspicion-log.ts';
-import { configureTable } from './table/table-fields.ts';
+import { configureTable, startAbsorbing } from './table/table-fields.ts';
 import { TableView } from './table/table-view.ts';
 import { UnverifiedMembers } from './table/unverified-members.ts';
 import { UpdateMemory } from './table/update-memory.ts';
@@ -114,7 +115,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     awareness,
     reachability: new Reachability(config, timers, emit),
     stats,
-    updateMemory: new UpdateMemory(members),
+    updateMemory: new UpdateMemory(table, members),
     checksums: new Map(),
     farthest: new FarthestMember(members, config.ringTimeoutMs),
     suspicionLog: new SuspicionLog(config.name, members),
@@ -141,8 +142,6 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
           context,
           outbox,
           queue,
-          events,
-          onQueued: () => ticks.onQueued(),
           planExchanges: (nowMs, delayMs) => pushPull.planRepairExchanges(nowMs, delayMs),
           listSender: (slots) => pushPull.listSender(slots),
         })
@@ -242,7 +241,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
     ring.onMemberChange(nowMs, slot);
     fast?.onMemberChange(nowMs, slot);
   };
-  membership.watch({
+  const watcher: TableWatcher = {
     onChange,
     onRun: (nowMs, slots) => {
       ring.wake(nowMs);
@@ -254,7 +253,10 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       commands.onMemberChange();
     },
     beforeBulkChange: forgetPlaces,
-  });
+  };
+  membership.watch(watcher);
+  const absorbed = new AbsorbedChanges({ context, updates, urgent, events, suspicions, watcher });
+  if (self.isFast && config.urgentNews && config.extensions && gate.isOpen && !zones) startAbsorbing(table);
   unverified.onFlood(() => {
     forgetPlaces();
     // Invented members may have filled the table. Ask for the real ones that we missed.
@@ -263,6 +265,7 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
   const validation = new AddressValidation(context, membership, outbox, sequences);
   const inbox = new Inbox({
     context,
+    absorbed,
     validation,
     seal: packetSeal,
     gate,

@@ -1,6 +1,6 @@
 import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
-import type { HeartbeatKeeper } from './heartbeat-keeper.ts';
+import type { Heartbeat, HeartbeatKeeper } from './heartbeat-keeper.ts';
 import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -21,8 +21,8 @@ export const ONE_ROW: BoardShape = { rows: 1, packetBytes: 2048, firstIp: 0, ste
 
 /**
  * Keeps the heartbeats of one member, or of thousands. Engines write their rows through a keeper. The addon's
- * socket sends and recognises the heartbeats, so JavaScript runs only for an alarm. take() and tend() are the twin
- * of that kernel, for node:dgram.
+ * socket sends and recognises the heartbeats, so JavaScript runs only for an alarm. take(), renew() and tend() are
+ * the twin of that kernel, for node:dgram.
  */
 export class HeartbeatBoard {
   readonly shape: BoardShape;
@@ -31,6 +31,7 @@ export class HeartbeatBoard {
   onEarlier: () => void = () => {};
   readonly #f64: Float64Array;
   readonly #u16: Uint16Array;
+  readonly #view: DataView;
   readonly #sendMs: Float64Array;
   readonly #dueMs: Float64Array;
   readonly #rowsAt: number;
@@ -40,11 +41,12 @@ export class HeartbeatBoard {
     const { rows, packetBytes, stepMs } = shape;
     this.shape = shape;
     this.#rowsAt = BOARD.headerBytes + 16 * rows;
-    this.#stride = ROW.datagrams + 2 * (DATAGRAM.bytes + packetBytes);
+    this.#stride = ROW.datagrams + 3 * (DATAGRAM.bytes + packetBytes);
     const buffer = new ArrayBuffer(this.#rowsAt + rows * this.#stride);
     this.memory = new Uint8Array(buffer);
     this.#f64 = new Float64Array(buffer);
     this.#u16 = new Uint16Array(buffer);
+    this.#view = new DataView(buffer);
     this.#sendMs = new Float64Array(buffer, BOARD.headerBytes, rows).fill(NEVER);
     this.#dueMs = new Float64Array(buffer, BOARD.headerBytes + 8 * rows, rows).fill(NEVER);
     this.#set(BOARD.stepMs, stepMs);
@@ -84,8 +86,7 @@ export class HeartbeatBoard {
   /** The keeper for the engine of a row. Call this once per engine. */
   keeper(row: number): HeartbeatKeeper {
     this.stop(row);
-    this.#set(this.#rowAt(row) + ROW.sent, 0);
-    this.#set(this.#rowAt(row) + ROW.taken, 0);
+    this.memory.fill(0, this.#rowAt(row), this.#rowAt(row) + ROW.datagrams);
     return new HeartbeatBoard.#Keeper(this, row);
   }
 
@@ -109,14 +110,33 @@ export class HeartbeatBoard {
     rest(): void {
       this.#board.#sendMs[this.#row] = NEVER;
     }
-    listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void {
+    listen({ datagram, plain, digestAt }: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void {
       const board = this.#board;
       this.ignore();
-      if (packet.length > board.shape.packetBytes) return;
-      board.#write(this.#at + ROW.datagrams, from, packet);
+      if (datagram.length > board.shape.packetBytes) return;
+      board.#write(this.#at + ROW.datagrams, from, datagram);
+      board.#write(board.#plainAt(this.#row), from, plain);
+      board.#set(this.#at + ROW.digestAt, digestAt);
+      board.#set(this.#at + ROW.isRenewed, 0);
       board.#set(this.#at + ROW.heardMs, nowMs);
       this.setTimeoutMs(timeoutMs);
       board.#plan(board.#dueMs, this.#row, nowMs + timeoutMs);
+    }
+    renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean {
+      return this.#board.renew(this.#row, nowMs, from, datagram, plain);
+    }
+    takeDigest(): number | undefined {
+      const board = this.#board;
+      if (board.#get(this.#at + ROW.isRenewed) === 0) return undefined;
+      board.#set(this.#at + ROW.isRenewed, 0);
+      return board.#view.getUint32(board.#plainAt(this.#row) + DATAGRAM.bytes + board.#get(this.#at + ROW.digestAt));
+    }
+    moveAbsorbed(stats: { packetsReceived: number; bytesReceived: number }): void {
+      const board = this.#board;
+      stats.packetsReceived += board.#get(this.#at + ROW.absorbed) | 0;
+      stats.bytesReceived += board.#get(this.#at + ROW.absorbedBytes) | 0;
+      board.#set(this.#at + ROW.absorbed, 0);
+      board.#set(this.#at + ROW.absorbedBytes, 0);
     }
     setTimeoutMs(timeoutMs: number): void {
       this.#board.#set(this.#at + ROW.timeoutMs, timeoutMs);
@@ -142,11 +162,13 @@ export class HeartbeatBoard {
   stop(row: number): void {
     this.#sendMs[row] = NEVER;
     this.#dueMs[row] = NEVER;
+    this.#set(this.#rowAt(row) + ROW.closedUntilMs, NEVER);
   }
 
-  /** Sends nothing for this row until then. */
+  /** Sends nothing and finishes no updates for this row until then. */
   pause(row: number, untilMs: number): void {
     this.#sendMs[row] = Math.max(this.#sendMs[row] as number, untilMs);
+    this.#set(this.#rowAt(row) + ROW.closedUntilMs, untilMs);
   }
 
   /** By row, the time by which a heartbeat is expected. */
@@ -163,19 +185,43 @@ export class HeartbeatBoard {
 
   /** True when the member of this row expects this datagram. Then there is nothing else to do for it. */
   take(row: number, nowMs: number, from: Address, packet: Uint8Array): boolean {
-    if ((this.#dueMs[row] ?? NEVER) === NEVER) return false;
+    const expected = this.#rowAt(row) + ROW.datagrams;
+    if (!this.#isExpected(row, from, packet) || !this.#holds(expected + DATAGRAM.bytes, packet)) return false;
+    this.#hear(row, nowMs);
+    return true;
+  }
+
+  /** See HeartbeatKeeper. */
+  renew(row: number, nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean {
+    if (!this.#isExpected(row, from, datagram)) return false;
     const at = this.#rowAt(row);
-    const expected = at + ROW.datagrams;
-    if (this.#u16[(expected + DATAGRAM.length) >>> 1] !== packet.length) return false;
+    const known = this.#plainAt(row);
+    const digestAt = this.#get(at + ROW.digestAt);
+    if (digestAt === 0 || this.#u16[(known + DATAGRAM.length) >>> 1] !== plain.length) return false;
+    const bytes = known + DATAGRAM.bytes;
+    if (!this.#holds(bytes, plain, 0, digestAt) || !this.#holds(bytes, plain, digestAt + 4)) return false;
+    this.memory.set(plain, bytes);
+    this.memory.set(datagram, at + ROW.datagrams + DATAGRAM.bytes);
+    this.#set(at + ROW.isRenewed, 1);
+    this.#hear(row, nowMs);
+    return true;
+  }
+
+  /** True when the row listens for datagrams of this length from this address. */
+  #isExpected(row: number, from: Address, { length }: Uint8Array): boolean {
+    if ((this.#dueMs[row] ?? NEVER) === NEVER) return false;
+    const expected = this.#rowAt(row) + ROW.datagrams;
+    if (this.#u16[(expected + DATAGRAM.length) >>> 1] !== length) return false;
     if (this.#u16[(expected + DATAGRAM.port) >>> 1] !== from.port) return false;
     const ip = plainIp(from.ip);
-    if (this.memory[expected + DATAGRAM.ipLength] !== ip.length || !this.#holds(expected + DATAGRAM.ip, ip))
-      return false;
-    if (!this.#holds(expected + DATAGRAM.bytes, packet)) return false;
+    return this.memory[expected + DATAGRAM.ipLength] === ip.length && this.#holds(expected + DATAGRAM.ip, ip);
+  }
+
+  #hear(row: number, nowMs: number): void {
+    const at = this.#rowAt(row);
     this.#set(at + ROW.heardMs, nowMs);
     this.#dueMs[row] = nowMs + this.#get(at + ROW.timeoutMs);
     this.#set(at + ROW.taken, this.#get(at + ROW.taken) + 1);
-    return true;
   }
 
   /**
@@ -200,9 +246,8 @@ export class HeartbeatBoard {
   #send(row: number, nowMs: number, send: (row: number, to: Address, packet: Uint8Array) => void): void {
     const at = this.#rowAt(row);
     const everyMs = this.#get(at + ROW.everyMs);
-    // Keep the phase, unless this is more than one interval late.
-    const nextMs = (this.#sendMs[row] as number) + everyMs;
-    this.#sendMs[row] = nextMs > nowMs ? nextMs : nowMs + everyMs;
+    // The phase is kept. Otherwise all rows would fall into step after a pause.
+    this.#sendMs[row] = nowMs + everyMs - ((nowMs - (this.#sendMs[row] as number)) % everyMs);
     this.#set(at + ROW.sent, this.#get(at + ROW.sent) + 1);
     const out = this.#outgoingAt(row);
     const part = (field: number, length = 0): Uint8Array => this.memory.slice(out + field, out + field + length);
@@ -228,8 +273,8 @@ export class HeartbeatBoard {
     this.memory.set(packet, at + DATAGRAM.bytes);
   }
 
-  #holds(at: number, bytes: Uint8Array): boolean {
-    for (let i = 0; i < bytes.length; i++) if (this.memory[at + i] !== bytes[i]) return false;
+  #holds(at: number, bytes: Uint8Array, from = 0, end = bytes.length): boolean {
+    for (let i = from; i < end; i++) if (this.memory[at + i] !== bytes[i]) return false;
     return true;
   }
 
@@ -239,6 +284,10 @@ export class HeartbeatBoard {
 
   #outgoingAt(row: number): number {
     return this.#rowAt(row) + ROW.datagrams + DATAGRAM.bytes + this.shape.packetBytes;
+  }
+
+  #plainAt(row: number): number {
+    return this.#outgoingAt(row) + DATAGRAM.bytes + this.shape.packetBytes;
   }
 
   #get(at: number): number {

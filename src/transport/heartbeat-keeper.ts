@@ -1,5 +1,13 @@
 import type { Address } from '../util/address.ts';
 
+/** A heartbeat as it has arrived, and without label and encryption. */
+export interface Heartbeat {
+  readonly datagram: Uint8Array;
+  readonly plain: Uint8Array;
+  /** Offset of the digest of states in `plain`; 0 when it has none. */
+  readonly digestAt: number;
+}
+
 /**
  * Sends our heartbeats on the ring and hears those of our successor (protocol §24.1). Heartbeats are most
  * packets of an idle member, and repeat the same bytes, also with encryption. So a driver can deal with them without the
@@ -16,7 +24,13 @@ export interface HeartbeatKeeper {
    * From now on the keeper takes packets from this address with these bytes. When none has come for `timeoutMs`, it
    * stops taking them and calls GossipEngine.handleSilence().
    */
-  listen(packet: Uint8Array, from: Address, nowMs: number, timeoutMs: number): void;
+  listen(heartbeat: Heartbeat, from: Address, nowMs: number, timeoutMs: number): void;
+  /** Takes a heartbeat that differs from the expected one only in its digest, and expects this one from now on. */
+  renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean;
+  /** The digest of the last renewal, if there was one since the last call. */
+  takeDigest(): number | undefined;
+  /** Adds the datagrams of updates that the socket has finished since the last call. */
+  moveAbsorbed(stats: { packetsReceived: number; bytesReceived: number }): void;
   /** Applies from the next packet on. */
   setTimeoutMs(timeoutMs: number): void;
   /** Takes no more packets. */

@@ -22,8 +22,23 @@ export const BOARD = {
   headerBytes: 128,
 } as const;
 
-/** Doubles, then two datagrams: the expected one, and the one to send. */
-export const ROW = { everyMs: 0, timeoutMs: 8, heardMs: 16, sent: 24, taken: 32, datagrams: 40 } as const;
+/** Doubles, then three datagrams: the expected one, the one to send, and the plain text of the expected one. */
+export const ROW = {
+  everyMs: 0,
+  timeoutMs: 8,
+  heardMs: 16,
+  sent: 24,
+  taken: 32,
+  /** Offset of the digest in the plain text, 0 = none; and 1 when a renewal has changed it. */
+  digestAt: 40,
+  isRenewed: 48,
+  /** Until then the addon leaves all updates to TypeScript. */
+  closedUntilMs: 56,
+  /** The datagrams of updates that the addon has finished since TypeScript last asked. */
+  absorbed: 64,
+  absorbedBytes: 72,
+  datagrams: 80,
+} as const;
 
 /** Two 16-bit numbers, one byte, the peer's address, then the content. */
 export const DATAGRAM = { length: 0, port: 2, ipLength: 4, ip: 8, bytes: 24 } as const;

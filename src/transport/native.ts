@@ -15,6 +15,10 @@ export interface NativeUdpSocket {
   keepHeartbeats(memory: Uint8Array, rows: number, packetBytes: number, firstIp: number): void;
   /** Sets the board's timer again. */
   planHeartbeats(): void;
+  /** From now on receive() finishes the usual datagrams of this row of the board. `table` is a handle of the addon. */
+  useTable(row: number, table: object): void;
+  /** How those are sealed. null: without a key. With a cipher that is not the addon's, none is finished. */
+  useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array): void;
   ref(): void;
   unref(): void;
   kernelDrops(): number;

@@ -1,6 +1,11 @@
+import type { MemberTable } from '../kernels/contract.ts';
+import { NativeMemberTable } from '../kernels/native/member-table.ts';
 import { lend } from '../kernels/native.ts';
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
+import { cipherOf } from '../wire/crypto.ts';
+import type { Keyring } from '../wire/keyring.ts';
+import { type LabelPolicy, labelHeader } from '../wire/label.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { Heartbeats } from './heartbeat-timer.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
@@ -38,6 +43,11 @@ let threadRing: Ring | undefined;
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
+/** How the datagrams of a socket are sealed. */
+export interface InboundSeal extends LabelPolicy {
+  readonly keyring: Keyring | undefined;
+}
+
 /**
  * UDP through the addon: up to 64 datagrams per native call and system call, in both directions. Linux only.
  */
@@ -51,6 +61,9 @@ export class BatchedSocket implements PacketSocket {
   readonly #passPackets: number;
   #socket: NativeUdpSocket | undefined;
   #heartbeats: Heartbeats | undefined;
+  #seal: InboundSeal | undefined;
+  /** The keys that the addon was last told of. null before the first time. */
+  #keys: readonly Uint8Array[] | undefined | null = null;
   #isAlarmPlanned = false;
   #ring: Ring | undefined;
   /** Number of datagrams in the ring, and how many of them were delivered. */
@@ -107,6 +120,16 @@ export class BatchedSocket implements PacketSocket {
     this.#heartbeats = heartbeats;
     this.#socket?.keepHeartbeats(lend(board.memory.buffer as ArrayBuffer), rows, packetBytes, firstIp);
     board.onEarlier = () => this.#socket?.planHeartbeats();
+  }
+
+  /**
+   * From now on the addon finishes the usual datagrams for this row of the board, if the table is the addon's. Call this
+   * after keepHeartbeats(), with the same seal for all rows.
+   */
+  absorbInto(row: number, table: MemberTable, seal: InboundSeal): void {
+    if (!(table instanceof NativeMemberTable)) return;
+    this.#seal = seal;
+    this.#socket?.useTable(row, table.handle);
   }
 
   send(to: Address, bytes: Uint8Array, sourceIp?: Uint8Array): void {
@@ -260,11 +283,19 @@ export class BatchedSocket implements PacketSocket {
   #receive(): boolean {
     threadRing ??= this.#ring ?? new Ring();
     this.#ring = threadRing;
-    const count = (this.#socket as NativeUdpSocket).receive(this.#ring.bytes);
+    const socket = this.#socket as NativeUdpSocket;
+    if (this.#seal && this.#seal.keyring?.keys !== this.#keys) this.#announceSeal(socket, this.#seal);
+    const count = socket.receive(this.#ring.bytes);
     this.#delivered = 0;
     this.#received = Math.max(0, count);
     if (count < 0) this.#handlers.error(new Error(`receiving failed: errno ${-count}`));
     return count > 0;
+  }
+
+  #announceSeal(socket: NativeUdpSocket, { keyring, label, skipInboundLabelCheck }: InboundSeal): void {
+    this.#keys = keyring?.keys;
+    const header = skipInboundLabelCheck ? new Uint8Array(0) : labelHeader(label);
+    socket.useSeal(keyring?.primary ? cipherOf(keyring.primary) : null, header, label);
   }
 
   /** Returns the number of datagrams. */
@@ -280,6 +311,7 @@ export class BatchedSocket implements PacketSocket {
   /** Delivers one datagram and returns its length. */
   #deliver({ bytes, view }: Ring, at: number): number {
     const flags = view.getUint8(at + DESCRIPTOR.flags);
+    if ((flags & DESCRIPTOR_FLAG.news) !== 0) this.#handlers.news?.(localIpAt(bytes, at, flags));
     if ((flags & DESCRIPTOR_FLAG.taken) !== 0) return 0;
     const offset = view.getUint32(at + DESCRIPTOR.offset, true);
     const length = view.getUint32(at + DESCRIPTOR.length, true);
@@ -287,9 +319,7 @@ export class BatchedSocket implements PacketSocket {
     this.#stats.bytesReceived += length;
     const from = peerAt(bytes, view, at);
     if (from === undefined) return length;
-    const localKnown = (flags & DESCRIPTOR_FLAG.localKnown) !== 0;
-    if (localKnown) for (let i = 0; i < 4; i++) localIp[i] = bytes[at + DESCRIPTOR.localIp + i] as number;
-    this.#handlers.packet(from, bytes.subarray(offset, offset + length), localKnown ? localIp : undefined);
+    this.#handlers.packet(from, bytes.subarray(offset, offset + length), localIpAt(bytes, at, flags));
     return length;
   }
 
@@ -344,6 +374,12 @@ export class BatchedSocket implements PacketSocket {
     this.#out = bigger;
     this.#outView = new DataView(bigger.buffer);
   }
+}
+
+function localIpAt(memory: Uint8Array, at: number, flags: number): Uint8Array | undefined {
+  if ((flags & DESCRIPTOR_FLAG.localKnown) === 0) return undefined;
+  for (let i = 0; i < 4; i++) localIp[i] = memory[at + DESCRIPTOR.localIp + i] as number;
+  return localIp;
 }
 
 /** The peer address in a descriptor. */

@@ -13,8 +13,10 @@ export const DESCRIPTOR_FLAG = {
   unreachable: 1,
   /** localIp is known. */
   localKnown: 2,
-  /** The heartbeat board has taken the datagram. */
+  /** The addon has finished the datagram. */
   taken: 4,
+  /** And the engine has to act on it. */
+  news: 8,
 } as const;
 
 /** Maximum number of datagrams per receive or send call. */

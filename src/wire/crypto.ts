@@ -164,7 +164,7 @@ function algorithm(key: Uint8Array): CipherGCMTypes {
 /** By the array of the key, which a keyring keeps for a long time. */
 const ciphers = new WeakMap<Uint8Array, Cipher>();
 
-function cipherOf(key: Uint8Array): Cipher {
+export function cipherOf(key: Uint8Array): Cipher {
   if (!ciphers.has(key)) ciphers.set(key, nodeCipher(key));
   return ciphers.get(key) as Cipher;
 }

@@ -10,6 +10,9 @@ export interface Digests {
   readonly checksums: ReadonlyMap<number, number> | undefined;
 }
 
+/** Offset of the digest of states. */
+export const STATE_DIGEST_AT = 1;
+
 /** Maximum number of checksums in a heartbeat. Further ones are left out. */
 export const CHECKSUMS_MAX = 24;
 
@@ -19,7 +22,7 @@ const view = new DataView(bytes.buffer);
 
 /** The result is valid until the next call. */
 export function encodeDigests({ members, checksums }: Digests): Uint8Array {
-  view.setUint32(checksums ? 1 : 0, members);
+  view.setUint32(checksums ? STATE_DIGEST_AT : 0, members);
   if (!checksums) return bytes.subarray(0, 4);
   let end = 5;
   for (const [id, checksum] of checksums) {
@@ -40,7 +43,7 @@ export function decodeDigests(encoded: Uint8Array): Digests | undefined {
   if (length > bytes.length || (length !== 4 && length !== 5 + 8 * (encoded[0] ?? 0))) return undefined;
   bytes.set(encoded);
   if (length === 4) return { members: view.getUint32(0), checksums: undefined };
-  const members = view.getUint32(1);
+  const members = view.getUint32(STATE_DIGEST_AT);
   if (length === 5) return { members, checksums: NONE };
   const checksums = new Map<number, number>();
   for (let at = 5; at < length; at += 8) checksums.set(view.getUint32(at), view.getUint32(at + 4));

@@ -10,7 +10,7 @@ import type { EngineKernels } from '../../kernels/contract.ts';
 import { HEADER } from '../../kernels/layout.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
 import { workerFileProblem } from '../../pool/worker-file.ts';
-import { validateConfig } from '../../protocol/base/config.ts';
+import { type EngineConfig, validateConfig } from '../../protocol/base/config.ts';
 import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import { HeartbeatBoard, ONE_ROW } from '../../transport/heartbeat-board.ts';
@@ -21,6 +21,7 @@ import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { Keyring } from '../../wire/keyring.ts';
+import { labelBytes } from '../../wire/label.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
 import { ChangeLog, type RuntimeEvent, type Wanted } from '../bridge/change-log.ts';
@@ -146,7 +147,7 @@ export class NodeRuntime {
       this.#keyring.useCiphers(chooseBackend(backend.name).createCipher);
       this.#jobs.start(backend.name, this.#settings.workerFile);
       this.#engine = new GossipEngine(
-        { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats() },
+        { ...config, memberLog: this.#changes, heartbeats: this.#keepHeartbeats(config) },
         kernels,
       );
       this.#members = SharedTableReader.of(kernels);
@@ -273,12 +274,17 @@ export class NodeRuntime {
   }
 
   /** With the program's own transport the driver tends a board. */
-  #keepHeartbeats(): HeartbeatKeeper | undefined {
+  #keepHeartbeats({ keyring, label, skipInboundLabelCheck }: EngineConfig): HeartbeatKeeper | undefined {
     if (this.#hooks.transport) return undefined;
     const board = new HeartbeatBoard(ONE_ROW);
     board.setClock(performance.now() - this.#startedMs);
     const alarm = (): void => this.#driver.onAlarm(board);
-    (this.#transport as NetTransport).keepHeartbeats({ board, now: () => this.#now(), alarm });
+    const seal = { keyring, label: labelBytes(label), skipInboundLabelCheck };
+    (this.#transport as NetTransport).keepHeartbeats(
+      { board, now: () => this.#now(), alarm },
+      this.#kernels.table,
+      seal,
+    );
     return board.keeper(0);
   }
 

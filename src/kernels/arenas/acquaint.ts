@@ -1,4 +1,3 @@
-import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import type { EngineKernels, Interner } from '../contract.ts';
 import { HEADER, INTERNER_ENTRY, ROW, ROW_FLAG, TABLE } from '../layout.ts';
@@ -30,12 +29,11 @@ function acquaintGroup(group: readonly EngineKernels[]): void {
     const at = table.rowsOffset + ((table.u32[TABLE.selfSlot >>> 2] as number) - 1) * ROW.stride;
     rows.set(table.u8.subarray(at, at + ROW.stride), i * ROW.stride);
     rows[i * ROW.stride + ROW.flags] = ROW_FLAG.heard;
-    words[(i * ROW.stride + ROW.orderIndex) >>> 2] = i;
   });
   const order = Uint32Array.from({ length: count }, (_, i) => i);
   const slotOf = new Uint32Array(names.capacity + 1);
   for (let slot = 0; slot < count; slot++) slotOf[words[(slot * ROW.stride + ROW.nameId) >>> 2] as number] = slot + 1;
-  const digests = digestsOf(words, names);
+  const digests = digestsOf(words);
   for (const [i, { table, queue }] of group.entries()) {
     // This member's alive message no longer needs to be gossiped.
     queue.invalidate(words[(i * ROW.stride + ROW.nameId) >>> 2] as number);
@@ -61,7 +59,6 @@ export function acquaintLike(source: EngineKernels, others: readonly EngineKerne
   const words = new Uint32Array(rows.buffer);
   const slotOf = new Uint32Array(names.capacity + 1);
   for (let slot = 0; slot < count; slot++) {
-    words[(slot * ROW.stride + ROW.orderIndex) >>> 2] = slot;
     rows[slot * ROW.stride + ROW.flags] = ROW_FLAG.heard;
     const nameId = words[(slot * ROW.stride + ROW.nameId) >>> 2] as number;
     slotOf[nameId] = slot + 1;
@@ -70,7 +67,7 @@ export function acquaintLike(source: EngineKernels, others: readonly EngineKerne
     addReferences(profiles, words[(slot * ROW.stride + ROW.profileId) >>> 2] as number, others.length);
   }
   const order = Uint32Array.from({ length: count }, (_, i) => i);
-  const digests = digestsOf(words, names);
+  const digests = digestsOf(words);
   for (const { table, queue } of others) {
     const own = table.rowsOffset + ((table.u32[TABLE.selfSlot >>> 2] as number) - 1) * ROW.stride;
     const nameId = table.u32[(own + ROW.nameId) >>> 2] as number;
@@ -96,11 +93,11 @@ interface Installation {
 }
 
 /** TABLE.nameDigest and TABLE.stateDigest of rows that are all alive. */
-function digestsOf(rows: Uint32Array, names: Interner): Uint32Array {
+function digestsOf(rows: Uint32Array): Uint32Array {
   let [nameDigest, stateDigest] = [0, 0];
   for (let at = 0; at < rows.byteLength; at += ROW.stride) {
     const word = (field: number): number => rows[(at + field) >>> 2] as number;
-    const position = ringPosition(names.bytes(word(ROW.nameId)));
+    const position = word(ROW.position);
     nameDigest += position;
     stateDigest += stateHash(position, word(ROW.incarnation), word(ROW.ext));
   }

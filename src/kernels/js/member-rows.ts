@@ -1,11 +1,9 @@
 import { sfc32Below } from '../../util/prng.ts';
-import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { type MemberTableSections, memberTableSections } from '../arenas/member-table.ts';
 import { stateHash } from '../arenas/state-hash.ts';
 import { type Arena, CHANGE_FLAG, CHANGE_KIND } from '../contract.ts';
-import { CHANGE, HEADER, ROW, ROW_FLAG, TABLE } from '../layout.ts';
-import type { JsInterner } from './interner.ts';
+import { CHANGE, HEADER, JOURNAL, ROW, ROW_FLAG, TABLE } from '../layout.ts';
 
 const SEQ = HEADER.seq >>> 2;
 const LIVE = HEADER.live >>> 2;
@@ -13,7 +11,7 @@ const PRNG = HEADER.prng >>> 2;
 const CHANGE_COUNT = HEADER.changeCount >>> 2;
 
 /**
- * The memory of a member table: rows, probe list, index by name id and list of changes. It knows the layout
+ * The memory of a member table: rows, probe list, index by name id, list of changes and journal. It knows the layout
  * and keeps the counts correct, but it knows nothing about the protocol.
  */
 export class MemberRows {
@@ -22,6 +20,10 @@ export class MemberRows {
   u32!: Uint32Array;
   f64!: Float64Array;
   sections!: MemberTableSections;
+  /** What the journal says about the changes of the present call. Absorbed ones are not listed in OUT. */
+  nowMs = 0;
+  isAbsorbing = false;
+  accuser = 0;
   #order = 0;
   #slotOf = 0;
 
@@ -94,7 +96,7 @@ export class MemberRows {
    * Makes a row at a random position of the probe list (§9.2 step 4): dead, with incarnation 0 and without a
    * time. Call hasRow() first.
    */
-  create(nameId: number, profileId: number): number {
+  create(nameId: number, profileId: number, ringPosition: number): number {
     const u32 = this.u32;
     const free = this.word(TABLE.freeRow);
     const slot = free !== 0 ? free - 1 : this.word(TABLE.rowTop);
@@ -110,6 +112,7 @@ export class MemberRows {
     this.u8[at + ROW.flags] = 0;
     this.nextGeneration(slot);
     this.f64[(at + ROW.statusSinceMs) >>> 3] = -1;
+    u32[(at + ROW.position) >>> 2] = ringPosition;
     u32[(at + ROW.ext) >>> 2] = 0;
     u32[this.#slotOf + nameId] = slot + 1;
     this.setWord(TABLE.deadCount, this.word(TABLE.deadCount) + 1);
@@ -159,22 +162,20 @@ export class MemberRows {
     }
   }
 
-  setStatus(slot: number, status: number, nowMs: number): void {
+  setStatus(slot: number, status: number): void {
     const at = this.at(slot);
     this.#count(this.u8[at + ROW.status] as number, -1);
     this.#count(status, 1);
     this.u8[at + ROW.status] = status;
     this.u8[at + ROW.flags] = (this.u8[at + ROW.flags] as number) & ~ROW_FLAG.evidence;
-    this.f64[(at + ROW.statusSinceMs) >>> 3] = nowMs;
+    this.f64[(at + ROW.statusSinceMs) >>> 3] = this.nowMs;
   }
 
   /** Takes a row out of the digests before it changes, and puts it back afterwards. */
-  tally(names: JsInterner, slot: number, sign: 1 | -1): void {
+  tally(slot: number, sign: 1 | -1): void {
     const at = this.at(slot);
     if ((this.u8[at + ROW.status] as number) > STATUS.suspect) return;
-    const nameId = this.word(at + ROW.nameId);
-    const nameAt = names.offsetOf(nameId);
-    const position = ringPosition(names.u8, nameAt, nameAt + names.lengthOf(nameId));
+    const position = this.word(at + ROW.position);
     const state = stateHash(position, this.word(at + ROW.incarnation), this.word(at + ROW.ext));
     this.setWord(TABLE.nameDigest, this.word(TABLE.nameDigest) + sign * position);
     this.setWord(TABLE.stateDigest, this.word(TABLE.stateDigest) + sign * state);
@@ -195,30 +196,49 @@ export class MemberRows {
 
   /** Adds a change to the list, with the present content of the row. */
   listChange(kind: number, slot: number, prevStatus: number, incarnation: number, record: number, flags: number): void {
-    const count = this.word(TABLE.outCount);
     const at = this.at(slot);
+    const { u8, u32 } = this;
+    const allFlags = flags | (((u8[at + ROW.flags] as number) & ROW_FLAG.self) !== 0 ? CHANGE_FLAG.self : 0);
+    if (kind !== CHANGE_KIND.confirm && kind !== CHANGE_KIND.conflict) {
+      this.markChanged();
+      if (kind !== CHANGE_KIND.reap) this.note(kind, slot, prevStatus, allFlags);
+    }
+    if (this.isAbsorbing) return;
+    const count = this.word(TABLE.outCount);
     const to = this.sections.outOffset + count * CHANGE.stride;
-    const u8 = this.u8;
-    const u32 = this.u32;
-    const isSelf = ((u8[at + ROW.flags] as number) & ROW_FLAG.self) !== 0;
     u8[to + CHANGE.kind] = kind;
     u8[to + CHANGE.prevStatus] = prevStatus;
     u8[to + CHANGE.status] = u8[at + ROW.status] as number;
-    u8[to + CHANGE.flags] = flags | (isSelf ? CHANGE_FLAG.self : 0);
+    u8[to + CHANGE.flags] = allFlags;
     u32[(to + CHANGE.slot) >>> 2] = slot;
     u32[(to + CHANGE.incarnation) >>> 2] = incarnation;
     u32[(to + CHANGE.record) >>> 2] = record;
     u32[(to + CHANGE.nameId) >>> 2] = u32[(at + ROW.nameId) >>> 2] as number;
     u32[(to + CHANGE.ext) >>> 2] = u32[(at + ROW.ext) >>> 2] as number;
     u32[(to + CHANGE.update) >>> 2] = 0;
-    u32[(to + CHANGE.accuser) >>> 2] = 0;
     this.setWord(TABLE.outCount, count + 1);
-    if (kind !== CHANGE_KIND.confirm && kind !== CHANGE_KIND.conflict) this.markChanged();
   }
 
-  /** Completes the last change. There is one. */
-  setAccuser(nameId: number): void {
-    this.setWord(TABLE.outOffset + (this.word(TABLE.outCount) - 1) * CHANGE.stride + CHANGE.accuser, nameId);
+  /** Appends the present content of a row to the journal. */
+  note(kind: number, slot: number, prevStatus: number, flags: number): void {
+    const { u8, f64 } = this;
+    const at = this.at(slot);
+    const end = this.word(TABLE.journalEnd);
+    const to = TABLE.journalOffset + (end % JOURNAL.entries) * JOURNAL.stride;
+    const status = u8[at + ROW.status] as number;
+    u8[to + JOURNAL.kind] = kind;
+    u8[to + JOURNAL.prevStatus] = prevStatus;
+    u8[to + JOURNAL.status] = status;
+    u8[to + JOURNAL.flags] = flags;
+    this.setWord(to + JOURNAL.slot, slot);
+    this.setWord(to + JOURNAL.incarnation, this.word(at + ROW.incarnation));
+    this.setWord(to + JOURNAL.nameId, this.word(at + ROW.nameId));
+    this.setWord(to + JOURNAL.accuser, this.isAbsorbing ? this.accuser : 0);
+    this.setWord(to + JOURNAL.evidence, (u8[at + ROW.flags] as number) & ROW_FLAG.evidence);
+    f64[(to + JOURNAL.timeMs) >>> 3] = this.nowMs;
+    this.setWord(TABLE.journalEnd, end + 1);
+    if (this.isAbsorbing) this.setWord(TABLE.unread, this.word(TABLE.unread) + 1);
+    if (prevStatus > STATUS.suspect !== status > STATUS.suspect) f64[TABLE.changedMs >>> 3] = this.nowMs;
   }
 
   /** Signals a change to readers on other threads. */
@@ -228,7 +248,6 @@ export class MemberRows {
 
   #place(position: number, slot: number): void {
     this.u32[this.#order + position] = slot;
-    this.u32[(this.at(slot) + ROW.orderIndex) >>> 2] = position;
   }
 
   #count(status: number, by: number): void {

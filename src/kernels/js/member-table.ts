@@ -1,4 +1,6 @@
+import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
+import { ringPosition } from '../../util/ring.ts';
 import {
   EXT,
   LEAP_PAUSE_MS,
@@ -19,11 +21,13 @@ import {
   NEED,
   type PacketCodec,
 } from '../contract.ts';
-import { CHANGE, CROWDED, NO_RECORD, RECORD, RECORD_FLAG, ROW, ROW_FLAG, TABLE } from '../layout.ts';
+import { CROWDED, NO_RECORD, RECORD, RECORD_FLAG, ROW, ROW_FLAG, TABLE } from '../layout.ts';
+import { isUsualDatagram, isUsualUpdate } from './absorb.ts';
+import { encodeChange } from './change-encoder.ts';
 import type { JsInterner } from './interner.ts';
 import { isOlder, MemberOrder } from './member-order.ts';
 import { MemberRows } from './member-rows.ts';
-import { nodeStateSize, writeAccusation, writeAlive, writeNodeState } from './node-state.ts';
+import { nodeStateSize, writeNodeState } from './node-state.ts';
 import {
   areDifferentBoots,
   countedIncarnation,
@@ -47,9 +51,6 @@ import {
   startIn,
 } from './profile-draft.ts';
 import { RowCopier } from './row-copier.ts';
-
-/** More than the keys and numbers of a message need. */
-const UPDATE_FIXED_BYTES = 128;
 
 /** The TypeScript twin of the member table. native/kernels/member_table.hpp follows it byte for byte. */
 export class JsMemberTable extends WithSections<MemberTableSections> implements MemberTable {
@@ -97,6 +98,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     }
     const rows = this.#rows;
     const began = rows.begin();
+    rows.nowMs = nowMs;
+    rows.isAbsorbing = (flags & MERGE_FLAG.absorb) !== 0;
     rows.setWord(TABLE.outCount, 0);
     rows.setWord(TABLE.need, NEED.none);
     let used = 0;
@@ -107,14 +110,21 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         break;
       }
     }
+    rows.isAbsorbing = false;
     rows.end(began);
     return used;
+  }
+
+  absorb(nowMs: number, codec: PacketCodec, first: number, count: number, from: Address): boolean {
+    const isUsual = isUsualDatagram(this.#rows, this, codec, first, count, from);
+    return isUsual && this.merge(nowMs, codec, first, count, MERGE_FLAG.absorb) === count;
   }
 
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence = 0): number {
     const rows = this.#rows;
     if (!rows.isUsed(slot) || (kind !== MESSAGE.suspect && kind !== MESSAGE.dead)) return 0;
     const began = rows.begin();
+    rows.nowMs = nowMs;
     rows.setWord(TABLE.outCount, 0);
     // An update about ourselves comes from ourselves. "From" equals "Node", which means that we leave (§9.4
     // step 4).
@@ -141,22 +151,25 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     return this.#order.sample(nowMs, count, mask, deadForMs, exceptSlot);
   }
 
-  setOwnExt(ext: number): void {
+  setOwnExt(ext: number, nowMs = 0): void {
     const rows = this.#rows;
     const slot = rows.word(TABLE.selfSlot) - 1;
     if (slot < 0) return;
     const word = (rows.at(slot) + ROW.ext) >>> 2;
     if (rows.u32[word] === ext >>> 0) return;
     const began = rows.begin();
-    rows.tally(this.names, slot, -1);
+    rows.tally(slot, -1);
     rows.u32[word] = ext;
-    rows.tally(this.names, slot, 1);
+    rows.tally(slot, 1);
     rows.markChanged();
+    rows.nowMs = nowMs;
+    rows.note(CHANGE_KIND.ext, slot, rows.u8[rows.at(slot) + ROW.status] as number, CHANGE_FLAG.self);
     rows.end(began);
   }
 
-  noteExt(slot: number, ext: number): number {
+  noteExt(slot: number, ext: number, nowMs = 0): number {
     const rows = this.#rows;
+    rows.nowMs = nowMs;
     rows.setWord(TABLE.outCount, 0);
     if (!rows.isUsed(slot) || rows.word(TABLE.selfSlot) === slot + 1) return 0;
     const incarnation = rows.u32[(rows.at(slot) + ROW.incarnation) >>> 2] as number;
@@ -172,29 +185,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
    * not be enough, or when the record of an accusation is gone.
    */
   encodeUpdate(codec: PacketCodec, index: number, out: Uint8Array, at: number, capacity: number): number {
-    const { names, profiles } = this;
-    const rows = this.#rows;
-    const { u32 } = rows;
-    const change = rows.sections.outOffset + index * CHANGE.stride;
-    const kind = rows.u8[change + CHANGE.kind] as number;
-    const slot = u32[(change + CHANGE.slot) >>> 2] as number;
-    const nameId = u32[(change + CHANGE.nameId) >>> 2] as number;
-    const incarnation = u32[(change + CHANGE.incarnation) >>> 2] as number;
-    const bytes = UPDATE_FIXED_BYTES + names.lengthOf(nameId);
-    if (kind === CHANGE_KIND.alive || kind === CHANGE_KIND.ext) {
-      const profileId = u32[(rows.at(slot) + ROW.profileId) >>> 2] as number;
-      if (bytes + profiles.lengthOf(profileId) > capacity) return 0;
-      return writeAlive(rows, names, profiles, slot, nameId, incarnation, out, at) - at;
-    }
-    const record = u32[(change + CHANGE.record) >>> 2] as number;
-    if (record >= codec.recordCapacity) return 0;
-    const span = (codec.recordsOffset + record * RECORD.stride + RECORD.fromOffset) >>> 2;
-    const from = codec.u32[span] as number;
-    const fromLength = codec.u32[span + 1] as number;
-    if (from + fromLength > codec.u8.length || bytes + fromLength > capacity) return 0;
-    const type = kind === CHANGE_KIND.dead ? MESSAGE.dead : MESSAGE.suspect;
-    const evidence = (codec.u32[span + ((RECORD.ext - RECORD.fromOffset) >>> 2)] as number) & ROW_FLAG.evidence;
-    return writeAccusation(type, codec.u8, from, fromLength, evidence, incarnation, names, nameId, out, at) - at;
+    return encodeChange(this.#rows, this, codec, index, out, at, capacity);
   }
 
   encodeState(out: Uint8Array, at: number, first = 0, count = this.capacity): number {
@@ -237,19 +228,19 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if (rows.isOutFull()) return NEED.out;
     const nameId = this.names.lookupAt(u8, nameOffset, nameLength);
     const slot = rows.slotOf(nameId);
-    if (status === STATUS.alive) return this.#applyAlive(nowMs, codec, index, slot, flags);
-    if (slot < 0) return NEED.none;
     const fromOffset = codec.u32[(at + RECORD.fromOffset) >>> 2] as number;
     const fromLength = codec.u32[(at + RECORD.fromLength) >>> 2] as number;
     const hasAccuser = u8[at + RECORD.kind] === MESSAGE.dead && fromOffset + fromLength <= u8.length;
     if (hasAccuser && fromLength === nameLength && sameBytes(u8, fromOffset, u8, nameOffset, nameLength))
       status = STATUS.left;
-    const statusAt = rows.at(slot) + ROW.status;
-    const wasAlive = rows.u8[statusAt] === STATUS.alive && rows.word(TABLE.selfSlot) !== slot + 1;
+    if (rows.isAbsorbing) {
+      rows.accuser = hasAccuser ? this.names.lookupAt(u8, fromOffset, fromLength) : 0;
+      if (!isUsualUpdate(rows, this.profiles, codec, at, status, slot)) return NEED.engine;
+    }
+    if (status === STATUS.alive) return this.#applyAlive(nowMs, codec, index, slot, flags);
     const evidence = codec.u32[(at + RECORD.ext) >>> 2] as number;
-    this.#accuseRow(nowMs, slot, status, codec.u32[(at + RECORD.number) >>> 2] as number, index, evidence);
-    if (hasAccuser && wasAlive && rows.u8[statusAt] === STATUS.dead)
-      rows.setAccuser(this.names.lookupAt(u8, fromOffset, fromLength));
+    if (slot >= 0)
+      this.#accuseRow(nowMs, slot, status, codec.u32[(at + RECORD.number) >>> 2] as number, index, evidence);
     return NEED.none;
   }
 
@@ -362,7 +353,7 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     if ((changeFlags & CHANGE_FLAG.restarted) !== 0) rows.nextGeneration(slot);
     changeFlags |= rows.endSuspicion(slot);
     rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) & ~ROW_FLAG.disputed;
-    rows.tally(this.names, slot, -1);
+    rows.tally(slot, -1);
     rows.u32[word + (ROW.incarnation >>> 2)] = incarnation;
     if (isSelf) {
       rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.self;
@@ -376,8 +367,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
         if (((ext ^ knownExt) & EXT.stalled) !== 0) changeFlags |= CHANGE_FLAG.stallChanged;
       }
     }
-    if (status !== STATUS.alive) rows.setStatus(slot, STATUS.alive, nowMs);
-    rows.tally(this.names, slot, 1);
+    if (status !== STATUS.alive) rows.setStatus(slot, STATUS.alive);
+    rows.tally(slot, 1);
     rows.listChange(CHANGE_KIND.alive, slot, status, incarnation, index, changeFlags | CHANGE_FLAG.rebroadcast);
     return NEED.none;
   }
@@ -452,18 +443,16 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const profileId = this.#draft.intern();
     if (profileId === 0) return -NEED.profiles;
     if (profileId === CROWDED) return -NEED.refusal;
-    const nameId = this.names.internAt(
-      codec.u8,
-      codec.u32[(at + RECORD.nameOffset) >>> 2] as number,
-      codec.u32[(at + RECORD.nameLength) >>> 2] as number,
-    );
+    const nameOffset = codec.u32[(at + RECORD.nameOffset) >>> 2] as number;
+    const nameLength = codec.u32[(at + RECORD.nameLength) >>> 2] as number;
+    const nameId = this.names.internAt(codec.u8, nameOffset, nameLength);
     // The interner may be shared with other tables. Then it can be larger than our index by name.
     if (nameId === 0 || nameId >= this.#rows.sections.nameCapacity) {
       this.names.release(nameId);
       this.profiles.release(profileId);
       return nameId === CROWDED ? -NEED.refusal : -NEED.names;
     }
-    return this.#rows.create(nameId, profileId);
+    return this.#rows.create(nameId, profileId, ringPosition(codec.u8, nameOffset, nameOffset + nameLength));
   }
 
   /** Applies suspect, dead or left to a known member (§9.3, §9.4). */
@@ -493,11 +482,11 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
       case PRECEDENCE.accept: {
         const isSuspect = newStatus === STATUS.suspect;
         const ended = isSuspect ? 0 : rows.endSuspicion(slot);
-        rows.tally(this.names, slot, -1);
+        rows.tally(slot, -1);
         rows.u32[incarnationWord] = incarnation;
         if (isSuspect) rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | ROW_FLAG.suspicion;
-        rows.setStatus(slot, newStatus, nowMs);
-        rows.tally(this.names, slot, 1);
+        rows.setStatus(slot, newStatus);
+        rows.tally(slot, 1);
         if (newStatus === STATUS.dead)
           rows.u8[row + ROW.flags] = (rows.u8[row + ROW.flags] as number) | (evidence & ROW_FLAG.evidence);
         const kind = isSuspect ? CHANGE_KIND.suspect : CHANGE_KIND.dead;
@@ -523,9 +512,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const row = rows.at(slot);
     const incarnation = refutingIncarnation(rows.word(TABLE.incarnation), accused);
     rows.setWord(TABLE.incarnation, incarnation);
-    rows.tally(this.names, slot, -1);
+    rows.tally(slot, -1);
     rows.u32[(row + ROW.incarnation) >>> 2] = incarnation;
-    rows.tally(this.names, slot, 1);
+    rows.tally(slot, 1);
     rows.listChange(
       CHANGE_KIND.refute,
       slot,
@@ -546,9 +535,9 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     const knownIncarnation = rows.u32[(row + ROW.incarnation) >>> 2] as number;
     if (status > STATUS.suspect || rows.isOutFull()) return false;
     if (!extSupersedes(known, knownIncarnation, ext, incarnation)) return false;
-    rows.tally(this.names, slot, -1);
+    rows.tally(slot, -1);
     rows.u32[extWord] = ext;
-    rows.tally(this.names, slot, 1);
+    rows.tally(slot, 1);
     const stall = ((ext ^ known) & EXT.stalled) !== 0 ? CHANGE_FLAG.stallChanged : 0;
     rows.listChange(CHANGE_KIND.ext, slot, status, knownIncarnation, record, flags | stall);
     return true;

@@ -1,3 +1,4 @@
+import type { Address } from '../../util/address.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { type MemberTableSections, memberTableSections } from '../arenas/member-table.ts';
 import type { Arena, MemberTable, PacketCodec } from '../contract.ts';
@@ -12,8 +13,9 @@ export interface MemberTableHandle extends KernelHandle {
   merge(nowMs: number, codec: Uint8Array, first: number, count: number, flags: number): number;
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence: number): number;
   nextProbe(nowMs: number, reapAfterMs: number): number;
-  setOwnExt(ext: number): void;
-  noteExt(slot: number, ext: number): number;
+  absorb(nowMs: number, codec: Uint8Array, first: number, count: number, ip: Uint8Array, port: number): number;
+  setOwnExt(ext: number, nowMs: number): void;
+  noteExt(slot: number, ext: number, nowMs: number): number;
   encodeState(out: Uint8Array, at: number, first: number, count: number): number;
   copyRows(type: number, slots: Int32Array, out: Int32Array, at: number): number;
 }
@@ -49,6 +51,10 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
   /** The codec may belong to either backend, because only its arena is read. */
   merge(nowMs: number, codec: PacketCodec, first: number, count: number, flags: number): number {
     return this.handle.merge(nowMs, codec.u8, first, count, flags);
+  }
+
+  absorb(nowMs: number, codec: PacketCodec, first: number, count: number, { ip, port }: Address): boolean {
+    return this.handle.absorb(nowMs, codec.u8, first, count, ip, port) === 1;
   }
 
   accuse(nowMs: number, slot: number, kind: number, incarnation: number, evidence = 0): number {
@@ -89,12 +95,12 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     return this.#order.sample(nowMs, count, mask, deadForMs, exceptSlot);
   }
 
-  setOwnExt(ext: number): void {
-    this.handle.setOwnExt(ext);
+  setOwnExt(ext: number, nowMs = 0): void {
+    this.handle.setOwnExt(ext, nowMs);
   }
 
-  noteExt(slot: number, ext: number): number {
-    return this.handle.noteExt(slot, ext);
+  noteExt(slot: number, ext: number, nowMs = 0): number {
+    return this.handle.noteExt(slot, ext, nowMs);
   }
 
   encodeState(out: Uint8Array, at: number, first = 0, count = this.capacity): number {

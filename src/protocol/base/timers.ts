@@ -65,7 +65,6 @@ const URGENT_KINDS = [
   TIMER.ringTick,
   TIMER.ringWalk,
   TIMER.ringWatch,
-  TIMER.urgentNews,
   TIMER.accusationCheck,
 ].reduce<number>((bits, kind) => bits | (1 << kind), 0);
 

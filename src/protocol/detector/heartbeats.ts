@@ -1,4 +1,4 @@
-import type { HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
+import type { Heartbeat, HeartbeatKeeper } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { RoundTrips } from '../../util/round-trips.ts';
 import { encodeDigests } from '../../wire/digests.ts';
@@ -129,6 +129,7 @@ export class Heartbeats {
     if (this.keeper === undefined) return;
     const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.keeper;
+    this.keeper.moveAbsorbed(stats);
     // As int32: after one double, V8 would box these counters in the statistics of every engine.
     const newSent = (sent - this.#sent) | 0;
     const newTaken = (taken - this.#taken) | 0;
@@ -150,11 +151,11 @@ export class Heartbeats {
   }
 
   /** From now on the keeper takes datagrams like this one, which contained the last heartbeat. */
-  listen(nowMs: number, from: Address, datagram: Uint8Array): void {
+  listen(nowMs: number, from: Address, heartbeat: Heartbeat): void {
     if (this.keeper === undefined) return;
     this.count();
-    this.#takenBytes = datagram.length;
-    this.keeper.listen(datagram, from, nowMs, this.#nextTimeoutMs());
+    this.#takenBytes = heartbeat.datagram.length;
+    this.keeper.listen(heartbeat, from, nowMs, this.#nextTimeoutMs());
     this.#isTaken = true;
   }
 

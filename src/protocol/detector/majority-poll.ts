@@ -1,16 +1,19 @@
 import { PICK } from '../../kernels/contract.ts';
+import { LONG_AGO_MS } from '../base/timers.ts';
 import { UpdateBatch } from '../packets/update-batch.ts';
 import { pickedSlots } from '../table/table-fields.ts';
 import { Ping, type PingPort } from './ping.ts';
-import { SIZE_KEPT_MS, vetoMs } from './timing.ts';
+import { SIZE_KEPT_MS, vetoMs, voteLateMs } from './timing.ts';
 
 /**
  * A large cluster is polled by sample. The poll is won when those who answer outnumber the others by this many. A
  * member that reaches a third of the cluster achieves that in less than one of 2^LEAD polls.
  */
 const LEAD = 16;
-/** The sample doubles with each attempt, from LEAD members up to this many. */
+/** Each attempt adds the voters that the lead lacks and some spare ones, up to this many in all. */
 const POLLED_MAX = 64;
+const SPARE_VOTERS = 6;
+const ATTEMPTS = 3;
 
 /** Starts the polls that make a dead declaration EVIDENCE.confirmed (protocol §12.5). */
 export class MajorityPolls {
@@ -46,7 +49,7 @@ export class MajorityPolls {
     const isThorough = !hasCrashed && members.incarnation(accused) > 1;
     if (!isThorough && members.livingCount - 2 < this.#size >> 1) return undefined;
     const voters = [...pickedSlots(kernels.table, picked)];
-    return new MajorityPoll(this.#port, accused, hasCrashed, voters, this.#size, isThorough ? POLLED_MAX : LEAD);
+    return new MajorityPoll(this.#port, accused, hasCrashed, voters, this.#size, isThorough);
   }
 }
 
@@ -67,7 +70,11 @@ export class MajorityPoll {
   /** In the order of the voters. */
   readonly #asked: Ping[] = [];
   readonly #silent = new Map<number, Ping>();
-  #sampleSize: number;
+  readonly #isThorough: boolean;
+  #attempts = 0;
+  /** When the last answer came, and until when those that are merely late may follow it. */
+  answeredMs = LONG_AGO_MS;
+  #awaitedMs = LONG_AGO_MS;
   #vetoEndMs: number | undefined;
 
   constructor(
@@ -76,9 +83,9 @@ export class MajorityPoll {
     hasCrashed: boolean,
     voters: readonly number[],
     size: number,
-    sampleSize: number,
+    isThorough: boolean,
   ) {
-    this.#sampleSize = sampleSize;
+    this.#isThorough = isThorough;
     this.#port = port;
     this.#accused = accused;
     this.#hasCrashed = hasCrashed;
@@ -88,9 +95,11 @@ export class MajorityPoll {
   }
 
   get isWon(): boolean {
-    const asked = this.#asked.length;
-    const votes = asked - this.#silent.size;
-    return this.witness === undefined && (votes >= this.#half || 2 * votes - Math.round(asked * this.#weight) >= LEAD);
+    return this.witness === undefined && (this.#asked.length - this.#silent.size >= this.#half || this.#lead >= LEAD);
+  }
+
+  get #lead(): number {
+    return 2 * (this.#asked.length - this.#silent.size) - Math.round(this.#asked.length * this.#weight);
   }
 
   /** For how much longer a won poll waits for a veto, ms. */
@@ -103,23 +112,31 @@ export class MajorityPoll {
     return this.#voters.length === POLLED_MAX && this.#weight < 2 && this.witness === undefined && !this.isWon;
   }
 
-  get hasAnswers(): boolean {
-    return this.#silent.size < this.#asked.length;
+  /** True when no answer has come yet, or they come late. */
+  get isLate(): boolean {
+    return this.#silent.size === this.#asked.length || this.#awaitedMs > this.answeredMs;
   }
 
-  /** Asks those who have not answered. Call it only together with a packet to the accused. */
+  /**
+   * Asks those who have not answered. Call it only together with a packet to the accused. Lateness adds no work: it
+   * waits while answers still trickle in, and before the first answer it only repeats a few questions.
+   */
   send(): void {
-    if (this.witness !== undefined || this.isWon || this.#sampleSize > POLLED_MAX) return;
-    for (const voter of this.#voters.slice(this.#asked.length, this.#sampleSize)) {
-      const ping = new Ping(this.#port, this.#hasCrashed ? voter : this.#accused, (isAck) =>
-        this.#onVote(voter, isAck),
+    const { config, members, timers } = this.#port.context;
+    if (this.witness !== undefined || this.isWon || timers.nowMs < this.#awaitedMs) return;
+    const asked = this.#asked.length;
+    const isUnanswered = asked > 0 && asked === this.#silent.size;
+    if (!isUnanswered && this.#attempts++ >= (this.#isThorough ? 1 : ATTEMPTS)) return;
+    const more = this.#isThorough ? POLLED_MAX : isUnanswered ? 0 : LEAD - this.#lead + SPARE_VOTERS;
+    for (const voter of this.#voters.slice(asked, asked + more)) {
+      const ping: Ping = new Ping(this.#port, this.#hasCrashed ? voter : this.#accused, (isAck) =>
+        this.#onVote(voter, isAck, ping.startMs),
       );
       this.#asked.push(ping);
       this.#silent.set(voter, ping);
     }
-    this.#sampleSize *= 2;
-    for (const [voter, ping] of this.#silent) {
-      if (!this.#port.context.members.hasAddress(voter)) continue;
+    for (const [voter, ping] of [...this.#silent].slice(0, isUnanswered ? config.indirectChecks : POLLED_MAX)) {
+      if (!members.hasAddress(voter)) continue;
       if (this.#hasCrashed) ping.sendAlone();
       else ping.viaRelay(voter, true);
     }
@@ -137,10 +154,12 @@ export class MajorityPoll {
     for (const ping of this.#asked) ping.close();
   }
 
-  #onVote(voter: number, isAck: boolean): void {
+  #onVote(voter: number, isAck: boolean, askedMs: number): void {
     const { config, timers } = this.#port.context;
     if (isAck && !this.#hasCrashed) this.witness = voter;
     else this.#silent.delete(voter);
+    this.answeredMs = timers.nowMs;
+    this.#awaitedMs = timers.nowMs + voteLateMs(config, timers.nowMs - askedMs);
     if (2 * this.#silent.size < this.#asked.length) this.#vetoEndMs ??= timers.nowMs + vetoMs(config);
   }
 }

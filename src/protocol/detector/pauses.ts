@@ -31,7 +31,7 @@ export class Pauses {
   }
 
   announce(level: number): void {
-    const { kernels, self } = this.#context;
-    if (self.setPauseLevel(level)) kernels.table.setOwnExt(self.ext);
+    const { kernels, self, timers } = this.#context;
+    if (self.setPauseLevel(level)) kernels.table.setOwnExt(self.ext, timers.nowMs);
   }
 }

@@ -33,10 +33,9 @@ export class ProbePace {
   }
 
   /** Plans the next period. Returns true when we rest until then. */
-  next(nowMs: number): boolean {
+  next(nowMs: number, lateMs: number): boolean {
     const { awareness, config, prng, members, self, unverified } = this.#context;
     const periodMs = scaledProbeIntervalMs(config.probeIntervalMs, awareness.score);
-    this.#beganMs = nowMs;
     const wasResting = this.#isResting;
     this.#isResting =
       self.isFast &&
@@ -49,7 +48,9 @@ export class ProbePace {
     // Many members may have started together. A first rest of random length spreads their work
     // again.
     if (this.#isResting) periods = wasResting ? REST_PERIODS : 1 + prng.below(REST_PERIODS);
-    this.#schedule(nowMs + periods * periodMs);
+    // The phase is kept, or members that were late together would stay in step.
+    this.#beganMs = self.isFast ? nowMs - (lateMs % (periods * periodMs)) : nowMs;
+    this.#schedule(this.#beganMs + periods * periodMs);
     return this.#isResting;
   }
 

@@ -1,3 +1,5 @@
+import { nextOnArc } from '../../kernels/js/ring-search.ts';
+import type { Heartbeat } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { ringDistance, ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
@@ -5,6 +7,7 @@ import { scaledProbeIntervalMs } from '../base/math.ts';
 import { TIMER } from '../base/timers.ts';
 import type { Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
+import { watchRow } from '../table/table-fields.ts';
 import { Heartbeats, type Neighbour } from './heartbeats.ts';
 import type { ProbeParts } from './parts.ts';
 import { RingProbe } from './ring-probe.ts';
@@ -152,8 +155,8 @@ export class Ring {
   }
 
   /** A datagram contained nothing but a heartbeat of this member. */
-  expectRepeats(nowMs: number, slot: number, from: Address, datagram: Uint8Array): void {
-    if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, datagram);
+  expectRepeats(nowMs: number, slot: number, from: Address, heartbeat: Heartbeat): void {
+    if (slot === this.#successor.slot) this.heartbeats.listen(nowMs, from, heartbeat);
   }
 
   /** True when no heartbeat of a probed member is missing or one has come late, or when it answers only streams. */
@@ -221,15 +224,19 @@ export class Ring {
 
   /** Searches all members. Only the two neighbours of a member need that when it is gone. */
   findNeighbours(): void {
-    const { members } = this.#context;
     this.forgetNeighbours();
     this.#isStale = false;
-    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1)) this.#consider(slot);
+    for (let slot = this.#nextNearer(0); slot >= 0; slot = this.#nextNearer(slot + 1)) this.#consider(slot);
+  }
+
+  #nextNearer(from: number): number {
+    const behind = Math.min(this.#predecessor.distance, 2 ** 32);
+    return nextOnArc(this.#context.kernels.table, from, this.#position - behind, behind + this.#successor.distance);
   }
 
   /** Makes a member our neighbour if it is nearer than the present one. Returns true when it is the new successor. */
   #consider(slot: number): boolean {
-    const { members } = this.#context;
+    const { kernels, members } = this.#context;
     if (!members.isUsed(slot)) return false;
     const position = members.ringPosition(slot);
     const behind = ringDistance(position, this.#position);
@@ -241,6 +248,8 @@ export class Ring {
     const generation = members.generation(slot);
     if (isPredecessor) this.#predecessor = { slot, generation, distance: behind };
     if (isSuccessor) this.#successor = { slot, generation, distance: ahead };
+    watchRow(kernels.table, 'predecessor', this.#predecessor.slot);
+    watchRow(kernels.table, 'successor', this.#successor.slot);
     return isSuccessor;
   }
 

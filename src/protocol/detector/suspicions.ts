@@ -156,9 +156,12 @@ export class Suspicions implements SuspicionTimers {
   #deferralMs(nowMs: number, lateMs: number, suspicion: Suspicion, poll: MajorityPoll | undefined): number {
     const { config } = this.#context;
     const isLate = isLateOnRing(config, lateMs);
-    const readsFirst = !suspicion.isPostponed && (lateMs > config.probeTimeoutMs || (isLate && poll?.isWon === false));
-    const isOverloaded = isLate || suspicion.wasLate || suspicion.isPostponed || poll?.hasAnswers === false;
-    const awaitsPoll = poll?.isUndecided && isOverloaded && nowMs - suspicion.startMs < POLL_WAIT_MS;
+    const readsFirst =
+      !suspicion.isPostponed &&
+      (lateMs > config.probeTimeoutMs || (isLate && poll?.isWon === false && !poll.isUndecided));
+    const isOverloaded = isLate || suspicion.wasLate || suspicion.isPostponed || poll?.isLate;
+    const awaitsPoll =
+      poll?.isUndecided && isOverloaded && nowMs - Math.max(suspicion.startMs, poll.answeredMs) < POLL_WAIT_MS;
     const waitMs = readsFirst ? config.probeTimeoutMs : awaitsPoll ? Math.max(1, config.ringTimeoutMs >> 1) : 0;
     return Math.max(waitMs, poll?.vetoMs ?? 0);
   }

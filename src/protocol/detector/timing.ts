@@ -53,8 +53,12 @@ export const reminderMs = (config: Config): number => Math.ceil(witnessedMs(conf
 /** A nack comes early, and an ack may follow. So a won poll stays open for this long after most have answered. */
 export const vetoMs = (config: Config): number => Math.ceil(0.4 * config.fastSuspicionMs);
 
+/** How long further votes are awaited after one that took this long. Not positive for one that was on time. */
+export const voteLateMs = (config: Config, tookMs: number): number =>
+  Math.min(tookMs - config.ringTimeoutMs, config.ringTimeoutMs);
+
 /**
- * Under overload, a suspicion waits for its poll until it is this old. Every member would have to check an
+ * Under overload, a suspicion waits this long for the next vote of its poll. Every member would have to check an
  * unconfirmed declaration, which adds to the overload and makes further polls fail.
  */
 export const POLL_WAIT_MS = 2000;

@@ -46,7 +46,7 @@ export class Walk {
   tick(nowMs: number, lateMs: number): void {
     const { context, membership, pace } = this.#parts;
     const { farthest, joinBurst, members, stats, unverified } = context;
-    const isResting = pace.next(nowMs);
+    const isResting = pace.next(nowMs, lateMs);
     this.silenceMs(nowMs);
     unverified.tick();
     // Only the member through which we have joined knows us, and we wait for its list.

@@ -1,9 +1,9 @@
 import { BURST_JOINS_MIN, COUNTED_MS, RecentCount } from '../base/recent-count.ts';
-import { type DeathReport, ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
+import { ROUTE, URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
 import type { Outbox } from '../packets/outbox.ts';
+import type { UpdateQueue } from '../packets/update-queue.ts';
 import { areBothFast, type Context } from '../table/context.ts';
 import { BURST } from '../table/join-burst.ts';
-import { type DeathGossip, Deaths } from './deaths.ts';
 import { JoinLists, type ListSender } from './join-lists.ts';
 import { SliceLeaders } from './slice-leaders.ts';
 import { TwoHop } from './two-hop.ts';
@@ -14,9 +14,10 @@ const MASS_DEATHS_MIN = 3;
 const MASS_QUEUE_MAX = 16;
 
 /** What the fast profile needs of SWIM. */
-export interface FastPathParts extends DeathGossip {
+export interface FastPathParts {
   readonly context: Context;
   readonly outbox: Outbox;
+  readonly queue: UpdateQueue;
   /** Plans several state exchanges, the first after one to two times `delayMs`. */
   planExchanges(nowMs: number, delayMs: number): void;
   readonly listSender: (slots: Uint32Array) => ListSender;
@@ -32,7 +33,6 @@ export class FastPath implements UrgentPath {
   readonly #context: Context;
   readonly #parts: FastPathParts;
   readonly #twoHop: TwoHop;
-  readonly #deaths: Deaths;
   readonly #joins = new RecentCount();
   readonly #gone = new RecentCount();
   /** Until this time the state exchanges for the present join burst are already planned. */
@@ -45,7 +45,6 @@ export class FastPath implements UrgentPath {
     this.leaders = new SliceLeaders(context);
     this.lists = new JoinLists(context, this.leaders, parts.listSender);
     this.#twoHop = new TwoHop(context, parts.outbox, this.leaders);
-    this.#deaths = new Deaths(context, this.leaders, parts);
   }
 
   get isRepaired(): boolean {
@@ -56,11 +55,11 @@ export class FastPath implements UrgentPath {
     return areBothFast(this.#context, slot);
   }
 
-  route(nowMs: number, urgency: number, count = 1): number {
+  route(nowMs: number, urgency: number): number {
     if (urgency === URGENCY.none || !this.#isOn) return ROUTE.gossip;
     this.leaders.update();
-    if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, count);
-    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs, count);
+    if (urgency === URGENCY.joinOwn || urgency === URGENCY.joinPassedOn) this.noteJoins(nowMs, 1);
+    if (urgency === URGENCY.gonePassedOn) this.#gone.note(nowMs);
     const slice = this.leaders.isLeader ? ROUTE.slice : 0;
     if (urgency === URGENCY.own || urgency === URGENCY.joinOwn) return slice | ROUTE.leaders | ROUTE.gossip;
     const needsGossip = !this.isRepaired || (urgency === URGENCY.gonePassedOn && this.#isMassFailure(nowMs));
@@ -97,17 +96,6 @@ export class FastPath implements UrgentPath {
     this.#countJoins(nowMs, count);
     // At a high rate of joins, busy members miss updates.
     if (this.#isJoinRateHigh(nowMs)) this.#planExchanges(nowMs);
-  }
-
-  applyDeaths(nowMs: number, first: number, end: number, report: DeathReport): number {
-    const { scope, unverified } = this.#context;
-    if (!this.#isOn || scope.isPart || unverified.isFlooded) return first;
-    this.leaders.update();
-    const next = this.leaders.isLeader ? first : this.#deaths.endOfRun(first, end);
-    if (next === first) return first;
-    if (this.route(nowMs, URGENCY.gonePassedOn, next - first) !== 0) this.#deaths.gossip(first, next);
-    this.#deaths.apply(nowMs, first, next, report);
-    return next;
   }
 
   /** The timer for urgent updates fired. */

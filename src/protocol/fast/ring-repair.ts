@@ -101,6 +101,15 @@ export class RingRepair {
     }
   }
 
+  /** Takes over the digest of a heartbeat that the keeper has taken. Returns false when there is no new one. */
+  readKeeper(nowMs: number): boolean {
+    const { heartbeats, successor } = this.#parts.ring;
+    const members = heartbeats.keeper?.takeDigest();
+    if (members === undefined || this.#theirs === undefined || this.#peer !== successor) return false;
+    this.onDigests(nowMs, successor, { members, checksums: this.#theirs.checksums });
+    return true;
+  }
+
   tick(nowMs: number, lateMs: number): void {
     const { ring } = this.#parts;
     if (this.#hasChanged) ring.refreshHeartbeat(nowMs);

@@ -1,8 +1,9 @@
-import { mixBits } from '../../util/hash.ts';
+import { nextBelowRank, sliceOf, sliceRank } from '../../kernels/js/ring-search.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { FEW_SHARE } from '../base/recent-count.ts';
 import type { Context } from '../table/context.ts';
+import { watchRow } from '../table/table-fields.ts';
 
 /** Up to this many members there are no leaders: the sender of an urgent update sends it to all itself. */
 const DIRECT_MEMBERS = 32;
@@ -42,11 +43,6 @@ export class SliceLeaders {
     this.#ownRank = sliceRank(ringPosition(context.self.name));
   }
 
-  /** The leader of our slice at the last update(). */
-  get leaderSlot(): number {
-    return this.#leader.slot;
-  }
-
   /** True when more than a few members run another profile. They get only what is gossiped. */
   get isMixed(): boolean {
     return this.#plainCount * FEW_SHARE > this.#context.scope.memberCount;
@@ -65,8 +61,8 @@ export class SliceLeaders {
   update(): void {
     const { members, scope } = this.#context;
     const bits = sliceBits(scope.memberCount);
-    if (this.#leader.slot < 0 || bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1)
-      this.#search(bits);
+    if (bits !== this.#bits || scope.memberCount > this.#searchedCount * 1.1) this.#count(bits);
+    if (this.#leader.slot < 0) this.#search();
     if (this.#legacySlot >= 0 && !this.#isLegacy(this.#legacySlot)) this.#searchLegacy();
     this.isLeader = this.#leader.slot === members.selfSlot && this.hasSlices;
   }
@@ -74,6 +70,7 @@ export class SliceLeaders {
   /** Forgets all leaders, so that they are searched for again. */
   forget(): void {
     this.#leader.slot = -1;
+    this.#bits = -1;
     this.#all = undefined;
   }
 
@@ -135,26 +132,38 @@ export class SliceLeaders {
     return false;
   }
 
-  /**
-   * Searches all members for the leader of our slice. Needed when the leader is gone or the number of slices
-   * changes.
-   */
-  #search(bits: number): void {
+  /** Counts the members of other profiles. Needed when the cluster has grown, or the number of slices changes. */
+  #count(bits: number): void {
     const { members, scope } = this.#context;
     this.#bits = bits;
+    this.#leader.slot = -1;
     this.#searchLegacy();
-    this.#followers = undefined;
     this.#searchedCount = scope.memberCount;
     this.#plainCount = scope.isPart ? scope.memberCount : members.count;
-    const own = sliceOf(this.#ownRank, bits);
-    this.#setLeader(this.#leader, members.selfSlot, this.#ownRank);
-    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1)) {
+    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
       if (scope.has(slot)) this.#plainCount--;
-      if (members.status(slot) > STATUS.suspect) continue;
+  }
+
+  /** Searches for the leader of our slice. */
+  #search(): void {
+    const { members } = this.#context;
+    this.#followers = undefined;
+    this.#setLeader(this.#leader, members.selfSlot, this.#ownRank);
+    for (const slot of this.#ownSlice(this.#bits, this.#ownRank)) {
       const rank = sliceRank(members.ringPosition(slot));
-      if (rank < this.#leader.rank && sliceOf(rank, bits) === own && isEligible(this.#context, slot))
-        this.#setLeader(this.#leader, slot, rank);
+      if (rank < this.#leader.rank && isEligible(this.#context, slot)) this.#setLeader(this.#leader, slot, rank);
     }
+  }
+
+  /** The living members of our slice whose rank is below a limit. */
+  #ownSlice(bits: number, limit: number): number[] {
+    const { table } = this.#context.kernels;
+    const limits = new Float64Array(1 << bits);
+    limits[sliceOf(this.#ownRank, bits)] = limit;
+    const slots: number[] = [];
+    for (let slot = nextBelowRank(table, 0, limits); slot >= 0; slot = nextBelowRank(table, slot + 1, limits))
+      slots.push(slot);
+    return slots;
   }
 
   #searchLegacy(): void {
@@ -172,6 +181,7 @@ export class SliceLeaders {
     leader.slot = slot;
     leader.generation = this.#context.members.generation(slot);
     leader.rank = rank;
+    if (leader === this.#leader) watchRow(this.#context.kernels.table, 'leader', slot);
   }
 
   /** Slots of the members to which we send our own updates: the other leaders, or all members of a small cluster. */
@@ -202,22 +212,30 @@ export class SliceLeaders {
 
   /** Searches all members for the leaders of all slices. */
   #searchAll(bits: number): Leader[] {
-    const { members } = this.#context;
+    const { kernels, members } = this.#context;
     const all = Array.from({ length: 1 << bits }, nobody);
-    for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
-      this.#updateLeaders(all, bits, slot);
+    const limits = new Float64Array(all.length).fill(Number.POSITIVE_INFINITY);
+    for (
+      let slot = nextBelowRank(kernels.table, 0, limits);
+      slot >= 0;
+      slot = nextBelowRank(kernels.table, slot + 1, limits)
+    ) {
+      const rank = sliceRank(members.ringPosition(slot));
+      if (this.#updateLeaders(all, bits, slot)) limits[sliceOf(rank, bits)] = rank;
+    }
     return all;
   }
 
-  /** Makes a member the leader of its slice if it comes before the present one. */
-  #updateLeaders(all: readonly Leader[], bits: number, slot: number): void {
+  /** Makes a member the leader of its slice if it comes before the present one, and then returns true. */
+  #updateLeaders(all: readonly Leader[], bits: number, slot: number): boolean {
     const { members } = this.#context;
-    if (members.status(slot) > STATUS.suspect) return;
+    if (members.status(slot) > STATUS.suspect) return false;
     const rank = sliceRank(members.ringPosition(slot));
     const leader = all[sliceOf(rank, bits)] as Leader;
-    if (leader.slot >= 0 && leader.rank <= rank) return;
-    if (!members.isSelf(slot) && !isEligible(this.#context, slot)) return;
+    if (leader.slot >= 0 && leader.rank <= rank) return false;
+    if (!members.isSelf(slot) && !isEligible(this.#context, slot)) return false;
     this.#setLeader(leader, slot, rank);
+    return true;
   }
 
   /** Slots of the other members of our slice. */
@@ -225,17 +243,9 @@ export class SliceLeaders {
     return this.findFollowers().filter((slot) => isEligible(this.#context, slot));
   }
 
-  /** The slots of our slice, of any status. They are searched for once. */
+  /** The slots of our slice, of any status. They are searched for once, and onMemberChange() adds later ones. */
   findFollowers(): readonly number[] {
-    if (this.#followers === undefined) {
-      const { members, scope } = this.#context;
-      const bits = sliceBits(scope.memberCount);
-      const own = sliceOf(this.#ownRank, bits);
-      this.#followers = [];
-      // onMemberChange() adds members that announce the profile later.
-      for (let slot = members.nextFast(0); slot >= 0; slot = members.nextFast(slot + 1))
-        if (sliceOf(sliceRank(members.ringPosition(slot)), bits) === own) this.#followers.push(slot);
-    }
+    this.#followers ??= this.#ownSlice(sliceBits(this.#context.scope.memberCount), Number.POSITIVE_INFINITY);
     return this.#followers;
   }
 }
@@ -250,15 +260,6 @@ function isEligible({ members, scope }: Context, slot: number): boolean {
 }
 
 /**
- * Order of the members for the slices, calculated from the position on the ring. The highest bits are the
- * slice, and the lowest member of a slice leads it. It is independent of the order on the ring, so a ring
- * probe usually takes updates to another slice.
- */
-export function sliceRank(position: number): number {
-  return mixBits(position ^ 0x9e3779b9);
-}
-
-/**
  * The number of slices is a power of two near the square root of the members. So members with slightly
  * different counts agree on it.
  */
@@ -266,8 +267,4 @@ export function sliceBits(members: number): number {
   let bits = 0;
   for (let some = 2; some < members; some *= 4) bits++;
   return bits;
-}
-
-function sliceOf(rank: number, bits: number): number {
-  return bits === 0 ? 0 : rank >>> (32 - bits);
 }

@@ -12,9 +12,9 @@ const PAUSE_MS = 20;
 const PAUSE_MAX_MS = 64;
 /** The limit while many members join, so that packets get full, ms. */
 const BURST_PAUSE_MAX_MS = 160;
-/** On a busy machine the pause is this many times as long as its timer was late, so packets get fuller. */
-const BUSY_FACTOR = 6;
-const BUSY_PAUSE_MAX_MS = 200;
+
+/** The pause after a timer that was this late, ms. On a busy machine packets get fuller. */
+export const busyPauseMs = (lateMs: number): number => Math.min(200, 6 * lateMs);
 
 /** `slice` includes the next leader. `replicas` are the members of our slice that have maps. */
 type Audience = 'leaders' | 'slice' | 'replicas';
@@ -66,9 +66,8 @@ export class TwoHop {
     }
     this.#isWaiting = false;
     this.#isPaused = true;
-    const { stats, timers } = this.#context;
-    const busyMs = Math.min(BUSY_PAUSE_MAX_MS, BUSY_FACTOR * lateMs);
-    timers.schedule(nowMs + Math.max(this.#pauseMs, busyMs), TIMER.urgentNews, 0);
+    const { stats } = this.#context;
+    this.#tickAt(nowMs + Math.max(this.#pauseMs, busyPauseMs(lateMs)));
     this.#pauseMs = Math.min(2 * this.#pauseMs, isJoinRateHigh ? BURST_PAUSE_MAX_MS : PAUSE_MAX_MS);
     for (const [audience, batch] of Object.entries(this.#batches))
       if (!batch.isEmpty) stats.urgentPackets += batch.send(this.#outbox, this.#slotsOf(audience as Audience));
@@ -93,7 +92,14 @@ export class TwoHop {
   #plan(nowMs: number): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
-    if (!this.#isPaused) this.#context.timers.schedule(nowMs, TIMER.urgentNews, 0);
+    if (!this.#isPaused) this.#tickAt(nowMs);
+  }
+
+  /** A leader that runs late only sends fuller packets. */
+  #tickAt(ms: number): void {
+    const { timers } = this.#context;
+    timers.schedule(ms, TIMER.urgentNews, 0);
+    if (!this.#leaders.isLeader) timers.urge(ms);
   }
 
   /** Repeats the recent deaths to our slice if we are its new leader, and to a new leader of the next one. */

@@ -1,11 +1,12 @@
 import { LANE } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
-import { MESSAGE } from '../../wire/constants.ts';
+import { MESSAGE, STATUS } from '../../wire/constants.ts';
 import { encodeAliveAgain, encodeDead, encodeSuspect } from '../../wire/messages.ts';
 import { transmitLimit } from '../base/math.ts';
 import type { UpdateQueue } from '../packets/update-queue.ts';
 import { ChangeView } from '../table/change-view.ts';
 import type { Context } from '../table/context.ts';
+import type { JournalEntry } from '../table/journal.ts';
 import type { RecordView } from '../table/record-view.ts';
 import type { GossipTicks } from './gossip-ticks.ts';
 import { ROUTE, URGENCY, type UrgentPath } from './urgent-path.ts';
@@ -61,6 +62,23 @@ export class Dissemination {
     const start = this.#queue.open();
     const end = encodeAliveAgain(kernels.queue.u8, start, record, incarnation, port, ext, layers);
     this.#stage(start, end, slot, 0, route);
+  }
+
+  /** Passes on an absorbed change, unless a later one has replaced it. */
+  relayEntry(entry: JournalEntry, urgency: number): void {
+    const { kernels, members, timers, unverified } = this.#context;
+    const { slot, status } = entry;
+    if (
+      status === STATUS.alive &&
+      (unverified.isLikelyFake(slot) || this.#urgent.takeJoin(timers.nowMs, slot, urgency))
+    )
+      return;
+    const route = this.#route(urgency);
+    if (route === 0) this.#unqueue(slot);
+    else if (members.status(slot) === status && members.incarnation(slot) === entry.incarnation) {
+      const start = this.#queue.open();
+      this.#stage(start, members.encodeUpdate(kernels.queue.u8, start, slot, entry.accuser), slot, 0, route);
+    }
   }
 
   /** relayAlive() for a run of new metadata from the change `first` on. Returns false when each must be encoded. */

@@ -16,27 +16,20 @@ export const URGENCY = {
 /** Bits that say where this member sends an update. 0: nowhere, because everybody gets it from others. */
 export const ROUTE = { gossip: 1, leaders: 2, slice: 4 } as const;
 
-/** Gets the slot of a member that an update declared dead. */
-export type DeathReport = (nowMs: number, slot: number) => void;
-
 /** A way to send each update to everybody once. SWIM has none. */
 export interface UrgentPath {
   /** True when gossip only speeds up what would be repaired anyway. */
   readonly isRepaired: boolean;
   /** True when updates about this member may take it. */
   covers(slot: number): boolean;
-  /** The ROUTE bits of `count` new updates with this URGENCY. */
-  route(nowMs: number, urgency: number, count?: number): number;
+  /** The ROUTE bits of a new update with this URGENCY. */
+  route(nowMs: number, urgency: number): number;
   /** Sends a message on the routes other than gossip. Returns false when there is no space for it. */
   send(nowMs: number, route: number, message: Uint8Array): boolean;
   /** Takes over the announcement of a new member. Returns false when it needs a route. */
   takeJoin(nowMs: number, slot: number, urgency: number): boolean;
   /** We learned of this many members from a list. Others announce them. */
   noteJoins(nowMs: number, count: number): void;
-  /**
-   * Applies a run of deaths among the table's changes [first, end). Returns the first change that is left.
-   */
-  applyDeaths(nowMs: number, first: number, end: number, report: DeathReport): number;
 }
 
 export const GOSSIP_ONLY: UrgentPath = {
@@ -46,5 +39,4 @@ export const GOSSIP_ONLY: UrgentPath = {
   send: () => true,
   takeJoin: () => false,
   noteJoins: () => {},
-  applyDeaths: (_nowMs, first) => first,
 };

@@ -6,10 +6,10 @@ import type { Context } from '../table/context.ts';
 
 const LOGGED = { type: 'logged', count: 1 } as const;
 
-/**
- * Reports changes of members: to the driver, the layers, the statistics and the memory of recent updates.
- * `isOneOfMany` says that more changes follow than that memory holds.
- */
+/** A change of the table's list, or an entry of its journal. */
+type Change = Pick<ChangeView, 'flags' | 'prevStatus' | 'slot' | 'status'>;
+
+/** Reports changes of members: to the driver, the layers and the statistics. */
 export class MemberEvents {
   readonly #context: Context;
   /** Events that the driver wants. Others are only counted. */
@@ -21,95 +21,28 @@ export class MemberEvents {
     this.#wanted = Object.fromEntries(wanted) as Record<MemberEventName, boolean>;
   }
 
-  onAlive(nowMs: number, { flags, prevStatus, slot }: ChangeView, isOneOfMany: boolean): void {
+  onAlive({ flags, prevStatus, slot }: Change): void {
     const { emit, members, stats } = this.#context;
-    if (isGone(prevStatus)) this.#remember(nowMs, 'join', slot, 1, isOneOfMany);
+    if (isGone(prevStatus)) this.#count('join', slot);
     else if (isRestart(flags)) {
       // The process has restarted before its failure was detected. The program learns of both.
       stats.memberEvents.dead++;
       stats.membersCrashed++;
       if (this.#wanted.dead)
         emit({ type: 'dead', member: { ...members.info(slot), status: STATUS.dead, crashed: true, startedMs: 0 } });
-      this.#remember(nowMs, 'join', slot, 0, isOneOfMany);
+      this.#count('join', slot);
     } else {
-      if (prevStatus === STATUS.suspect) {
-        stats.memberEvents.alive++;
-        this.#emit('alive', slot, this.#wanted.alive);
-      }
-      if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#remember(nowMs, 'update', slot, 0, isOneOfMany);
-      else this.#revise(nowMs, slot);
+      if (prevStatus === STATUS.suspect) this.#count('alive', slot);
+      if ((flags & CHANGE_FLAG.metaChanged) !== 0) this.#count('update', slot);
+      else this.#revise(slot);
     }
     this.#noteStall(slot, flags);
   }
 
-  /** Members that a list has brought. */
-  onListed(nowMs: number, slots: Int32Array): void {
-    this.#context.stats.memberEvents.join += slots.length;
-    this.#context.updateMemory.noteOneOfMany(nowMs, slots.length);
-    this.#emitAll('join', slots);
-  }
-
-  /** Members with new metadata. Those before the index `keptFrom` are some of many. */
-  onUpdated(nowMs: number, slots: Int32Array, keptFrom: number): void {
-    const { stats, updateMemory } = this.#context;
-    stats.memberEvents.update += slots.length;
-    if (keptFrom > 0) updateMemory.noteOneOfMany(nowMs, 0);
-    for (let i = Math.max(0, keptFrom); i < slots.length; i++)
-      updateMemory.noteChange(nowMs, 'update', slots[i] as number, 0);
-    this.#emitAll('update', slots);
-  }
-
-  onSuspect(slot: number): void {
-    this.#context.stats.memberEvents.suspect++;
-    this.#emit('suspect', slot, this.#wanted.suspect);
-  }
-
-  onGone(nowMs: number, { prevStatus, slot, status }: ChangeView, isOneOfMany: boolean): void {
-    this.#countCrash(slot);
-    this.#remember(nowMs, status === STATUS.left ? 'leave' : 'dead', slot, isGone(prevStatus) ? 0 : -1, isOneOfMany);
-  }
-
-  /** A living member was declared dead. */
-  onDead(nowMs: number, slot: number): void {
-    this.#context.stats.memberEvents.dead++;
-    this.#countCrash(slot);
-    this.#emit('dead', slot, this.#wanted.dead);
-    this.#context.updateMemory.noteChange(nowMs, 'dead', slot, -1);
-  }
-
-  /** The extension word or the incarnation of a member has changed, and nothing else. */
-  onRevised(nowMs: number, slot: number, flags = 0): void {
-    this.#revise(nowMs, slot);
-    this.#noteStall(slot, flags);
-  }
-
-  #countCrash(slot: number): void {
-    if ((this.#context.members.evidence(slot) & EVIDENCE.crashed) !== 0) this.#context.stats.membersCrashed++;
-  }
-
-  #revise(nowMs: number, slot: number): void {
-    const { members, self, updateMemory } = this.#context;
-    updateMemory.noteChange(nowMs, 'revised', slot, 0);
-    if (self.replicates && (members.ext(slot) & EXT.state) !== 0 && !members.isSelf(slot))
-      this.#report('revised', slot);
-  }
-
-  #noteStall(slot: number, flags: number): void {
-    if ((flags & CHANGE_FLAG.stallChanged) === 0) return;
-    const { members, stats } = this.#context;
-    const type = (members.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume';
-    stats.memberEvents[type]++;
-    this.#emit(type, slot);
-  }
-
-  /** The caller counts the event, because V8 finds a counter fastest where it always has the same name. */
-  #emit(type: MemberEventName, slot: number, isWanted = this.#wanted[type]): void {
-    this.#context.noteMemberChange(slot, type);
-    if (isWanted) this.#report(type, slot);
-  }
-
-  #emitAll(type: 'join' | 'update', slots: Int32Array): void {
-    const { config, emit, noteMemberChanges } = this.#context;
+  /** Members that a list has brought, or that have new metadata. */
+  onRun(type: 'join' | 'update', slots: Int32Array): void {
+    const { config, emit, noteMemberChanges, stats } = this.#context;
+    stats.memberEvents[type] += slots.length;
     noteMemberChanges(slots, type);
     if (!this.#wanted[type]) return;
     if (config.memberLog) {
@@ -118,25 +51,50 @@ export class MemberEvents {
     } else for (const slot of slots) this.#report(type, slot);
   }
 
+  onSuspect(slot: number): void {
+    this.#count('suspect', slot);
+  }
+
+  onGone({ slot, status }: Change, evidence: number): void {
+    const { noteMemberChange, stats } = this.#context;
+    if (status === STATUS.left) {
+      this.#count('leave', slot);
+      return;
+    }
+    // Not by #count(): V8 finds a field fastest where it always has the same name.
+    stats.memberEvents.dead++;
+    if ((evidence & EVIDENCE.crashed) !== 0) stats.membersCrashed++;
+    noteMemberChange(slot, 'dead');
+    if (this.#wanted.dead) this.#report('dead', slot);
+  }
+
+  /** The extension word or the incarnation of a member has changed, and nothing else. */
+  onRevised(slot: number, flags = 0): void {
+    this.#revise(slot);
+    this.#noteStall(slot, flags);
+  }
+
+  #revise(slot: number): void {
+    const { members, self } = this.#context;
+    if (self.replicates && (members.ext(slot) & EXT.state) !== 0 && !members.isSelf(slot))
+      this.#report('revised', slot);
+  }
+
+  #noteStall(slot: number, flags: number): void {
+    if ((flags & CHANGE_FLAG.stallChanged) !== 0)
+      this.#count((this.#context.members.ext(slot) & EXT.stalled) !== 0 ? 'stall' : 'resume', slot);
+  }
+
+  #count(type: MemberEventName, slot: number): void {
+    this.#context.stats.memberEvents[type]++;
+    this.#context.noteMemberChange(slot, type);
+    if (this.#wanted[type]) this.#report(type, slot);
+  }
+
   #report(type: RowEventName, slot: number): void {
     const { config, emit, members } = this.#context;
     config.memberLog?.append(type, slot);
     emit(config.memberLog ? LOGGED : { type, member: members.info(slot) });
-  }
-
-  /** Emits an event that others may ask about later. `more` is the change in the number of living members. */
-  #remember(
-    nowMs: number,
-    type: 'join' | 'update' | 'dead' | 'leave',
-    slot: number,
-    more: number,
-    isOneOfMany: boolean,
-  ): void {
-    const { updateMemory, stats } = this.#context;
-    stats.memberEvents[type]++;
-    this.#emit(type, slot);
-    if (isOneOfMany) updateMemory.noteOneOfMany(nowMs, more);
-    else updateMemory.noteChange(nowMs, type, slot, more);
   }
 }
 
@@ -147,4 +105,9 @@ export function isGone(status: number): boolean {
 
 export function isRestart(flags: number): boolean {
   return (flags & CHANGE_FLAG.restarted) !== 0;
+}
+
+/** True when an alive message has raised an incarnation for no other reason than an accusation. */
+export function isRefutation(flags: number): boolean {
+  return (flags & (CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self)) === 0;
 }

@@ -13,16 +13,15 @@ import { ChangeView } from '../table/change-view.ts';
 import { addPacket } from '../table/codec-fields.ts';
 import type { Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
-import { listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
+import { hasGoneMembers, listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
-import { UPDATES_KEPT } from '../table/update-memory.ts';
 import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
-import { isGone, isRestart, type MemberEvents } from './member-events.ts';
+import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
 
-/** The other reasons for a higher incarnation. */
-const NO_REFUTATION = CHANGE_FLAG.created | CHANGE_FLAG.restarted | CHANGE_FLAG.metaChanged | CHANGE_FLAG.self;
+/** Before a list brings at least this many more changes, searching all members afterwards may be cheaper. */
+const BULK_CHANGES = 64;
 
 /** The parts of the engine that follow the member table. */
 export interface TableWatcher {
@@ -237,7 +236,7 @@ export class Membership {
   /** Announces a new extension word of ours, at the same incarnation. */
   announceExt(nowMs: number): void {
     this.#updates.announceSelf(URGENCY.own);
-    this.#events.onRevised(nowMs, this.#context.members.selfSlot);
+    this.#events.onRevised(this.#context.members.selfSlot);
     this.#watcher.afterChanges(nowMs);
   }
 
@@ -275,7 +274,7 @@ export class Membership {
     const known = members.ext(slot);
     const isIncomplete = known === 0 || (self.layers !== 0 && members.layers(slot) === 0);
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
-    if (known !== 0 && ext !== known && kernels.table.noteExt(slot, ext) > 0) this.#applyChanges(nowMs, OWN);
+    if (known !== 0 && ext !== known && kernels.table.noteExt(slot, ext, nowMs) > 0) this.#applyChanges(nowMs, OWN);
   }
 
   /**
@@ -300,8 +299,10 @@ export class Membership {
   /** One step along the probe list. It may remove members. */
   #walk(nowMs: number): number {
     const { config, kernels, suspicionLog, updateMemory } = this.#context;
-    suspicionLog.keepNames();
-    updateMemory.keepNames();
+    if (hasGoneMembers(kernels.table)) {
+      suspicionLog.keepNames();
+      updateMemory.keepNames();
+    }
     return kernels.table.nextProbe(nowMs, Math.max(config.gossipToTheDeadMs, config.keepGoneMs));
   }
 
@@ -314,32 +315,27 @@ export class Membership {
     const { table } = kernels;
     const count = listedChanges(table);
     this.#queue.beginChanges(codec);
-    const isBulk = following >= UPDATES_KEPT;
-    const listedEnd = cause.source !== SOURCE.bulk ? 0 : isBulk ? count : count - UPDATES_KEPT;
-    if (isBulk && following > this.#context.members.count) this.#watcher.beforeBulkChange();
+    const isListed = cause.source === SOURCE.bulk;
+    if (following >= BULK_CHANGES && following > this.#context.members.count) this.#watcher.beforeBulkChange();
     let listed = 0;
     let runEnd = 0;
     for (let i = 0; i < count; i++) {
-      if (i < listedEnd) {
-        const joined = this.#applyListed(nowMs, i, listedEnd);
+      if (isListed) {
+        const joined = this.#applyListed(nowMs, i, count);
         listed += joined;
         i += joined;
       }
       if (codec !== undefined && i >= runEnd) {
         const slots = slotsOfRun(this.#context, UPDATES, i, count);
         runEnd = i + slots.length;
-        if (this.#applyUpdates(nowMs, i, slots, count - (isBulk ? 0 : UPDATES_KEPT))) i = runEnd;
+        if (this.#applyUpdates(nowMs, i, slots)) i = runEnd;
       }
       if (i === count) break;
-      if (this.#changes.of(table, i).accuser !== 0) {
-        i = this.#urgent.applyDeaths(nowMs, i, count, this.#watcher.onChange);
-        if (i === count) break;
-      }
       const change = this.#changes.of(table, i);
       const { slot } = change;
       scope.onMemberChange(slot);
       const record = codec !== undefined && change.record >= 0 ? this.#records.of(codec, change.record) : undefined;
-      this.#applyChange(nowMs, cause, record, change, count - i > UPDATES_KEPT || isBulk);
+      this.#applyChange(nowMs, cause, record, change);
       this.#watcher.onChange(nowMs, slot);
     }
     this.#context.config.memberLog?.copy();
@@ -358,20 +354,17 @@ export class Membership {
     if (slots.length === 0) return 0;
     this.listed.push(slots);
     this.#context.scope.onMemberChanges(slots);
-    this.#events.onListed(nowMs, slots);
+    this.#events.onRun('join', slots);
     this.#watcher.onRun(nowMs, slots);
     this.#urgent.noteJoins(nowMs, slots.length);
     return slots.length;
   }
 
-  /**
-   * Acts on a run of new metadata. Only the changes from `keptFrom` on are remembered. Returns false when each
-   * needs handling of its own.
-   */
-  #applyUpdates(nowMs: number, first: number, slots: Int32Array, keptFrom: number): boolean {
+  /** Acts on a run of new metadata. Returns false when each needs handling of its own. */
+  #applyUpdates(nowMs: number, first: number, slots: Int32Array): boolean {
     if (slots.length === 0 || !this.#updates.relayRun(first, slots)) return false;
     this.#context.scope.onMemberChanges(slots);
-    this.#events.onUpdated(nowMs, slots, keptFrom - first);
+    this.#events.onRun('update', slots);
     this.#watcher.onRun(nowMs, slots);
     return true;
   }
@@ -392,13 +385,7 @@ export class Membership {
   }
 
   /** Acts on one change. `record` caused it; without a record it is our own decision. */
-  #applyChange(
-    nowMs: number,
-    cause: Cause,
-    record: RecordView | undefined,
-    change: ChangeView,
-    isOneOfMany: boolean,
-  ): void {
+  #applyChange(nowMs: number, cause: Cause, record: RecordView | undefined, change: ChangeView): void {
     const urgency = this.#urgency(cause.source, record, change);
     const { flags, incarnation, kind, prevStatus, slot, status } = change;
     const { stats, unverified, suspicionLog } = this.#context;
@@ -411,8 +398,8 @@ export class Membership {
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');
-        if ((flags & NO_REFUTATION) === 0) this.suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
-        this.#events.onAlive(nowMs, change, isOneOfMany);
+        if (isRefutation(flags)) this.suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
+        this.#events.onAlive(change);
         break;
       case CHANGE_KIND.suspect: {
         this.suspicions.start(nowMs, slot, this.#accuserName(record, slot), record === undefined, cause.isWitnessed);
@@ -432,9 +419,10 @@ export class Membership {
         this.#passOn(MESSAGE.dead, record, change, urgency, (flags & CHANGE_FLAG.self) !== 0 ? cause.token : 0);
         if (status === prevStatus) break;
         const outcome = status === STATUS.left ? 'left' : 'failed';
-        const hasCrashed = outcome === 'failed' && (this.#context.members.evidence(slot) & EVIDENCE.crashed) !== 0;
+        const evidence = this.#context.members.evidence(slot);
+        const hasCrashed = outcome === 'failed' && (evidence & EVIDENCE.crashed) !== 0;
         suspicionLog.ended(nowMs, slot, ended, outcome, this.#accuserName(record, slot), hasCrashed);
-        this.#events.onGone(nowMs, change, isOneOfMany);
+        this.#events.onGone(change, evidence);
         break;
       }
       case CHANGE_KIND.refute:
@@ -448,7 +436,7 @@ export class Membership {
         stats.refutations++;
         this.#context.awareness.apply(1);
         updates.announceSelf(urgency);
-        this.#events.onRevised(nowMs, slot);
+        this.#events.onRevised(slot);
         this.#answerAccuser(this.#accuser(record, slot));
         break;
       case CHANGE_KIND.conflict:
@@ -461,7 +449,7 @@ export class Membership {
       case CHANGE_KIND.ext:
         if ((flags & CHANGE_FLAG.rebroadcast) !== 0 && record !== undefined)
           updates.relayAlive(record, slot, incarnation, urgency, change);
-        this.#events.onRevised(nowMs, slot, flags);
+        this.#events.onRevised(slot, flags);
         break;
       default:
     }

@@ -53,6 +53,8 @@ export class PushPull {
   readonly #shedding: Shedding;
   /** True once a join of ours has worked. */
   hasJoined = false;
+  /** False while we know members only from packets. They are of the cluster that we are about to join. */
+  #hasCluster = false;
   #tickToken = 0;
   /**
    * Number of early exchanges since the last join, and the timer of the next one with its time. Token 0: none
@@ -96,6 +98,7 @@ export class PushPull {
    */
   scheduleRegularly(nowMs: number): void {
     const { prng, timers } = this.#context;
+    this.#hasCluster = true;
     if (this.#tickToken === 0) return;
     timers.cancel(this.#tickToken);
     this.#tickToken = timers.schedule(nowMs + Math.ceil(prng.unit() * this.#intervalMs()), TIMER.pushPullTick, 0);
@@ -285,7 +288,7 @@ export class PushPull {
       state,
       finish: (atMs, reply, error) => {
         const aliveBefore = members.aliveCount;
-        const source = sourceOf(join, members.hasCompany);
+        const source = sourceOf(join, this.#hasCluster && members.hasCompany);
         const isUnchanged = members.changeCount === changeCount;
         const merged: MergeReport = (endMs, problem) => {
           if (problem !== undefined) stats.pushPullsFailed++;
@@ -318,6 +321,7 @@ export class PushPull {
     }
     const state = this.#stateFor(message, head);
     const answer = mayDefer ? state : this.draft(state).finish();
+    this.#hasCluster = true;
     this.#merger.start(nowMs, message, head, head.join, sourceOf(head.join, true), false, () => {});
     return answer;
   }
@@ -361,6 +365,7 @@ export class PushPull {
       return;
     }
     if (head.batch > 0) this.#context.joinBurst.awaitList(nowMs, from, head.batch);
+    this.#hasCluster = true;
     this.#merger.start(nowMs, message, head, join, source, true, report);
   }
 

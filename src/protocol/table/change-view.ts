@@ -41,13 +41,6 @@ export class ChangeView {
   get incarnation(): number {
     return this.#u32[(this.#at + CHANGE.incarnation) >>> 2] as number;
   }
-  get ext(): number {
-    return this.#u32[(this.#at + CHANGE.ext) >>> 2] as number;
-  }
-  /** Name id of a known accuser whose dead message has ended another, unsuspected member; otherwise 0. */
-  get accuser(): number {
-    return this.#u32[(this.#at + CHANGE.accuser) >>> 2] as number;
-  }
   /**
    * Leaves it to BroadcastQueue.relay() to pass this change on. `transmits` count as already made.
    */

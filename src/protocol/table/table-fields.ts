@@ -55,3 +55,18 @@ export function pickedSlots(table: MemberTable, count: number): Uint32Array {
 export function setPickedSlot(table: MemberTable, index: number, slot: number): void {
   table.u32[(table.picksOffset >>> 2) + index] = slot;
 }
+
+/** Lets MemberTable.absorb() merge from now on. */
+export function startAbsorbing(table: MemberTable): void {
+  table.u32[TABLE.absorbs >>> 2] = 1;
+}
+
+/** MemberTable.absorb() leaves updates about this member to the engine. -1 = nobody. */
+export function watchRow(table: MemberTable, role: 'successor' | 'predecessor' | 'leader', slot: number): void {
+  table.u32[TABLE[role] >>> 2] = slot + 1;
+}
+
+/** False while nextProbe() has nobody to remove. */
+export function hasGoneMembers({ u32 }: MemberTable): boolean {
+  return u32[TABLE.deadCount >>> 2] !== 0 || u32[TABLE.leftCount >>> 2] !== 0;
+}

@@ -16,7 +16,6 @@ import {
   stringOffset,
   textsOf,
 } from './interned.ts';
-import { type NamePositions, positionsOf } from './name-positions.ts';
 import { Summary } from './summary.ts';
 import type { UnverifiedMembers } from './unverified-members.ts';
 
@@ -50,7 +49,6 @@ export class TableView {
   #searched: Address | undefined;
   #searchedAt = -1;
   #found = -1;
-  readonly #positions: NamePositions;
   readonly #texts: NameTexts;
   readonly #profiles: Profiles;
   readonly #slotByHost = new Summary(this, () => this.#hosts());
@@ -64,7 +62,6 @@ export class TableView {
   constructor(kernels: EngineKernels, unverified: UnverifiedMembers) {
     this.#kernels = kernels;
     this.#unverified = unverified;
-    this.#positions = positionsOf(kernels.names);
     this.#texts = textsOf(kernels.names);
     this.#nameByAddress = namesByAddress(kernels.names);
     this.#profiles = profilesOf(kernels.profiles);
@@ -190,11 +187,11 @@ export class TableView {
     });
   }
 
-  /** Encodes the update that gives a member the status that it has here, with us as the accuser. */
-  encodeUpdate(out: Uint8Array, at: number, slot: number): number {
+  /** Encodes the update that gives a member the status that it has here. `accuser` is a name id, by default ours. */
+  encodeUpdate(out: Uint8Array, at: number, slot: number, accuser = this.nameId(this.selfSlot)): number {
     const status = this.status(slot);
     if (status <= STATUS.suspect) return this.encodeAlive(out, at, slot);
-    const from = this.nameBytes(status === STATUS.left ? slot : this.selfSlot);
+    const from = this.#kernels.names.bytes(status === STATUS.left ? this.nameId(slot) : accuser);
     const node = this.nameBytes(slot);
     return encodeDead(out, at, { incarnation: this.incarnation(slot), node, from, evidence: this.evidence(slot) });
   }
@@ -215,7 +212,7 @@ export class TableView {
   }
   /** Position of the member on the ring: `ringPosition()` of its name. */
   ringPosition(slot: number): number {
-    return this.#positions.of(this.nameId(slot));
+    return this.#row(slot, ROW.position);
   }
   /** Slot of a name, -1 when unknown. */
   find(name: Uint8Array): number {

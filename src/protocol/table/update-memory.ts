@@ -1,66 +1,50 @@
+import { CHANGE_FLAG, CHANGE_KIND, type MemberTable } from '../../kernels/contract.ts';
+import { JOURNAL } from '../../kernels/layout.ts';
+import { STATUS } from '../../wire/constants.ts';
 import type { RecentUpdate } from '../layer.ts';
+import { changedMs, JournalEntry, journalEnd } from './journal.ts';
 import type { TableView } from './table-view.ts';
 
-/** This many changes of members are remembered, and as many broadcasts. */
+/** This many changes of members are reported, and as many broadcasts. */
 export const UPDATES_KEPT = 64;
 
-/** Values of a change: its kind, the member's slot or name, when we heard it, and `more`. */
-const STRIDE = 4;
-const REST_OF_RING = Array.from({ length: (UPDATES_KEPT - 1) * STRIDE }, () => '');
-type Change = [
-  kind: Exclude<RecentUpdate['kind'], 'broadcast'> | 'revised',
-  subject: string,
-  heardMs: number,
-  more: number,
-];
+/** All engines of a thread use it, each during one call. */
+const entry = new JournalEntry();
 
-/** The latest updates that this member has received, with their times. */
+interface Change {
+  readonly kind: Exclude<RecentUpdate['kind'], 'broadcast'> | 'revised';
+  readonly subject: string;
+  readonly heardMs: number;
+  /** The change in the number of living members. */
+  readonly more: number;
+}
+
+/** The latest updates that this member has received, with their times: those of the journal, and broadcasts. */
 export class UpdateMemory {
-  /**
-   * These are rings: entry n is at index n modulo UPDATES_KEPT. A change is STRIDE values and no object,
-   * because each member notes each change of each other one.
-   */
-  #changes: (string | number)[] = [];
+  readonly #table: MemberTable;
+  readonly #members: Pick<TableView, 'textOf'>;
+  /** The names of the journal's entries before #namedEnd, at their places. */
+  readonly #names: string[] = [];
+  #namedEnd = 0;
+  /** A ring. */
   readonly #broadcasts: RecentUpdate[] = [];
-  #changeCount = 0;
   #broadcastCount = 0;
-  /** When a change was last not remembered. */
-  #forgottenMs = Number.NEGATIVE_INFINITY;
-  /** When a living member last joined, failed or left. */
-  changedMs = 0;
-  /** Changes before this one have names, and later ones slots. */
-  #namedCount = 0;
-  readonly #members: Pick<TableView, 'name'>;
 
-  constructor(members: Pick<TableView, 'name'>) {
+  constructor(table: MemberTable, members: Pick<TableView, 'textOf'>) {
+    this.#table = table;
     this.#members = members;
   }
 
-  /** `more` is the change in the number of living members. */
-  noteChange(nowMs: number, kind: Change[0], slot: number, more: number): void {
-    if (more !== 0) this.changedMs = nowMs;
-    // The first change is our own start. Many simulated members never see another one.
-    if (this.#changeCount === 1) this.#changes = this.#changes.concat(REST_OF_RING);
-    const at = (this.#changeCount++ % UPDATES_KEPT) * STRIDE;
-    this.#changes[at] = kind;
-    this.#changes[at + 1] = slot;
-    this.#changes[at + 2] = nowMs;
-    this.#changes[at + 3] = more;
+  get changedMs(): number {
+    return changedMs(this.#table);
   }
 
-  /** Call this before members are removed, because their slots are used again. */
+  /** Call this before members are removed, because their name ids are used again. */
   keepNames(): void {
-    for (let n = Math.max(this.#namedCount, this.#changeCount - UPDATES_KEPT); n < this.#changeCount; n++) {
-      const at = (n % UPDATES_KEPT) * STRIDE + 1;
-      this.#changes[at] = this.#members.name(this.#changes[at] as number);
-    }
-    this.#namedCount = this.#changeCount;
-  }
-
-  /** Notes one of so many changes that it will not be remembered. */
-  noteOneOfMany(nowMs: number, more: number): void {
-    if (more !== 0) this.changedMs = nowMs;
-    this.#forgottenMs = nowMs;
+    const end = journalEnd(this.#table);
+    for (let n = end - Math.min((end - this.#namedEnd) >>> 0, JOURNAL.entries); n < end; n++)
+      this.#names[n & (JOURNAL.entries - 1)] = this.#members.textOf(entry.of(this.#table, n).nameId);
+    this.#namedEnd = end;
   }
 
   /** Call this when our program sends a broadcast, or when one arrives for the first time. */
@@ -70,30 +54,36 @@ export class UpdateMemory {
 
   /** All updates, the latest first. */
   list(): RecentUpdate[] {
-    const updates: RecentUpdate[] = [];
-    for (let n = this.#changeCount - 1; n >= Math.max(0, this.#changeCount - UPDATES_KEPT); n--) {
-      const [kind, subject, heardMs] = this.#change(n);
-      if (kind !== 'revised') updates.push({ kind, about: subject, id: '', heardMs });
-    }
+    const updates = this.#changesSince(Number.NEGATIVE_INFINITY)
+      .changes.flatMap(({ kind, subject, heardMs }) =>
+        kind === 'revised' ? [] : { kind, about: subject, id: '', heardMs },
+      )
+      .slice(0, UPDATES_KEPT);
     return [...updates, ...this.#broadcasts].sort((a, b) => b.heardMs - a.heardMs);
   }
 
   /** The changes of members since `ms`, the latest first. Returns undefined when there were too many. */
-  changesSince(ms: number): { readonly subject: string; readonly more: number }[] | undefined {
-    if (this.#forgottenMs >= ms) return undefined;
-    const found: { subject: string; more: number }[] = [];
-    for (let n = this.#changeCount - 1; n >= 0; n--) {
-      if (n < this.#changeCount - UPDATES_KEPT) return undefined;
-      const [, subject, heardMs, more] = this.#change(n);
-      if (heardMs < ms) break;
-      found.push({ subject, more });
-    }
-    return found;
+  changesSince(ms: number): readonly Change[] | undefined {
+    const { changes, areAll } = this.#changesSince(ms);
+    return areAll && changes.length <= UPDATES_KEPT ? changes : undefined;
   }
 
-  #change(n: number): Change {
+  #changesSince(ms: number): { readonly changes: Change[]; readonly areAll: boolean } {
     this.keepNames();
-    const at = (n % UPDATES_KEPT) * STRIDE;
-    return this.#changes.slice(at, at + STRIDE) as Change;
+    const changes: Change[] = [];
+    for (let n = this.#namedEnd - 1; n >= this.#namedEnd - JOURNAL.entries; n--) {
+      const { kind, prevStatus, status, timeMs: heardMs } = entry.of(this.#table, n);
+      if (kind === 0 || heardMs < ms) return { changes, areAll: true };
+      if (kind === CHANGE_KIND.suspect || (kind === CHANGE_KIND.dead && status === prevStatus)) continue;
+      const more = Number(prevStatus > STATUS.suspect) - Number(status > STATUS.suspect);
+      changes.push({ kind: kindOf(entry), subject: this.#names[n & (JOURNAL.entries - 1)] as string, heardMs, more });
+    }
+    return { changes, areAll: false };
   }
+}
+
+function kindOf({ flags, prevStatus, status }: JournalEntry): Change['kind'] {
+  if (status > STATUS.suspect) return status === prevStatus ? 'revised' : status === STATUS.left ? 'leave' : 'dead';
+  if (prevStatus > STATUS.suspect || (flags & CHANGE_FLAG.restarted) !== 0) return 'join';
+  return (flags & CHANGE_FLAG.metaChanged) !== 0 ? 'update' : 'revised';
 }

@@ -1,0 +1,120 @@
+// Finishes the usual datagram without JavaScript: opens it, and has the heartbeat board renew a heartbeat, or the
+// member table absorb updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
+// finished here goes there unchanged, and is rejected and counted there. No Node-API. Linux only.
+#pragma once
+
+#include <algorithm>
+#include <cstring>
+#include <vector>
+
+#include "../kernels/heartbeat_board.hpp"
+#include "../kernels/member_table.hpp"
+#include "../kernels/packet_codec.hpp"
+#include "aes_gcm.hpp"
+
+namespace hearsay::io {
+
+enum class Outcome {
+  passed_on,
+  finished,
+  /// Finished, and the engine has to act on it.
+  has_news,
+};
+
+class Intake {
+ public:
+  Intake() {
+    using namespace layout;
+    store(header::magic, kArenaMagic);
+    store(header::kernelId, kernel_id::packetCodec);
+    store(header::capacity, 1);
+    store(codec::recordCapacity, journal::entries);
+    store(codec::inboxBytes, kBytesMax);
+    store(codec::scratchBytes, kBytesMax);
+    codec_.attach(arena_, sizeof arena_);
+    records_.attach(arena_, sizeof arena_);
+  }
+  Intake(const Intake&) = delete;
+  Intake& operator=(const Intake&) = delete;
+
+  /// The table must live longer than its use here.
+  void use_table(uint32_t row, kernels::MemberTable* table) {
+    if (row >= tables_.size()) tables_.resize(row + 1);
+    tables_[row] = table;
+  }
+
+  /// Datagrams begin with `header`. With a cipher they are encrypted, and `label` is authenticated with them.
+  void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label) {
+    cipher_ = cipher;
+    header_.assign(header.begin(), header.end());
+    label_.assign(label.begin(), label.end());
+    is_sealed_as_known_ = true;
+  }
+
+  /// Nothing is finished until the next use_seal().
+  void forget_seal() { is_sealed_as_known_ = false; }
+
+  Outcome take(kernels::HeartbeatBoard& board, uint32_t row, double now_ms, const kernels::Datagram& datagram) {
+    using namespace layout;
+    kernels::MemberTable* const table = row < tables_.size() ? tables_[row] : nullptr;
+    if (table == nullptr || !board.is_open(row, now_ms)) return Outcome::passed_on;
+    const auto plain = open(datagram.bytes);
+    if (plain.empty()) return Outcome::passed_on;
+    if (plain[0] == message::ping) {
+      const auto digest = board.renew(row, now_ms, datagram, plain);
+      if (!digest) return Outcome::passed_on;
+      return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_news;
+    }
+    if (table->rows().word(table::absorbs) == 0) return Outcome::passed_on;
+    store(codec::packetsOffset + packet::offset, kInbox);
+    store(codec::packetsOffset + packet::length, static_cast<uint32_t>(plain.size()));
+    const uint32_t count = codec_.index(1);
+    const uint32_t unread = table->rows().word(table::unread);
+    if (load(codec::skippedParts) != 0 || !table->absorb(now_ms, records_, 0, count, datagram.ip, datagram.port))
+      return Outcome::passed_on;
+    board.count_absorbed(row, datagram.bytes.size());
+    return table->rows().word(table::unread) == unread ? Outcome::finished : Outcome::has_news;
+  }
+
+ private:
+  /// Also after decompression, so that no datagram costs more than a few microseconds here.
+  static constexpr uint32_t kBytesMax = 2048;
+  static constexpr uint32_t kInbox =
+      layout::codec::packetsOffset + layout::packet::stride + layout::journal::entries * layout::record::stride;
+  static constexpr uint8_t kUnpaddedVersion = 1;
+
+  /// Writes the content of a datagram into the codec's inbox. Empty when it is not sealed in the usual way.
+  std::span<const uint8_t> open(std::span<const uint8_t> bytes) {
+    if (!is_sealed_as_known_ || bytes.size() > kBytesMax || bytes.size() <= header_.size() ||
+        !std::ranges::equal(bytes.first(header_.size()), header_)) {
+      return {};
+    }
+    const auto rest = bytes.subspan(header_.size());
+    if (cipher_ == nullptr) {
+      std::ranges::copy(rest, arena_ + kInbox);
+      return {arena_ + kInbox, rest.size()};
+    }
+    constexpr size_t kEnvelopeBytes = 1 + AesGcm::kNonceBytes + AesGcm::kTagBytes;
+    if (rest.size() < kEnvelopeBytes || rest[0] != kUnpaddedVersion) return {};
+    const std::span<uint8_t> plain{arena_ + kInbox, rest.size() - kEnvelopeBytes};
+    return cipher_->open(rest.subspan(1), label_, plain) ? plain : std::span<uint8_t>{};
+  }
+
+  void store(uint32_t offset, uint32_t value) { std::memcpy(arena_ + offset, &value, sizeof value); }
+  uint32_t load(uint32_t offset) const {
+    uint32_t value = 0;
+    std::memcpy(&value, arena_ + offset, sizeof value);
+    return value;
+  }
+
+  std::vector<kernels::MemberTable*> tables_;
+  AesGcm* cipher_ = nullptr;
+  std::vector<uint8_t> header_;
+  std::vector<uint8_t> label_;
+  bool is_sealed_as_known_ = false;
+  alignas(8) uint8_t arena_[kInbox + 2 * kBytesMax] = {};
+  kernels::RecordView records_;
+  kernels::PacketCodec codec_;
+};
+
+}  // namespace hearsay::io

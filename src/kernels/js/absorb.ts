@@ -1,0 +1,74 @@
+// Which datagrams the member table merges without the engine (protocol §24.11).
+import type { Address } from '../../util/address.ts';
+import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
+import { type PacketCodec, PROFILE } from '../contract.ts';
+import { JOURNAL, RECORD, ROW, TABLE } from '../layout.ts';
+import type { JsInterner } from './interner.ts';
+import type { MemberRows } from './member-rows.ts';
+import { isRecordAt, sameBytes } from './profile-draft.ts';
+
+const WATCHED = [TABLE.selfSlot, TABLE.successor, TABLE.predecessor, TABLE.leader] as const;
+
+/**
+ * True when the records of a datagram are all alive messages, leaves and confirmed deaths, the journal has space for
+ * them, and the sender is a living member: our leader, or the origin of the first update.
+ */
+export function isUsualDatagram(
+  rows: MemberRows,
+  { names, profiles }: Readonly<Record<'names' | 'profiles', JsInterner>>,
+  { u8, u32, recordsOffset }: PacketCodec,
+  first: number,
+  count: number,
+  from: Address,
+): boolean {
+  if (rows.word(TABLE.absorbs) === 0 || count === 0 || rows.word(TABLE.unread) + count > JOURNAL.entries) return false;
+  const word = (offset: number): number => u32[offset >>> 2] as number;
+  const head = recordsOffset + first * RECORD.stride;
+  for (let at = head; at < head + count * RECORD.stride; at += RECORD.stride) {
+    if (u8[at + RECORD.kind] === MESSAGE.alive) continue;
+    if (u8[at + RECORD.kind] !== MESSAGE.dead) return false;
+    if ((word(at + RECORD.ext) & EVIDENCE.confirmed) !== 0) continue;
+    const length = word(at + RECORD.nameLength);
+    if (word(at + RECORD.fromLength) !== length) return false;
+    if (!sameBytes(u8, word(at + RECORD.fromOffset), u8, word(at + RECORD.nameOffset), length)) return false;
+  }
+  if (isLivingAt(rows, profiles, rows.word(TABLE.leader) - 1, from)) return true;
+  const origin = head + (u8[head + RECORD.kind] === MESSAGE.dead ? RECORD.fromOffset : RECORD.nameOffset);
+  return isLivingAt(rows, profiles, rows.slotOf(names.lookupAt(u8, word(origin), word(origin + 4))), from);
+}
+
+/**
+ * True when the record at `at`, which claims a status for the member in `slot` (-1 = unknown), changes nothing, or
+ * only something on which the engine can act later and without the record.
+ */
+export function isUsualUpdate(
+  rows: MemberRows,
+  profiles: JsInterner,
+  codec: PacketCodec,
+  at: number,
+  claim: number,
+  slot: number,
+): boolean {
+  if (slot < 0) return true;
+  for (const watched of WATCHED) if (rows.word(watched) === slot + 1) return false;
+  const row = rows.at(slot);
+  const status = rows.u8[row + ROW.status];
+  const known = rows.word(row + ROW.incarnation);
+  const incarnation = codec.u32[(at + RECORD.number) >>> 2] as number;
+  if (status === STATUS.suspect || claim === STATUS.suspect) return false;
+  if (claim === STATUS.alive) {
+    // Another address may be a conflict, and the same incarnation a dispute.
+    if (status === STATUS.alive && incarnation === known) return false;
+    return isRecordAt(codec, at, 0, profiles, rows.word(row + ROW.profileId));
+  }
+  if (status !== STATUS.alive) return claim === status && incarnation <= known;
+  return (rows.word(row + ROW.ext) & EXT.fast) !== 0 && rows.accuser !== 0;
+}
+
+function isLivingAt(rows: MemberRows, profiles: JsInterner, slot: number, { ip, port }: Address): boolean {
+  if (!rows.isUsed(slot) || (rows.u8[rows.at(slot) + ROW.status] as number) > STATUS.suspect) return false;
+  const { u8 } = profiles;
+  const at = profiles.offsetOf(rows.word(rows.at(slot) + ROW.profileId));
+  if ((((u8[at + PROFILE.port] as number) << 8) | (u8[at + PROFILE.port + 1] as number)) !== port) return false;
+  return u8[at + PROFILE.ipLength] === ip.length && sameBytes(u8, at + PROFILE.ip, ip, 0, ip.length);
+}

@@ -1,0 +1,45 @@
+// Searches of the member table for ring neighbours and slice leaders. They are bound by memory, not by the language,
+// so both backends use these loops.
+import { mixBits } from '../../util/hash.ts';
+import { EXT, STATUS } from '../../wire/constants.ts';
+import type { MemberTable } from '../contract.ts';
+import { ROW, TABLE } from '../layout.ts';
+
+/**
+ * Order of the members for the slices, calculated from the position on the ring. The highest bits are the
+ * slice, and the lowest member of a slice leads it. It is independent of the order on the ring, so a ring
+ * probe usually takes updates to another slice.
+ */
+export function sliceRank(position: number): number {
+  return mixBits(position ^ 0x9e3779b9);
+}
+
+export function sliceOf(rank: number, bits: number): number {
+  return bits === 0 ? 0 : rank >>> (32 - bits);
+}
+
+/** The first candidate from this slot on whose position is at most `span` above `low`; -1 = none. */
+export function nextOnArc({ rowsOffset, u32 }: MemberTable, from: number, low: number, span: number): number {
+  const end = u32[TABLE.rowTop >>> 2] as number;
+  for (let slot = from, at = (rowsOffset + from * ROW.stride) >>> 2; slot < end; slot++, at += ROW.stride >>> 2)
+    if (((u32[at + (ROW.position >>> 2)] as number) - low) >>> 0 <= span && isCandidate(u32, at)) return slot;
+  return -1;
+}
+
+/** The first candidate from this slot on whose rank is below the limit of its slice; -1 = none. */
+export function nextBelowRank({ rowsOffset, u32 }: MemberTable, from: number, limits: Float64Array): number {
+  const end = u32[TABLE.rowTop >>> 2] as number;
+  const bits = 31 - Math.clz32(limits.length);
+  for (let slot = from, at = (rowsOffset + from * ROW.stride) >>> 2; slot < end; slot++, at += ROW.stride >>> 2) {
+    const rank = sliceRank(u32[at + (ROW.position >>> 2)] as number);
+    if (rank < (limits[sliceOf(rank, bits)] as number) && isCandidate(u32, at)) return slot;
+  }
+  return -1;
+}
+
+/** True for a living member that has announced the fast profile. `at` is the first word of its row. */
+function isCandidate(u32: Uint32Array, at: number): boolean {
+  const isLiving =
+    u32[at + (ROW.nameId >>> 2)] !== 0 && ((u32[at + (ROW.status >>> 2)] as number) & 255) <= STATUS.suspect;
+  return isLiving && ((u32[at + (ROW.ext >>> 2)] as number) & EXT.fast) !== 0;
+}

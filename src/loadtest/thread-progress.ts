@@ -1,0 +1,62 @@
+/** Timers run ahead of the slowest thread by up to this time, and are held back by at most that one, ms. */
+const SLACK_MS = 30;
+const LAG_MS_MAX = 2000;
+/** The numbers of a thread. */
+const DRAINED = 0;
+const BUSY_UNTIL = 1;
+const STRIDE = 2;
+
+export function progressMemory(threads: number): Float64Array {
+  return new Float64Array(new SharedArrayBuffer(8 * STRIDE * threads));
+}
+
+/**
+ * What the threads of a load test know of each other. On separate machines an ack never waits behind the packets of
+ * thousands of other nodes. So here no timer fires while any thread has older packets in its socket. Overload then
+ * makes timers late, which counts in all results, but does not look like loss. Times are ms of a shared clock.
+ */
+export class ThreadProgress {
+  readonly #memory: Float64Array;
+  readonly #at: number;
+  /** The slowest thread's progress at the last call, and the time of that call. */
+  #slowestMs = 0;
+  #calledMs = 0;
+  #horizonMs = 0;
+
+  constructor(memory: Float64Array, thread: number) {
+    this.#memory = memory;
+    this.#at = thread * STRIDE;
+  }
+
+  /**
+   * Call this once per turn of the event loop. `isDrained`: this thread has emptied its socket since the last call.
+   * Returns for how long timers must have been due to fire.
+   */
+  lagMs(nowMs: number, isDrained: boolean): number {
+    if (isDrained) {
+      this.#memory[this.#at + DRAINED] = this.#calledMs;
+      // We have read what the others had sent until then.
+      this.#horizonMs = this.#slowestMs;
+    }
+    this.#calledMs = nowMs;
+    this.#slowestMs = this.#all(DRAINED, Math.min);
+    return Math.max(0, Math.min(LAG_MS_MAX, Math.floor(nowMs - this.#horizonMs - SLACK_MS)));
+  }
+
+  /** Slice leaders of this thread are late, and will have sent their updates by this time. */
+  set busyUntilMs(ms: number) {
+    this.#memory[this.#at + BUSY_UNTIL] = ms;
+  }
+
+  /** The same for all threads. */
+  get busyUntilMs(): number {
+    return this.#all(BUSY_UNTIL, Math.max);
+  }
+
+  #all(field: number, pick: (a: number, b: number) => number): number {
+    let found = this.#memory[field] as number;
+    for (let at = field + STRIDE; at < this.#memory.length; at += STRIDE)
+      found = pick(found, this.#memory[at] as number);
+    return found;
+  }
+}

@@ -1,0 +1,67 @@
+import { CHANGE_KIND } from '../../kernels/contract.ts';
+import { STATUS } from '../../wire/constants.ts';
+import type { Dissemination } from '../gossip/dissemination.ts';
+import { URGENCY, type UrgentPath } from '../gossip/urgent-path.ts';
+import type { Context } from '../table/context.ts';
+import { JournalEntry, journalEnd, takeUnread } from '../table/journal.ts';
+import type { SuspicionTimers } from './detector-port.ts';
+import { isGone, isRefutation, type MemberEvents } from './member-events.ts';
+import type { TableWatcher } from './membership.ts';
+
+/** All engines of a thread use it, each during one call. */
+const entry = new JournalEntry();
+
+interface AbsorbedParts {
+  readonly context: Context;
+  readonly updates: Dissemination;
+  readonly urgent: UrgentPath;
+  readonly events: MemberEvents;
+  readonly suspicions: SuspicionTimers;
+  readonly watcher: TableWatcher;
+}
+
+/** Acts on the changes that the table has absorbed without the engine (protocol §24.11). */
+export class AbsorbedChanges {
+  readonly #parts: AbsorbedParts;
+
+  constructor(parts: AbsorbedParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns false when there were none. */
+  apply(nowMs: number): boolean {
+    const { context, watcher } = this.#parts;
+    const { table } = context.kernels;
+    const unread = takeUnread(table);
+    if (unread === 0) return false;
+    const end = journalEnd(table);
+    for (let n = end - unread; n < end; n++) {
+      if (entry.of(table, n).kind === CHANGE_KIND.dead) this.#onGone(nowMs);
+      else this.#onAlive(nowMs);
+    }
+    context.config.memberLog?.copy();
+    watcher.afterChanges(Math.min(nowMs, entry.timeMs));
+    return true;
+  }
+
+  /** Nothing watches this member, so its row is not read: among thousands of engines it is in no cache. */
+  #onGone(nowMs: number): void {
+    const { context, events, updates } = this.#parts;
+    const { joinBurst, members, suspicionLog } = context;
+    joinBurst.onGone(nowMs, entry.slot);
+    updates.relayEntry(entry, URGENCY.gonePassedOn);
+    if (entry.status === STATUS.dead)
+      suspicionLog.failed(entry.timeMs, members.textOf(entry.nameId), members.textOf(entry.accuser));
+    events.onGone(entry, entry.evidence);
+  }
+
+  #onAlive(nowMs: number): void {
+    const { events, suspicions, updates, urgent, watcher } = this.#parts;
+    const { flags, prevStatus, slot } = entry;
+    const urgency = isGone(prevStatus) ? URGENCY.joinPassedOn : URGENCY.passedOn;
+    updates.relayEntry(entry, urgent.covers(slot) ? urgency : URGENCY.none);
+    if (isRefutation(flags)) suspicions.onRefutation(nowMs, prevStatus === STATUS.dead);
+    events.onAlive(entry);
+    watcher.onChange(nowMs, slot);
+  }
+}
