@@ -9,12 +9,12 @@
 //   keepHeartbeats(memory, rows, packetBytes, firstIp)   runs a heartbeat board on a timer and on received datagrams
 //   planHeartbeats()                                  sets that timer again
 //   useTable(row, table)                              receive() finishes the usual datagrams of this row of the board
-//   useSeal(cipher, header, label)                    how they are sealed; null: no key; a foreign cipher: finish none
+//   useSeal(cipher, header, label, nonces)            how they are sealed (NativeUdpSocket in src/transport/native.ts)
 //   ref(), unref(), kernelDrops()
 //   close()                                           onEvents(kClosed) follows when it is done
 //
 // onEvents(bits) is called once per readiness: 1 readable, 2 writable, 8 refusals are waiting, 16 closed, 32
-// broken, 64 an alarm of the board.
+// broken, 64 an alarm of the board, 128 a finished datagram has brought news.
 #pragma once
 
 #include <napi.h>
@@ -40,6 +40,7 @@ class UdpSocket : public Handle<UdpSocket> {
   static constexpr uint32_t kEventClosed = 16;
   static constexpr uint32_t kEventBroken = 32;
   static constexpr uint32_t kEventAlarm = 64;
+  static constexpr uint32_t kEventNews = 128;
 
   explicit UdpSocket(const Napi::CallbackInfo& info) : Handle(info) {
     Args args(info);
@@ -106,12 +107,14 @@ class UdpSocket : public Handle<UdpSocket> {
     Args args(info);
     const auto header = args.bytes(1, "header");
     const auto label = args.bytes(2, "label");
+    const auto nonces = args.bytes(3, "nonces");
     if (args.failed()) return {};
     intake().forget_seal();
+    nonces_ = Napi::Persistent(info[3].As<Napi::Object>());
     if (info[0].IsNull()) {
-      intake().use_seal(nullptr, header, label);
+      intake().use_seal(nullptr, header, label, nonces);
     } else if (unwrap<AesGcm>(info.Env(), info[0], addon_data(info)) != nullptr && cipher_.set(info, 0, "cipher")) {
-      intake().use_seal(cipher_->cipher(), header, label);
+      intake().use_seal(cipher_->cipher(), header, label, nonces);
     }
     return info.Env().Undefined();
   }
@@ -284,10 +287,14 @@ class UdpSocket : public Handle<UdpSocket> {
       if (state->closing) return;
       if (status >= 0) {
         // A heartbeat moves the deadline for which the timer is set. The loop reports further datagrams again.
-        if (ready == UV_READABLE && state->heartbeats.take_next())
-          state->tend();
-        else
+        const io::Outcome outcome =
+            ready == UV_READABLE ? state->heartbeats.take_next(state->owner->intake_.get()) : io::Outcome::passed_on;
+        if (outcome == io::Outcome::passed_on) {
           state->notify(static_cast<uint32_t>(ready));
+          return;
+        }
+        state->tend();
+        if (outcome == io::Outcome::has_news && !state->closing) state->notify(kEventNews);
         return;
       }
       // libuv stops a handle whose descriptor reports an error. For a datagram socket this is a refusal, or a
@@ -324,10 +331,11 @@ class UdpSocket : public Handle<UdpSocket> {
   }
 
   State* state_ = nullptr;
-  /// Only receive() uses it, so these references outlive each use.
+  /// The socket closes when this object goes, so these references outlive each use of the intake.
   std::unique_ptr<io::Intake> intake_;
   std::vector<HandleRef<MemberTable>> tables_;
   HandleRef<AesGcm> cipher_;
+  Napi::ObjectReference nonces_;
 };
 
 inline void register_udp(Napi::Env env, AddonData& data, Napi::Object exports) {

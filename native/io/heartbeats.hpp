@@ -19,6 +19,7 @@ class Heartbeats {
     if ((first_ip == 0 && rows != 1) || !board_.attach(memory, rows, packet_bytes)) return false;
     first_ip_ = first_ip;
     batch_.resize(kUdpDescriptorsBytes + std::min(rows, kUdpBatch) * packet_bytes + 1);
+    if (first_ip == 0) peeked_ = batch_;
     return true;
   }
 
@@ -37,27 +38,26 @@ class Heartbeats {
       UdpDescriptor descriptor(ring.data(), static_cast<uint32_t>(i));
       const uint32_t row = row_of(descriptor);
       const kernels::Datagram datagram = datagram_of(descriptor, ring);
-      Outcome outcome = board_.take(row, now_ms, datagram) ? Outcome::finished : Outcome::passed_on;
-      if (outcome == Outcome::passed_on && intake != nullptr && std::find(waiting, waiting_end, row) == waiting_end)
-        outcome = intake->take(board_, row, now_ms, datagram);
+      const bool is_next = std::find(waiting, waiting_end, row) == waiting_end;
+      const Outcome outcome = finish(row, now_ms, datagram, is_next ? intake : nullptr, false);
       if (outcome == Outcome::passed_on) {
         *waiting_end++ = row;
         continue;
       }
-      count_taken(datagram);
       *descriptor.bytes(flags) |= outcome == Outcome::has_news ? flag_taken | flag_news : flag_taken;
     }
+    flush();
   }
 
-  /// Takes the socket's next datagram if it is a heartbeat, and leaves any other one there. With many rows a batch
-  /// needs fewer system calls, so this does nothing.
-  bool take_next() {
-    if (!is_taking() || first_ip_ != 0 || !socket_.peek(batch_)) return false;
-    const kernels::Datagram datagram = datagram_of(UdpDescriptor(batch_.data(), 0), batch_);
-    if (datagram.bytes.empty() || !board_.take(0, std::floor(now()), datagram)) return false;
-    count_taken(datagram);
-    socket_.discard();
-    return true;
+  /// Finishes the socket's next datagram if it is a heartbeat or a plain ping, and leaves any other one there. With many
+  /// rows a batch needs fewer system calls, so this does nothing.
+  Outcome take_next(Intake* intake) {
+    if (!is_taking() || first_ip_ != 0 || !socket_.peek(peeked_)) return Outcome::passed_on;
+    const kernels::Datagram datagram = datagram_of(UdpDescriptor(peeked_.data(), 0), peeked_);
+    const Outcome outcome = datagram.bytes.empty() ? Outcome::passed_on : finish(0, std::floor(now()), datagram, intake, true);
+    if (outcome != Outcome::passed_on) socket_.discard();
+    flush();
+    return outcome;
   }
 
   /// See HeartbeatBoard::tend().
@@ -98,13 +98,19 @@ class Heartbeats {
             offset + length > memory.size() ? std::span<uint8_t>{} : memory.subspan(offset, length)};
   }
 
-  void count_taken(const kernels::Datagram& datagram) {
+  Outcome finish(uint32_t row, double now_ms, const kernels::Datagram& got, Intake* intake, bool pings_only) {
+    Outcome outcome = board_.take(row, now_ms, got) ? Outcome::finished : Outcome::passed_on;
+    const auto answer = [&](std::span<const uint8_t> ack) { add(row, {got.ip, got.port, ack}); };
+    if (outcome == Outcome::passed_on && intake != nullptr)
+      outcome = intake->take(board_, row, now_ms, got, pings_only, answer);
+    if (outcome == Outcome::passed_on) return outcome;
     board_.add(kernels::board::packets_received, 1);
-    board_.add(kernels::board::bytes_received, static_cast<double>(datagram.bytes.size()));
+    board_.add(kernels::board::bytes_received, static_cast<double>(got.bytes.size()));
+    return outcome;
   }
 
   void add(uint32_t row, const kernels::Datagram& datagram) {
-    if (count_ == kUdpBatch) flush();
+    if (count_ == std::min(board_.rows(), kUdpBatch)) flush();
     const auto offset = static_cast<uint32_t>(kUdpDescriptorsBytes + count_ * board_.packet_bytes());
     UdpDescriptor descriptor(batch_.data(), count_++);
     descriptor.set<uint32_t>(udp_descriptor::offset, offset);
@@ -116,7 +122,7 @@ class Heartbeats {
     std::ranges::copy(datagram.bytes, batch_.data() + offset);
   }
 
-  /// A heartbeat that the system does not accept now is dropped, because the next one follows soon.
+  /// A datagram that the system does not accept now is dropped. The next heartbeat or ping follows soon.
   void flush() {
     if (count_ == 0) return;
     const auto sent = socket_.send(batch_, count_);
@@ -135,6 +141,7 @@ class Heartbeats {
   uint32_t first_ip_ = 0;
   /// Descriptors, then a slot for each datagram.
   std::vector<uint8_t> batch_;
+  std::vector<uint8_t> peeked_;
   uint32_t count_ = 0;
 };
 

@@ -1,5 +1,5 @@
-// Finishes the usual datagram without JavaScript: opens it, and has the heartbeat board renew a heartbeat, or the
-// member table absorb updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
+// Finishes the usual datagram without JavaScript: opens it, and renews a heartbeat, answers a plain ping, or has
+// the member table absorb updates. Inbox in src/protocol/inbox.ts does the same for other sockets. Whatever is not
 // finished here goes there unchanged, and is rejected and counted there. No Node-API. Linux only.
 #pragma once
 
@@ -11,6 +11,7 @@
 #include "../kernels/member_table.hpp"
 #include "../kernels/packet_codec.hpp"
 #include "aes_gcm.hpp"
+#include "nonces.hpp"
 
 namespace hearsay::io {
 
@@ -43,8 +44,11 @@ class Intake {
     tables_[row] = table;
   }
 
-  /// Datagrams begin with `header`. With a cipher they are encrypted, and `label` is authenticated with them.
-  void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label) {
+  /// Datagrams begin with `header`. With a cipher they are encrypted, and `label` is authenticated with them. Pings are
+  /// answered only with `nonces`, which must live as long as the cipher.
+  void use_seal(AesGcm* cipher, std::span<const uint8_t> header, std::span<const uint8_t> label,
+                std::span<uint8_t> nonces) {
+    nonces_ = nonces;
     cipher_ = cipher;
     header_.assign(header.begin(), header.end());
     label_.assign(label.begin(), label.end());
@@ -54,25 +58,38 @@ class Intake {
   /// Nothing is finished until the next use_seal().
   void forget_seal() { is_sealed_as_known_ = false; }
 
-  Outcome take(kernels::HeartbeatBoard& board, uint32_t row, double now_ms, const kernels::Datagram& datagram) {
+  /// `send` gets the answer to a ping. With `pings_only` it merges nothing.
+  template <typename Send>
+  Outcome take(kernels::HeartbeatBoard& board, uint32_t row, double now_ms, const kernels::Datagram& datagram,
+               bool pings_only, Send&& send) {
     using namespace layout;
     kernels::MemberTable* const table = row < tables_.size() ? tables_[row] : nullptr;
     if (table == nullptr || !board.is_open(row, now_ms)) return Outcome::passed_on;
     const auto plain = open(datagram.bytes);
     if (plain.empty()) return Outcome::passed_on;
-    if (plain[0] == message::ping) {
-      const auto digest = board.renew(row, now_ms, datagram, plain);
-      if (!digest) return Outcome::passed_on;
+    const bool is_ping = plain[0] == message::ping;
+    if (const auto digest = is_ping ? board.renew(row, now_ms, datagram, plain) : std::nullopt)
       return *digest == table->rows().word(table::stateDigest) ? Outcome::finished : Outcome::has_news;
-    }
-    if (table->rows().word(table::absorbs) == 0) return Outcome::passed_on;
+    if (table->rows().word(table::absorbs) == 0 || (pings_only && !is_ping)) return Outcome::passed_on;
     store(codec::packetsOffset + packet::offset, kInbox);
     store(codec::packetsOffset + packet::length, static_cast<uint32_t>(plain.size()));
     const uint32_t count = codec_.index(1);
+    if (is_ping) {
+      const kernels::Record ping = records_.record(0);
+      if (count != 1 || !kernels::is_plain_ping(table->rows(), table->names(), table->profiles(), records_, ping,
+                                                datagram.ip, datagram.port)) {
+        return Outcome::passed_on;
+      }
+      const auto ack = sealed_ack(board.standing_ack(row), ping.number);
+      if (ack.empty() || ack.size() > board.packet_bytes()) return Outcome::passed_on;
+      board.count_finished(row, datagram.bytes.size(), ack.size());
+      send(ack);
+      return Outcome::finished;
+    }
     const uint32_t unread = table->rows().word(table::unread);
     if (load(codec::skippedParts) != 0 || !table->absorb(now_ms, records_, 0, count, datagram.ip, datagram.port))
       return Outcome::passed_on;
-    board.count_absorbed(row, datagram.bytes.size());
+    board.count_finished(row, datagram.bytes.size(), 0);
     return table->rows().word(table::unread) == unread ? Outcome::finished : Outcome::has_news;
   }
 
@@ -82,6 +99,7 @@ class Intake {
   static constexpr uint32_t kInbox =
       layout::codec::packetsOffset + layout::packet::stride + layout::journal::entries * layout::record::stride;
   static constexpr uint8_t kUnpaddedVersion = 1;
+  static constexpr size_t kEnvelopeBytes = 1 + AesGcm::kNonceBytes + AesGcm::kTagBytes;
 
   /// Writes the content of a datagram into the codec's inbox. Empty when it is not sealed in the usual way.
   std::span<const uint8_t> open(std::span<const uint8_t> bytes) {
@@ -94,10 +112,26 @@ class Intake {
       std::ranges::copy(rest, arena_ + kInbox);
       return {arena_ + kInbox, rest.size()};
     }
-    constexpr size_t kEnvelopeBytes = 1 + AesGcm::kNonceBytes + AesGcm::kTagBytes;
     if (rest.size() < kEnvelopeBytes || rest[0] != kUnpaddedVersion) return {};
     const std::span<uint8_t> plain{arena_ + kInbox, rest.size() - kEnvelopeBytes};
     return cipher_->open(rest.subspan(1), label_, plain) ? plain : std::span<uint8_t>{};
+  }
+
+  /// The datagram of an ack that begins with these bytes; empty when we do not answer.
+  std::span<const uint8_t> sealed_ack(std::span<const uint8_t> start, uint32_t seq_no) {
+    if (start.empty() || nonces_.size() != kNonceStateBytes) return {};
+    ack_ = header_;
+    if (cipher_ != nullptr) ack_.resize(ack_.size() + 1 + AesGcm::kNonceBytes, kUnpaddedVersion);
+    ack_.insert(ack_.end(), start.begin(), start.end());
+    // The shortest form of msgpack.
+    const int bytes = seq_no < 0x100 ? 1 : seq_no < 0x10000 ? 2 : 4;
+    if (seq_no >= 0x80) ack_.push_back(static_cast<uint8_t>(0xcc + bytes / 2));
+    for (int i = bytes - 1; i >= 0; i--) ack_.push_back(static_cast<uint8_t>(seq_no >> (8 * i)));
+    if (cipher_ == nullptr) return ack_;
+    ack_.resize(ack_.size() + AesGcm::kTagBytes);
+    const auto box = std::span(ack_).subspan(header_.size() + 1);
+    if (!next_nonce(nonces_.first<kNonceStateBytes>(), box.data()) || !cipher_->seal(box, label_)) return {};
+    return ack_;
   }
 
   void store(uint32_t offset, uint32_t value) { std::memcpy(arena_ + offset, &value, sizeof value); }
@@ -111,6 +145,8 @@ class Intake {
   AesGcm* cipher_ = nullptr;
   std::vector<uint8_t> header_;
   std::vector<uint8_t> label_;
+  std::span<uint8_t> nonces_;
+  std::vector<uint8_t> ack_;
   bool is_sealed_as_known_ = false;
   alignas(8) uint8_t arena_[kInbox + 2 * kBytesMax] = {};
   kernels::RecordView records_;

@@ -60,4 +60,24 @@ inline bool is_usual_update(const MemberRows& rows, Interner& profiles, const Re
   return (row.ext & ext::fast) != 0 && rows.accuser != 0;
 }
 
+/// True for a ping for us from a verified living member, from which the engine would learn nothing. Responder in
+/// src/protocol/probe/responder.ts answers it with the standing ack.
+inline bool is_plain_ping(const MemberRows& rows, Interner& names, Interner& profiles, const RecordView& view,
+                          const Record& ping, std::span<const uint8_t> ip, uint32_t port) {
+  using namespace layout;
+  constexpr uint32_t kHeartbeat = 0;
+  const auto slot_named = [&](uint32_t offset, uint32_t length) {
+    const auto name = bytes_or_none(view, offset, length);
+    return rows.slot_of(names.lookup(name.data(), name.size()));
+  };
+  const uint32_t target = slot_named(ping.name_offset, ping.name_length);
+  const uint32_t sender = slot_named(ping.from_offset, ping.from_length);
+  if (ping.number == kHeartbeat || !rows.is_used(target) || !rows.is_self(target) || !rows.is_used(sender)) return false;
+  const Row& row = rows.row(sender);
+  const Profile profile(profiles.bytes(row.profile_id));
+  return row.status == status::alive && (row.flags & (row_flag::heard | row_flag::self)) == row_flag::heard &&
+         ping.ext != 0 && ping.ext == row.ext && profile.layers() != 0 && profile.is_at(port, ip) &&
+         profile.is_at(ping.source_port, bytes_or_none(view, ping.layers, ping.source_ip_length));
+}
+
 }  // namespace hearsay::kernels

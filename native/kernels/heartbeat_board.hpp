@@ -40,9 +40,11 @@ inline constexpr size_t taken = 32;
 inline constexpr size_t digest_at = 40;
 inline constexpr size_t is_renewed = 48;
 inline constexpr size_t closed_until_ms = 56;
-inline constexpr size_t absorbed = 64;
-inline constexpr size_t absorbed_bytes = 72;
-inline constexpr size_t datagrams = 80;
+inline constexpr size_t finished = 64;
+inline constexpr size_t finished_bytes = 72;
+inline constexpr size_t acks = 80;
+inline constexpr size_t ack_bytes = 88;
+inline constexpr size_t datagrams = 96;
 }  // namespace board_row
 
 namespace board_datagram {
@@ -68,7 +70,7 @@ class HeartbeatBoard {
   /// Returns false when the rows do not fit.
   bool attach(std::span<uint8_t> memory, uint32_t rows, uint32_t packet_bytes) {
     if (rows == 0 || packet_bytes > kPacketBytesMax) return false;
-    const uint64_t stride = board_row::datagrams + 3 * (board_datagram::bytes + packet_bytes);
+    const uint64_t stride = board_row::datagrams + 4 * (board_datagram::bytes + packet_bytes);
     if (board::header_bytes + rows * (2 * sizeof(double) + stride) > memory.size()) return false;
     memory_ = memory.data();
     rows_ = rows;
@@ -121,15 +123,19 @@ class HeartbeatBoard {
            plain[at + 3];
   }
 
-  /// True when updates for the member of this row may be finished without TypeScript.
+  /// True when datagrams for the member of this row may be finished without TypeScript.
   bool is_open(uint32_t row, double now_ms) const {
     return row < rows_ && now_ms >= get(row_at(row) + board_row::closed_until_ms);
   }
 
-  /// For a row that is open.
-  void count_absorbed(uint32_t row, size_t bytes) {
-    add(row_at(row) + board_row::absorbed, 1);
-    add(row_at(row) + board_row::absorbed_bytes, static_cast<double>(bytes));
+  /// These two are for a row that is open. Its ack without the sequence number; empty when the engine answers.
+  std::span<const uint8_t> standing_ack(uint32_t row) const { return datagram(datagram_at(row, 3)).bytes; }
+
+  void count_finished(uint32_t row, size_t bytes, size_t ack_bytes) {
+    add(row_at(row) + board_row::finished, 1);
+    add(row_at(row) + board_row::finished_bytes, static_cast<double>(bytes));
+    add(row_at(row) + board_row::acks, ack_bytes > 0 ? 1 : 0);
+    add(row_at(row) + board_row::ack_bytes, static_cast<double>(ack_bytes));
   }
 
   /// Calls send(row, datagram) for each heartbeat that is due, and plans the next call. Returns true when an

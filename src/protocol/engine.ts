@@ -55,6 +55,8 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
+  /** The extension word in the standing ack. */
+  #ackExt = 0;
 
   /**
    * Throws ERR_CONFIG_INVALID with a list of every problem. The table and queue in `kernels` must be new, and
@@ -314,8 +316,14 @@ export class GossipEngine {
 
   /** The next datagram to send. */
   pollTransmit(): Transmit | undefined {
-    this.#parts.layers.reportChanges(this.#parts.timers.nowMs);
-    if (this.#parts.ring.heartbeats.isOutdated) this.#parts.ring.forgetHeartbeats();
+    const { layers, ring, self, timers } = this.#parts;
+    layers.reportChanges(timers.nowMs);
+    if (ring.heartbeats.isOutdated) ring.forgetHeartbeats();
+    if (layers.isAckStale || self.ext !== this.#ackExt) {
+      this.#ackExt = self.ext;
+      const ack = this.#parts.responder.standingAck(timers.nowMs);
+      ring.heartbeats.keeper?.offerAck(ack);
+    }
     return this.#parts.outbox.poll();
   }
 

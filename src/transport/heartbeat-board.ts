@@ -1,9 +1,10 @@
 import { type Address, plainIp } from '../util/address.ts';
 import { assert } from '../util/assert.ts';
-import type { Heartbeat, HeartbeatKeeper } from './heartbeat-keeper.ts';
+import type { Heartbeat, HeartbeatKeeper, Traffic } from './heartbeat-keeper.ts';
 import { BOARD, DATAGRAM, LATE_MS, ROW } from './heartbeat-layout.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
+const NOWHERE: Address = { ip: new Uint8Array(0), port: 0 };
 const COUNTERS = ['packetsSent', 'bytesSent', 'packetsReceived', 'bytesReceived', 'packetsDropped'] as const;
 
 export interface BoardShape {
@@ -41,7 +42,7 @@ export class HeartbeatBoard {
     const { rows, packetBytes, stepMs } = shape;
     this.shape = shape;
     this.#rowsAt = BOARD.headerBytes + 16 * rows;
-    this.#stride = ROW.datagrams + 3 * (DATAGRAM.bytes + packetBytes);
+    this.#stride = ROW.datagrams + 4 * (DATAGRAM.bytes + packetBytes);
     const buffer = new ArrayBuffer(this.#rowsAt + rows * this.#stride);
     this.memory = new Uint8Array(buffer);
     this.#f64 = new Float64Array(buffer);
@@ -86,7 +87,7 @@ export class HeartbeatBoard {
   /** The keeper for the engine of a row. Call this once per engine. */
   keeper(row: number): HeartbeatKeeper {
     this.stop(row);
-    this.memory.fill(0, this.#rowAt(row), this.#rowAt(row) + ROW.datagrams);
+    this.memory.fill(0, this.#rowAt(row), this.#rowAt(row + 1));
     return new HeartbeatBoard.#Keeper(this, row);
   }
 
@@ -131,12 +132,22 @@ export class HeartbeatBoard {
       board.#set(this.#at + ROW.isRenewed, 0);
       return board.#view.getUint32(board.#plainAt(this.#row) + DATAGRAM.bytes + board.#get(this.#at + ROW.digestAt));
     }
-    moveAbsorbed(stats: { packetsReceived: number; bytesReceived: number }): void {
+    offerAck(start: Uint8Array): void {
       const board = this.#board;
-      stats.packetsReceived += board.#get(this.#at + ROW.absorbed) | 0;
-      stats.bytesReceived += board.#get(this.#at + ROW.absorbedBytes) | 0;
-      board.#set(this.#at + ROW.absorbed, 0);
-      board.#set(this.#at + ROW.absorbedBytes, 0);
+      const at = board.#plainAt(this.#row) + DATAGRAM.bytes + board.shape.packetBytes;
+      board.#write(at, NOWHERE, start.length > board.shape.packetBytes ? NOWHERE.ip : start);
+    }
+    moveFinished(stats: Traffic): boolean {
+      const board = this.#board;
+      const at = this.#at;
+      if (board.#get(at + ROW.finished) === 0) return false;
+      const acks = board.#get(at + ROW.acks) | 0;
+      stats.packetsReceived += board.#get(at + ROW.finished) | 0;
+      stats.bytesReceived += board.#get(at + ROW.finishedBytes) | 0;
+      stats.packetsSent += acks;
+      stats.bytesSent += board.#get(at + ROW.ackBytes) | 0;
+      board.memory.fill(0, at + ROW.finished, at + ROW.datagrams);
+      return acks > 0;
     }
     setTimeoutMs(timeoutMs: number): void {
       this.#board.#set(this.#at + ROW.timeoutMs, timeoutMs);
@@ -165,7 +176,7 @@ export class HeartbeatBoard {
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, NEVER);
   }
 
-  /** Sends nothing and finishes no updates for this row until then. */
+  /** Sends nothing and finishes only repeated heartbeats for this row until then. */
   pause(row: number, untilMs: number): void {
     this.#sendMs[row] = Math.max(this.#sendMs[row] as number, untilMs);
     this.#set(this.#rowAt(row) + ROW.closedUntilMs, untilMs);

@@ -1,5 +1,7 @@
 import type { Address } from '../util/address.ts';
 
+export type Traffic = Record<'packetsSent' | 'bytesSent' | 'packetsReceived' | 'bytesReceived', number>;
+
 /** A heartbeat as it has arrived, and without label and encryption. */
 export interface Heartbeat {
   readonly datagram: Uint8Array;
@@ -29,8 +31,10 @@ export interface HeartbeatKeeper {
   renew(nowMs: number, from: Address, datagram: Uint8Array, plain: Uint8Array): boolean;
   /** The digest of the last renewal, if there was one since the last call. */
   takeDigest(): number | undefined;
-  /** Adds the datagrams of updates that the socket has finished since the last call. */
-  moveAbsorbed(stats: { packetsReceived: number; bytesReceived: number }): void;
+  /** Lets the addon's socket answer plain pings with these bytes and their sequence number. Empty: it must not. */
+  offerAck(start: Uint8Array): void;
+  /** Adds what that socket has finished and sent since the last call. Returns true when it has answered a ping. */
+  moveFinished(stats: Traffic): boolean;
   /** Applies from the next packet on. */
   setTimeoutMs(timeoutMs: number): void;
   /** Takes no more packets. */

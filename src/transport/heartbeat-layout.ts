@@ -22,7 +22,7 @@ export const BOARD = {
   headerBytes: 128,
 } as const;
 
-/** Doubles, then three datagrams: the expected one, the one to send, and the plain text of the expected one. */
+/** Doubles, then four datagrams: the expected heartbeat, ours, the plain text of the first, and the standing ack. */
 export const ROW = {
   everyMs: 0,
   timeoutMs: 8,
@@ -32,12 +32,14 @@ export const ROW = {
   /** Offset of the digest in the plain text, 0 = none; and 1 when a renewal has changed it. */
   digestAt: 40,
   isRenewed: 48,
-  /** Until then the addon leaves all updates to TypeScript. */
+  /** Until then the addon finishes only repeated heartbeats, and leaves the rest to TypeScript. */
   closedUntilMs: 56,
-  /** The datagrams of updates that the addon has finished since TypeScript last asked. */
-  absorbed: 64,
-  absorbedBytes: 72,
-  datagrams: 80,
+  /** The updates and pings that the addon has finished since TypeScript last asked, and its acks. */
+  finished: 64,
+  finishedBytes: 72,
+  acks: 80,
+  ackBytes: 88,
+  datagrams: 96,
 } as const;
 
 /** Two 16-bit numbers, one byte, the peer's address, then the content. */

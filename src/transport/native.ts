@@ -17,8 +17,11 @@ export interface NativeUdpSocket {
   planHeartbeats(): void;
   /** From now on receive() finishes the usual datagrams of this row of the board. `table` is a handle of the addon. */
   useTable(row: number, table: object): void;
-  /** How those are sealed. null: without a key. With a cipher that is not the addon's, none is finished. */
-  useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array): void;
+  /**
+   * How those are sealed. null: without a key. With a cipher that is not the addon's, none is finished. Pings are
+   * answered only when `nonces` is the state of a source.
+   */
+  useSeal(cipher: object | null, header: Uint8Array, label: Uint8Array, nonces: Uint8Array): void;
   ref(): void;
   unref(): void;
   kernelDrops(): number;

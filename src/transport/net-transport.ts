@@ -2,12 +2,13 @@ import type { MemberTable } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
+import type { SealOptions } from '../wire/packet.ts';
 import { type Heartbeats, tendByTimer } from './heartbeat-timer.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
 import type { StreamConnection, Transport, TransportHandlers, TransportStats } from './transport.ts';
-import { BatchedSocket, type InboundSeal } from './udp-batched.ts';
+import { BatchedSocket } from './udp-batched.ts';
 import { DgramSocket } from './udp-dgram.ts';
 
 /**
@@ -127,11 +128,11 @@ export class NetTransport implements Transport {
   }
 
   /**
-   * From now on sends and takes the heartbeats of this board, which has one row. The addon's socket also merges the
-   * usual updates into the table. Call this after start().
+   * From now on sends and takes the heartbeats of this board, which has one row. The addon's socket also finishes
+   * the usual datagrams. Call this after start().
    * @internal
    */
-  keepHeartbeats(heartbeats: Heartbeats, table: MemberTable, seal: InboundSeal): void {
+  keepHeartbeats(heartbeats: Heartbeats, table: MemberTable, seal: SealOptions): void {
     if (this.#packets instanceof BatchedSocket) {
       this.#packets.keepHeartbeats(heartbeats);
       this.#packets.absorbInto(0, table, seal);

@@ -3,9 +3,9 @@ import { NativeMemberTable } from '../kernels/native/member-table.ts';
 import { lend } from '../kernels/native.ts';
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
-import { cipherOf } from '../wire/crypto.ts';
-import type { Keyring } from '../wire/keyring.ts';
-import { type LabelPolicy, labelHeader } from '../wire/label.ts';
+import { cipherOf, encryptionVersion, nonceStateOf } from '../wire/crypto.ts';
+import { labelHeader } from '../wire/label.ts';
+import type { SealOptions } from '../wire/packet.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { Heartbeats } from './heartbeat-timer.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
@@ -22,7 +22,7 @@ import {
 } from './packet-socket.ts';
 import { BATCH_PACKETS, DESCRIPTOR, DESCRIPTOR_FLAG, DESCRIPTORS_BYTES, SLOT_BYTES } from './udp-layout.ts';
 
-const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, alarm: 64 } as const;
+const EVENT = { readable: 1, writable: 2, refusals: 8, closed: 16, broken: 32, alarm: 64, news: 128 } as const;
 /** Initial size for data in the send buffer. It grows when a batch needs more. */
 const SEND_BYTES_MIN = 16 * 1024;
 
@@ -43,11 +43,6 @@ let threadRing: Ring | undefined;
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
 
-/** How the datagrams of a socket are sealed. */
-export interface InboundSeal extends LabelPolicy {
-  readonly keyring: Keyring | undefined;
-}
-
 /**
  * UDP through the addon: up to 64 datagrams per native call and system call, in both directions. Linux only.
  */
@@ -61,9 +56,8 @@ export class BatchedSocket implements PacketSocket {
   readonly #passPackets: number;
   #socket: NativeUdpSocket | undefined;
   #heartbeats: Heartbeats | undefined;
-  #seal: InboundSeal | undefined;
-  /** The keys that the addon was last told of. null before the first time. */
-  #keys: readonly Uint8Array[] | undefined | null = null;
+  #hasSeal = false;
+  #stopFollowingKeys: (() => void) | undefined;
   #isAlarmPlanned = false;
   #ring: Ring | undefined;
   /** Number of datagrams in the ring, and how many of them were delivered. */
@@ -126,10 +120,13 @@ export class BatchedSocket implements PacketSocket {
    * From now on the addon finishes the usual datagrams for this row of the board, if the table is the addon's. Call this
    * after keepHeartbeats(), with the same seal for all rows.
    */
-  absorbInto(row: number, table: MemberTable, seal: InboundSeal): void {
+  absorbInto(row: number, table: MemberTable, seal: SealOptions): void {
     if (!(table instanceof NativeMemberTable)) return;
-    this.#seal = seal;
     this.#socket?.useTable(row, table.handle);
+    if (this.#hasSeal) return;
+    this.#hasSeal = true;
+    this.#announceSeal(seal);
+    this.#stopFollowingKeys = seal.keyring?.onPrimary(() => this.#announceSeal(seal));
   }
 
   send(to: Address, bytes: Uint8Array, sourceIp?: Uint8Array): void {
@@ -200,6 +197,7 @@ export class BatchedSocket implements PacketSocket {
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     this.flush();
+    this.#stopFollowingKeys?.();
     const socket = this.#socket;
     this.#closing =
       socket === undefined
@@ -225,6 +223,7 @@ export class BatchedSocket implements PacketSocket {
       return;
     }
     if ((bits & EVENT.alarm) !== 0) this.#planAlarm();
+    if ((bits & EVENT.news) !== 0) this.#handlers.turn();
     if ((bits & EVENT.refusals) !== 0) this.#drainRefusals();
     if ((bits & EVENT.writable) !== 0 && this.#blocked) {
       this.#blocked = false;
@@ -283,19 +282,21 @@ export class BatchedSocket implements PacketSocket {
   #receive(): boolean {
     threadRing ??= this.#ring ?? new Ring();
     this.#ring = threadRing;
-    const socket = this.#socket as NativeUdpSocket;
-    if (this.#seal && this.#seal.keyring?.keys !== this.#keys) this.#announceSeal(socket, this.#seal);
-    const count = socket.receive(this.#ring.bytes);
+    const count = (this.#socket as NativeUdpSocket).receive(this.#ring.bytes);
     this.#delivered = 0;
     this.#received = Math.max(0, count);
     if (count < 0) this.#handlers.error(new Error(`receiving failed: errno ${-count}`));
     return count > 0;
   }
 
-  #announceSeal(socket: NativeUdpSocket, { keyring, label, skipInboundLabelCheck }: InboundSeal): void {
-    this.#keys = keyring?.keys;
-    const header = skipInboundLabelCheck ? new Uint8Array(0) : labelHeader(label);
-    socket.useSeal(keyring?.primary ? cipherOf(keyring.primary) : null, header, label);
+  /** The addon answers pings only where datagrams are sealed in the same way in both directions. */
+  #announceSeal({ keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing }: SealOptions): void {
+    const none = new Uint8Array(0);
+    const isSymmetric = verifyOutgoing && !skipInboundLabelCheck && encryptionVersion(protocolVersion) === 1;
+    const state = (isSymmetric && nonceStateOf(nonces)) || none;
+    const cipher = keyring?.primary ? cipherOf(keyring.primary) : null;
+    lend(state.buffer as ArrayBuffer);
+    this.#socket?.useSeal(cipher, skipInboundLabelCheck ? none : labelHeader(label), label, state);
   }
 
   /** Returns the number of datagrams. */

@@ -68,17 +68,30 @@ export function encryptedBytes(version: EncryptionVersion, plainBytes: number): 
  * goes back does no harm, because the counter goes on.
  */
 export function systemNonces(clock: () => number = () => 0): NonceSource {
-  const start = randomFillSync(new Uint8Array(NONCE_BYTES));
-  const counterStart = new DataView(start.buffer).getBigUint64(COUNTER_AT);
+  const state = new Uint8Array(NONCE_STATE.bytes);
+  const view = new DataView(state.buffer);
+  const start = randomFillSync(state.subarray(0, NONCE_BYTES));
+  const counterStart = view.getBigUint64(COUNTER_AT);
   const nonce = new Uint8Array(start);
-  const view = new DataView(nonce.buffer);
-  let count = 0;
-  return (out) => {
-    count = Math.max(count + 1, Math.floor(clock()));
+  const nonceView = new DataView(nonce.buffer);
+  const source: NonceSource = (out) => {
+    const count = Math.max(view.getFloat64(NONCE_STATE.count, true) + 1, Math.floor(clock()));
+    view.setFloat64(NONCE_STATE.count, count, true);
     // Wraps around beyond 64 bits.
-    view.setBigUint64(COUNTER_AT, counterStart + BigInt(count));
+    nonceView.setBigUint64(COUNTER_AT, counterStart + BigInt(count));
     out.set(nonce);
   };
+  nonceStates.set(source, state);
+  return source;
+}
+
+/** The random start, then the count as a double. native/io/nonces.hpp draws from the same memory. */
+const NONCE_STATE = { count: 16, bytes: 24 } as const;
+const nonceStates = new WeakMap<NonceSource, Uint8Array>();
+
+/** The memory of a source that systemNonces() has made. */
+export function nonceStateOf(source: NonceSource): Uint8Array | undefined {
+  return nonceStates.get(source);
 }
 
 /**

@@ -19,6 +19,7 @@ export function fingerprintOf(key: Uint8Array): string {
 export class Keyring {
   #keys: Uint8Array[] = [];
   #createCipher: ((key: Uint8Array) => Cipher) | undefined;
+  readonly #listeners = new Set<() => void>();
 
   /**
    * Makes a ring from these keys, the primary first. Throws ERR_KEY_INVALID when there are keys but no
@@ -38,7 +39,14 @@ export class Keyring {
   useCiphers(create: (key: Uint8Array) => Cipher): this {
     this.#createCipher = create;
     for (const key of this.#keys) setCipher(key, create(key));
+    this.#announce();
     return this;
+  }
+
+  /** @internal Calls the listener when the primary key or its cipher may have changed. Returns what ends that. */
+  onPrimary(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   /** All keys, primary first. Do not change the bytes. */
@@ -66,6 +74,7 @@ export class Keyring {
     const own = Uint8Array.from(key);
     setCipher(own, this.#createCipher?.(own));
     this.#keys = [...this.#keys, own];
+    this.#announce();
   }
 
   /** The key with this fingerprint. */
@@ -84,6 +93,7 @@ export class Keyring {
     }
     const chosen = this.#keys[index] as Uint8Array;
     this.#keys = [chosen, ...this.#keys.filter((_, i) => i !== index)];
+    this.#announce();
   }
 
   /** Removes a key; an unknown one is ignored. Throws ERR_KEY_IN_USE for the primary. */
@@ -98,6 +108,10 @@ export class Keyring {
     if (index < 0) return;
     setCipher(this.#keys[index] as Uint8Array, undefined);
     this.#keys = this.#keys.filter((_, i) => i !== index);
+  }
+
+  #announce(): void {
+    for (const listener of this.#listeners) listener();
   }
 
   #indexOf(key: Uint8Array): number {

@@ -11,6 +11,7 @@ import { HEADER } from '../../kernels/layout.ts';
 import { preparePiscina } from '../../pool/piscina.ts';
 import { workerFileProblem } from '../../pool/worker-file.ts';
 import { type EngineConfig, validateConfig } from '../../protocol/base/config.ts';
+import { sealOptionsOf } from '../../protocol/base/derived.ts';
 import type { GossipEvent, MemberInfo, RowEventName } from '../../protocol/base/types.ts';
 import { GossipEngine } from '../../protocol/engine.ts';
 import { HeartbeatBoard, ONE_ROW } from '../../transport/heartbeat-board.ts';
@@ -21,7 +22,6 @@ import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
 import { Keyring } from '../../wire/keyring.ts';
-import { labelBytes } from '../../wire/label.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
 import { ChangeLog, type RuntimeEvent, type Wanted } from '../bridge/change-log.ts';
@@ -274,12 +274,12 @@ export class NodeRuntime {
   }
 
   /** With the program's own transport the driver tends a board. */
-  #keepHeartbeats({ keyring, label, skipInboundLabelCheck }: EngineConfig): HeartbeatKeeper | undefined {
+  #keepHeartbeats(config: EngineConfig): HeartbeatKeeper | undefined {
     if (this.#hooks.transport) return undefined;
     const board = new HeartbeatBoard(ONE_ROW);
     board.setClock(performance.now() - this.#startedMs);
     const alarm = (): void => this.#driver.onAlarm(board);
-    const seal = { keyring, label: labelBytes(label), skipInboundLabelCheck };
+    const seal = sealOptionsOf(config, this.#kernels);
     (this.#transport as NetTransport).keepHeartbeats(
       { board, now: () => this.#now(), alarm },
       this.#kernels.table,

@@ -129,7 +129,7 @@ export class Heartbeats {
     if (this.keeper === undefined) return;
     const { awareness, reachability, stats } = this.#context;
     const { sent, taken } = this.keeper;
-    this.keeper.moveAbsorbed(stats);
+    if (this.keeper.moveFinished(stats)) reachability.onPinged();
     // As int32: after one double, V8 would box these counters in the statistics of every engine.
     const newSent = (sent - this.#sent) | 0;
     const newTaken = (taken - this.#taken) | 0;

@@ -102,6 +102,8 @@ export class Layers {
   readonly #changed = new Map<string, MemberChange>();
   readonly #wantsChanges: boolean;
   #hasChanged = false;
+  /** True when a layer that writes to acks was called since the last standingAckPayload(). */
+  isAckStale = true;
   readonly #ack = new Uint8Array(ACK_BYTES_MAX);
   readonly #views: LayerViews;
   readonly #zones: ZoneView | undefined;
@@ -252,6 +254,14 @@ export class Layers {
     return end === 0 ? NO_BYTES : out.subarray(0, end);
   }
 
+  /** The same, if it stays valid until `isAckStale`: the layers that write it are hearsay's own, and have no timer. */
+  standingAckPayload(nowMs: number): Uint8Array | undefined {
+    const isStanding = this.#ackWriters.every(({ kind, token }) => kind.id < PROGRAM_ID_MIN && token === 0);
+    const payload = isStanding ? this.ackPayload(nowMs) : undefined;
+    this.isAckStale = false;
+    return payload;
+  }
+
   /** Payload of an ack to a member that does not run hearsay. `slot` is -1 when we do not know the member. */
   plainAckPayload(nowMs: number, slot: number): Uint8Array | undefined {
     if (slot < 0) return undefined;
@@ -366,6 +376,7 @@ export class Layers {
   #call<T>(nowMs: number, running: Running, step: (layer: Layer) => T): T | undefined {
     const { layer } = running;
     if (layer === undefined) return undefined;
+    if (running.kind.limits.ackBytes) this.isAckStale = true;
     // The time of hearsay's own layers is not checked. On a busy machine a large message may take them
     // longer, and without them this member would no longer get messages.
     const stopwatch = running.kind.id < PROGRAM_ID_MIN ? undefined : this.#context.config.stopwatch;

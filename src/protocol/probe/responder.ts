@@ -25,6 +25,9 @@ export const WITNESS_STREAMS_MAX = 8;
 const RELAY_ANSWERS = 2;
 const RELAY_ANSWERS_BYTES = 36;
 
+/** All engines of a thread use it, each during one call. */
+const standing = new Uint8Array(PING_BYTES_MAX);
+
 /** A ping that we send on behalf of another member (protocol §5.5). */
 class Relay implements Waiting {
   readonly responder: Responder;
@@ -139,6 +142,14 @@ export class Responder {
     });
     if (!this.#gate.allows(asker, 1, end - outbox.top)) return;
     outbox.commit(end, asker.address, asker.isMember ? SEND.piggyback | (ext === 0 ? 0 : SEND.extended) : 0);
+  }
+
+  /** What answer() sends a member of the fast profile, without the sequence number. Empty when it depends on the time. */
+  standingAck(nowMs: number): Uint8Array {
+    const payload = this.#layers.standingAckPayload(nowMs);
+    if (payload === undefined) return standing.subarray(0, 0);
+    const ack = { seqNo: 0, payload: payload.length === 0 ? null : payload, ext: this.#context.self.ext };
+    return standing.subarray(0, encodeAck(standing, 0, ack) - 1);
   }
 
   /**
