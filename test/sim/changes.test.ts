@@ -1,6 +1,7 @@
 // @module-tag slow
 // Each change reaches every member once, and the ring repairs what is missed.
 import { describe, expect, it } from 'vitest';
+import { SETTLE_MS } from '../../src/protocol/fast/ring-repair.ts';
 import { runChangeTrial } from '../../src/sim/trial/change-trial.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { decodeDigests, encodeDigests } from '../../src/wire/digests.ts';
@@ -107,6 +108,20 @@ it('an update is gossiped only by its origin, unless a member depends on gossip'
   sim.joinAll();
   sim.run(5000);
   expect(gossipOf(2)).toBe(61);
+});
+
+it("a missed update is fetched as soon as the successor's heartbeat shows it", () => {
+  const sim = acquainted(20, { seed: 3, history: 0 }, 5000);
+  for (const [i, victim] of sim.up.slice(1).entries()) {
+    const isKnown = () => victim.member('n0').meta[0] === i;
+    deafen(sim, victim.name, 10);
+    sim.act('n0', (engine, nowMs) => engine.setMeta(nowMs, Uint8Array.of(i)));
+    sim.run(SETTLE_MS + 2);
+    const { ringBeatsReceived } = victim.engine.stats;
+    sim.until(() => victim.engine.stats.ringBeatsReceived > ringBeatsReceived, 1000);
+    expect(sim.until(isKnown, 1000)).toBeLessThan(10);
+    sim.run(3000);
+  }
 });
 
 describe('bad input', () => {

@@ -93,8 +93,8 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // A change that they have may still be on its way to us.
-      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? nowMs + SETTLE_MS : undefined);
+      // Their heartbeat shows a change only after SETTLE_MS, so we need not wait for it.
+      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? nowMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
       this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
@@ -110,7 +110,8 @@ export class RingRepair {
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
     // Look again just after the next heartbeat, which is not decoded if its digests are the same.
-    this.#tickAt(Math.max(nowMs + SETTLE_MS, heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10));
+    const nextMs = heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10;
+    this.#tickAt(nextMs > nowMs ? nextMs : nowMs + SETTLE_MS);
     const due = differing.filter(([, mismatch]) => mismatch.isDue(nowMs, heartbeatMs));
     if (due.length === 0 || this.#shedding.sheds(lateMs)) return;
     for (const [id, mismatch] of due) {
