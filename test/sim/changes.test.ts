@@ -7,6 +7,7 @@ import { MESSAGE } from '../../src/wire/constants.ts';
 import { decodeDigests, encodeDigests } from '../../src/wire/digests.ts';
 import { acquainted, sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { zonedCluster } from '../helpers/zones.ts';
 
 it.each([
   { members: sweep(40, 200), zones: 0, loss: 0, hasGap: false },
@@ -81,6 +82,26 @@ describe('a record of a map', () => {
     expect(total(maps, 'stale') - before).toBeLessThan(30);
   });
 
+  it("is sent once in another zone, also when it arrives before its writer's announcement of maps", () => {
+    const { sim } = zonedCluster({ sizes: [5, 40], seed: 1, history: 0 });
+    const rome = sim.up.filter(({ name }) => name.startsWith('rome'));
+    const maps = rome.map(({ name }) => sim.map(name, 'm'));
+    sim.run(5000);
+    sim.addNode('paris-late', { zone: 'paris', seeds: ['paris-0'] });
+    sim.run(5000);
+    sim.network.clear();
+    const announcedMs = sim.nowMs + 10;
+    sim.rule(({ from, to, nowMs }) => {
+      const isRecord = from === 'paris-late' && nowMs > announcedMs;
+      return from.startsWith('paris') && to.startsWith('rome') && !isRecord ? { delayMs: 500 } : undefined;
+    });
+    const before = total(maps, 'stale');
+    sim.map('paris-late', 'm').set('k', 'v');
+    sim.run(5000);
+    expect(maps.every((one) => one.has('k'))).toBe(true);
+    expect(total(maps, 'stale') - before).toBeLessThan(maps.length);
+  });
+
   it('is gossiped while a member of another profile has the map', () => {
     const { sim, maps, isKnown } = withMap(1);
     sim.addNode('slow', { tuning: { ringIntervalMs: 0, urgentNews: false } });
@@ -108,6 +129,26 @@ it('an update is gossiped only by its origin, unless a member depends on gossip'
   sim.joinAll();
   sim.run(5000);
   expect(gossipOf(2)).toBe(61);
+});
+
+it('an update from another zone is not gossiped, unless a member depends on gossip', () => {
+  const { sim } = zonedCluster({ sizes: [5, 40], seed: 3, history: 0 });
+  sim.run(10_000);
+  const rome = () => sim.up.filter(({ name }) => !name.startsWith('paris'));
+  const queued = () => rome().reduce((count, { engine }) => count + engine.stats.broadcastsQueued, 0);
+  const gossipOf = (value) => {
+    const before = queued();
+    const cluster = sim.cluster('paris-4');
+    void cluster.setTags({ value });
+    sim.run(5000);
+    const { incarnation } = sim.node('paris-4').member('paris-4');
+    expect(rome().filter((node) => node.member('paris-4').incarnation !== incarnation)).toEqual([]);
+    return queued() - before;
+  };
+  expect(gossipOf('1')).toBe(0);
+  sim.addNode('rome-slow', { zone: 'rome', seeds: ['rome-0'], tuning: { ringIntervalMs: 0, urgentNews: false } });
+  sim.run(10_000);
+  expect(gossipOf('2')).toBe(41);
 });
 
 it("a missed update is fetched as soon as the successor's heartbeat shows it", () => {

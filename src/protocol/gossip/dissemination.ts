@@ -155,12 +155,18 @@ export class Dissemination {
     return Math.max(0, transmitLimit(config.retransmitMult, scope.memberCount) - LIKELY_FAKE_TRANSMITS);
   }
 
+  /** Several relays bring each update of another zone. Their gossip about all of them would build up a backlog. */
+  #isGossiped(slot: number, route: number): boolean {
+    const isRelayed = (route & ROUTE.leaders) !== 0 && !this.#context.scope.has(slot);
+    return (route & ROUTE.gossip) !== 0 && !(isRelayed && this.#urgent.isRepaired);
+  }
+
   /** Sends the message that was encoded from queue.open() to `end`. */
   #stage(start: number, end: number, slot: number, token: number, route: number): void {
     const { kernels, members, timers } = this.#context;
     const { u8 } = kernels.queue;
     this.#forward?.(slot, u8, start, end);
-    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && (route & ROUTE.gossip) === 0) {
+    if (this.#urgent.send(timers.nowMs, route, u8.subarray(start, end)) && !this.#isGossiped(slot, route)) {
       this.#unqueue(slot);
       return;
     }

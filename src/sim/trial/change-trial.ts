@@ -228,8 +228,6 @@ class ChangeTrial {
     const ms = Math.round(simulation.nowMs - fromMs);
     await simulation.runAsync(fromMs + WINDOW_MS - simulation.nowMs);
     const sent = simulation.packetsSent - packetsSent;
-    // With zones the idle traffic falls slowly for minutes, so an earlier rate would hide the change.
-    if (zones > 0 && loss === 0) this.idlePackets = await this.#rateIn(WINDOW_MS);
     const idle = this.idlePackets * simulation.up.length * (WINDOW_MS / 1000);
     const packets = (sent - idle) / members;
     this.costs.push({ kind, packets, ms });

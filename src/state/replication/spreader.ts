@@ -112,7 +112,7 @@ export class Spreader {
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
-    else if (isLocal || (arrival && this.#peers.isRemote(arrival.peer))) {
+    else if (isLocal || (arrival && this.#isFromOutside(arrival, writer))) {
       // Nobody else in our zone has it. The origin could not serve the requests of all for a large one.
       if (isSentByName(this.#store.read(slot), this.#options.packetBytes)) this.#addGossip(slot, isOurs);
       else if (!this.#once.add(slot, 1)) this.#port.overflowed();
@@ -167,6 +167,11 @@ export class Spreader {
       if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
     if (this.#gossip.waiting > BURST_RECORDS && this.#gossip.shorten()) this.#port.overflowed();
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
+  }
+
+  /** A writer's first record can overtake its announcement of maps, and then its zone is not known here. */
+  #isFromOutside({ by, peer }: Arrival, writer: string): boolean {
+    return this.#peers.isRemote(peer) || (by === 'gossip' && peer === writer && !this.#peers.has(peer));
   }
 
   #addGossip(slot: number, isOurs: boolean): void {
