@@ -1,9 +1,16 @@
 // @module-tag slow
 // `make sim-swarm SEEDS=2000 ARGS=--actors` runs the long sweep.
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { actors, CallRefused } from '../../src/actors/index.ts';
 import { checkActorLedger } from '../../src/sim/chaos/actors/check-ledger.ts';
 import { OPENING_CENTS } from '../../src/sim/chaos/actors/ledger.ts';
+import { ActorProgram } from '../../src/sim/chaos/actors/program.ts';
+import { ActorRun } from '../../src/sim/chaos/actors/run.ts';
+import { SimulatedDatabase } from '../../src/sim/chaos/actors/simulated-database.ts';
+import { SimulatedHostTestbed } from '../../src/sim/chaos/shards/simulated-testbed.ts';
+import { Simulation } from '../../src/sim/simulation.ts';
 import { runActorTrial } from '../../src/sim/trial/actor-trial.ts';
+import { Prng } from '../../src/util/prng.ts';
 import { SWEEP, seedsTo, sweep } from '../helpers/sweep.ts';
 
 test.each([...seedsTo(sweep(2, 16)), 384])(
@@ -13,6 +20,33 @@ test.each([...seedsTo(sweep(2, 16)), 384])(
     expect((await runActorTrial(seed)).problem).toBeUndefined();
   },
 );
+
+test.each([
+  ['silent death after a long pause ends as a fault with its pause allowance', 8000, false, 6000],
+  ['crash after a long pause ends as a fault when all have seen it', 8000, true, 100],
+  ['silent death without a pause ends as a fault at once', 0, false, 0],
+])("a host's %s", async (_, pauseMs, closeSockets, faultMs) => {
+  const simulation = new Simulation({ seed: 1, history: 0, shareKernels: false });
+  const crash = simulation.crash.bind(simulation);
+  vi.spyOn(simulation, 'crash').mockImplementation((name) => crash(name, { closeSockets }));
+  onTestFinished(() => {
+    for (const { name } of simulation.up) crash(name);
+  });
+  const database = new SimulatedDatabase(new Prng(1), 20);
+  const testbed = new SimulatedHostTestbed(simulation, (cluster, port) => {
+    const store = database.storeOf(cluster.name, port.sleep);
+    return new ActorProgram(cluster, { options: { count: 24 }, payMs: 100 }, { ...port, store, actors, CallRefused });
+  });
+  const lastMs = {};
+  const record = testbed.record.bind(testbed);
+  vi.spyOn(testbed, 'record').mockImplementation((entry) => {
+    lastMs[entry.type] = simulation.nowMs;
+    record(entry);
+  });
+  const episodes = [[{ kind: 'pause', hosts: ['c'], ms: pauseMs }], [{ kind: 'kill', hosts: ['c'] }]];
+  await new ActorRun(testbed, database).play(['a', 'b', 'c'], episodes);
+  expect(lastMs.over - lastMs.killed).toBeCloseTo(faultMs);
+});
 
 const FAULTS = { type: 'faults', pairs: [1], hosts: [] };
 const [OVER, SETTLED, HEALED] = ['over', 'settled', 'healed'].map((type) => ({ type }));

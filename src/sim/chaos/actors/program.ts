@@ -84,6 +84,11 @@ export class ActorProgram {
     });
   }
 
+  /** The names of the members that are alive or suspect. */
+  members(): string[] {
+    return this.#cluster.members().map(({ name }) => name);
+  }
+
   /** The number of hosts that serve; 0 until the shards have settled. */
   async settledHosts(): Promise<number> {
     const { isSettled, hosts } = await this.#accounts.shards.status();

@@ -1,3 +1,4 @@
+import { PAUSE_ALLOWANCES_MS, pauseLevel } from '../../../protocol/detector/timing.ts';
 import { type HostFault, Hosts, type HostTestbed } from '../shards/hosts.ts';
 import { checkActorLedger } from './check-ledger.ts';
 import { type ActorEntry, walletKey } from './ledger.ts';
@@ -7,6 +8,7 @@ import type { ActorProgram } from './program.ts';
 export const HEALING_MS = 5000;
 /** The load goes on for this long after that, ms. */
 const HEALED_LOAD_MS = 1500;
+const POLL_MS = 100;
 /** The key whose row the fault `lock` holds. */
 export const LOCKED_KEY = walletKey(0);
 
@@ -28,6 +30,8 @@ export class ActorRun {
   readonly hosts: Hosts;
   readonly #testbed: HostTestbed<ActorProgram, ActorEntry>;
   readonly #database: Database;
+  /** The longest pause of each process so far, ms. */
+  readonly #pausedMs = new Map<string, number>();
 
   constructor(testbed: HostTestbed<ActorProgram, ActorEntry>, database: Database) {
     this.hosts = new Hosts(testbed);
@@ -48,7 +52,7 @@ export class ActorRun {
     const struck = faults.flatMap((fault) => (isOfDatabase(fault) ? [] : fault.hosts));
     testbed.record({ type: 'faults', pairs: await this.#touchedPairs(faults), hosts: struck });
     await hosts.startLoad();
-    await Promise.all(faults.map((fault) => (isOfDatabase(fault) ? this.#inflict(fault) : hosts.inflict(fault))));
+    await Promise.all(faults.map((fault) => (isOfDatabase(fault) ? this.#inflict(fault) : this.#strike(fault))));
     testbed.record({ type: 'over' });
     await Promise.all([
       // The status cannot know of an operation that still hangs on a connection to the database.
@@ -67,6 +71,30 @@ export class ActorRun {
     const end = await this.#database.begin(fault);
     await this.#testbed.wait(fault.ms ?? 0);
     await end();
+  }
+
+  async #strike(fault: HostFault): Promise<void> {
+    await this.hosts.inflict(fault);
+    for (const name of fault.hosts) {
+      const pausedMs = this.#pausedMs.get(name) ?? 0;
+      if (fault.kind === 'pause') this.#pausedMs.set(name, Math.max(pausedMs, fault.ms ?? 0));
+      else if (fault.kind === 'restart') this.#pausedMs.delete(name);
+      else if (fault.kind === 'kill') await this.#whileExcused(name, pausedMs);
+    }
+  }
+
+  /**
+   * The silence of a killed host looks like another pause for as long as its pause allowance (protocol §24.7). So the
+   * fault lasts that long, unless all hosts see the death sooner.
+   */
+  async #whileExcused(name: string, pausedMs: number): Promise<void> {
+    const testbed = this.#testbed;
+    const endMs = testbed.nowMs + (PAUSE_ALLOWANCES_MS[pauseLevel(pausedMs)] as number);
+    while (testbed.nowMs < endMs) {
+      const lists = await Promise.all([...this.hosts.names].map((host) => testbed.call(host, 'members')));
+      if (!lists.flat().includes(name)) return;
+      await testbed.wait(Math.max(0, Math.min(POLL_MS, endMs - testbed.nowMs)));
+    }
   }
 
   /** Overlapping faults move shards to each other's victims, so they touch all pairs. */
