@@ -55,7 +55,7 @@ export type { LeafService } from './cluster/leaf/request.ts';
 export type { Member, MemberStatus } from './cluster/members/member.ts';
 export { type MemberHandle, MemberReader } from './cluster/members/member-reader.ts';
 export type { ClusterOptions, ProfileName, Tuning } from './cluster/options.ts';
-export type { SeedFunction } from './cluster/seeds/lookup.ts';
+export type { SeedFunction, Seeds } from './cluster/seeds/lookup.ts';
 export type { LeafStats } from './leaf/engine.ts';
 export type { EngineConfig } from './protocol/base/config.ts';
 export type { EngineStats } from './protocol/base/stats.ts';

@@ -68,6 +68,7 @@ import { MemberSnapshot } from './members/member-snapshot.ts';
 import type { ClusterOptions } from './options.ts';
 import { noteStart } from './runtime/repeated-start.ts';
 import { startRuntime, withFreeName } from './runtime/start-runtime.ts';
+import type { Seeds } from './seeds/lookup.ts';
 
 /** How long leave() and setMeta() wait until their update is sent, ms. */
 const BROADCAST_TIMEOUT_MS = 5000;
@@ -168,7 +169,7 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
   }
 
   /** Starts a leaf: a node without a list of members (docs/leaves.md). */
-  static async start(options: LeafOptions & { readonly role: 'leaf' }): Promise<Leaf>;
+  static async start(options: LeafOptions<Seeds> & { readonly role: 'leaf' }): Promise<Leaf>;
   /**
    * Binds, starts the engine and tries to join through the seeds.
    *
@@ -178,8 +179,8 @@ export class Cluster extends EventEmitter<ClusterEventMap> implements AsyncDispo
    *
    * Rejects with ERR_CONFIG_INVALID, ERR_BIND_FAILED, ERR_BACKEND_UNAVAILABLE or ERR_ABORTED.
    */
-  static async start(options?: ClusterOptions): Promise<Cluster>;
-  static async start(options: ClusterOptions | LeafOptions = {}): Promise<Cluster | Leaf> {
+  static async start(options?: ClusterOptions<Seeds>): Promise<Cluster>;
+  static async start(options: ClusterOptions<Seeds> | LeafOptions<Seeds> = {}): Promise<Cluster | Leaf> {
     if (isLeaf(options)) return Leaf.start(options);
     return withFreeName(resolveOptions(options), (resolved) => Cluster.#start(resolved));
   }

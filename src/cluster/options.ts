@@ -6,15 +6,15 @@ import type { Tags } from '../wire/tags.ts';
 import type { Logger } from './events/logger.ts';
 import type { LayerModule } from './input/layer-modules.ts';
 import type { HostPort } from './input/resolve.ts';
-import type { SeedFunction, SeedLookup } from './seeds/lookup.ts';
+import type { SeedLookup, Seeds } from './seeds/lookup.ts';
 
 export type { ProfileName };
 
 /** Settings of the protocol that can be changed one by one, in addition to a profile (docs/tuning.md). */
 export type Tuning = Overrides<TuningValues>;
 
-/** Options of `Cluster.start()`. */
-export interface ClusterOptions {
+/** Options of `Cluster.start()`. With a function as `seeds`, their type is `ClusterOptions<SeedFunction>`. */
+export interface ClusterOptions<S extends Seeds = readonly string[]> {
   /**
    * Name of this node, unique in the cluster, 1 to 512 bytes of UTF-8. Default: the host name. The port is
    * added when it is not 7946, so that the processes of one host have different names. The address is added
@@ -40,7 +40,7 @@ export interface ClusterOptions {
    * among them is ignored. A seed may also be `dns+host`, `dnssrv+name`, `exec=command` or `k8s=service`, and a
    * function may return the list (docs/production.md#seeds).
    */
-  readonly seeds?: readonly string[] | SeedFunction | undefined;
+  readonly seeds?: S | undefined;
   /**
    * True: resolve only when a seed lists this node, and reject with ERR_JOIN_FAILED when none does. Needs
    * `seeds`. A node that is its own only seed starts alone. Default false: keep trying in the background.

@@ -54,6 +54,22 @@ test("the README's first program compiles under the checks of tsc --init, and ev
   expect(complaintsOf('typescript', INIT, 'mts', [first, REFUSING, ...checks].join('\n'))).toBe('');
 });
 
+// Guarantee release-1
+test('a program reads `seeds` of its options as a list, unless their type names a function', () => {
+  const program = `
+    import { Cluster, type ClusterOptions, type LeafOptions, type SeedFunction } from 'hearsay';
+    import { Leaf } from 'hearsay/leaf';
+    export const ofMember = (options: ClusterOptions): readonly string[] => options.seeds ?? [];
+    export const ofLeaf = (options: LeafOptions): string => options.seeds.join();
+    export interface Settings extends ClusterOptions { readonly port: number }
+    export const start = (settings: Settings) => Cluster.start({ ...settings, seeds: [...(settings.seeds ?? []), 'a'] });
+    const seeds: SeedFunction = async () => ['a'];
+    const options: ClusterOptions<SeedFunction> = { seeds };
+    export const members: Promise<Cluster>[] = [Cluster.start(options), Cluster.start({ seeds: ({ signal }) => (signal.aborted ? [] : ['a']) })];
+    export const leaves: Promise<Leaf>[] = [Leaf.start({ seeds }), Cluster.start({ role: 'leaf', seeds })];`;
+  expect(complaintsOf('typescript', INIT, 'mts', program)).toBe('');
+});
+
 test('actors whose state is not JSON cannot be used, and a generic or recursive state can', () => {
   const program = `
     import type { Cluster } from 'hearsay';

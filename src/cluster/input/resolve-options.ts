@@ -21,7 +21,7 @@ import { SERF_VERSIONS } from '../../wire/serf.ts';
 import { isZoneName, zoneTags } from '../../wire/zone.ts';
 import { probeChannel } from '../events/events.ts';
 import type { ClusterOptions, ProfileName, RuntimeHooks, RuntimeSettings, Tuning } from '../options.ts';
-import { readSeeds } from '../seeds/lookup.ts';
+import { readSeeds, type Seeds } from '../seeds/lookup.ts';
 import {
   dataProblem,
   hasMethods,
@@ -62,7 +62,7 @@ export interface ResolvedOptions {
 }
 
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
-export function resolveOptions(options: ClusterOptions): ResolvedOptions {
+export function resolveOptions(options: ClusterOptions<Seeds>): ResolvedOptions {
   if (!isRecord(options)) throw invalid([`expected an object, got ${describe(options)}`]);
   return new OptionReader(converted(options, OPTIONS)).read();
 }

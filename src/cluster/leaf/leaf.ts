@@ -19,6 +19,7 @@ import type { Answers } from '../features/requests.ts';
 import { dataArgument, msArgument, optionsArgument, targetArgument, targetsArgument } from '../input/arguments.ts';
 import { assertStarted, checkEventNames, type EventNames } from '../input/mistakes.ts';
 import { findSeeds } from '../runtime/seeds.ts';
+import type { Seeds } from '../seeds/lookup.ts';
 import { type AskCore, LeafMap } from './map.ts';
 import { LeafOffers } from './offers.ts';
 import { type LeafOptions, type LeafSettings, leafSettings } from './options.ts';
@@ -120,7 +121,7 @@ export class Leaf extends EventEmitter<LeafEventMap> implements AsyncDisposable 
    * true` it rejects with ERR_JOIN_FAILED instead.) Rejects with ERR_CONFIG_INVALID, ERR_RESOLVE_FAILED,
    * ERR_NAME_CONFLICT, ERR_BIND_FAILED or ERR_ABORTED.
    */
-  static async start(options: LeafOptions): Promise<Leaf> {
+  static async start(options: LeafOptions<Seeds>): Promise<Leaf> {
     const settings = leafSettings(options);
     const { signal } = options;
     if (signal?.aborted) throw aborted(signal);

@@ -8,17 +8,17 @@ import { LABEL_BYTES_MAX } from '../../wire/label.ts';
 import { type Logger, readableLogger } from '../events/logger.ts';
 import { isAbortSignal, isRecord, loggerProblems, parseKey } from '../input/checks.ts';
 import { invalidValue } from '../input/describe.ts';
-import { readSeeds, type SeedFunction, type SeedLookup } from '../seeds/lookup.ts';
+import { readSeeds, type SeedLookup, type Seeds } from '../seeds/lookup.ts';
 
-/** A leaf is a node without a list of members (docs/leaves.md). */
-export interface LeafOptions {
+/** A leaf is a node without a list of members (docs/leaves.md). `S` is the type of `seeds`. */
+export interface LeafOptions<S extends Seeds = readonly string[]> {
   /** `Cluster.start()` needs it, `Leaf.start()` does not. */
   readonly role?: 'leaf' | undefined;
   /**
    * Some core members, or leaves with a `port`, "host:port" each. The default port is 7946. Prefixes and a function
    * work as for a member.
    */
-  readonly seeds: readonly string[] | SeedFunction;
+  readonly seeds: S;
   /** UDP port, so that other leaves can have this one as a seed. Default 0: any free one. */
   readonly port?: number | undefined;
   /** Name of this leaf, unique in the cluster. Others send to it. Default: `leaf-` and random letters. */
@@ -38,7 +38,7 @@ export interface LeafOptions {
 }
 
 /** True when the options are those of a leaf. JavaScript callers may pass anything. */
-export function isLeaf(options: object | null): options is LeafOptions {
+export function isLeaf(options: object | null): options is LeafOptions<Seeds> {
   return (options as LeafOptions | null)?.role !== undefined;
 }
 
@@ -68,7 +68,7 @@ const OPTIONS: Forms<LeafOptions> = {
 };
 
 /** Checks the options. Throws one ERR_CONFIG_INVALID that lists every problem. */
-export function leafSettings(options: LeafOptions): LeafSettings {
+export function leafSettings(options: LeafOptions<Seeds>): LeafSettings {
   const given: Readonly<Record<string, unknown>> = isRecord(options) ? converted(options, OPTIONS) : {};
   const { role = 'leaf', bind, zone, ...others } = given;
   const problems = unknownKeys('', others, Object.keys(OPTIONS)).map((problem) => `${problem} (of a leaf)`);

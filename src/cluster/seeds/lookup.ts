@@ -13,6 +13,9 @@ export type SeedFunction = (options: {
   readonly signal: AbortSignal;
 }) => Promise<readonly string[]> | readonly string[];
 
+/** What the option `seeds` accepts. */
+export type Seeds = readonly string[] | SeedFunction;
+
 /** What a source lists now, as plain data that can cross threads. */
 export interface SourceResult {
   readonly seeds: readonly string[];
