@@ -56,6 +56,7 @@ export class RingRepair {
   #noted = 0;
   /** True while our heartbeat may have outdated digests. */
   #hasChanged = false;
+  #changedMs = LONG_AGO_MS;
   #answeredMs = LONG_AGO_MS;
   #token = 0;
 
@@ -93,8 +94,9 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // Their heartbeat shows a change only after SETTLE_MS, so we need not wait for it.
-      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? nowMs : undefined);
+      // Their heartbeat shows a change only after SETTLE_MS. But after an update our leader holds the next for longer.
+      const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
+      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
       this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
@@ -121,6 +123,7 @@ export class RingRepair {
   }
 
   #onChange(nowMs: number): void {
+    this.#changedMs = nowMs;
     if (this.#hasChanged || !this.#context.self.isFast) return;
     this.#hasChanged = true;
     this.#tickAt(nowMs + SETTLE_MS);
