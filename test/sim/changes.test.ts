@@ -1,11 +1,13 @@
 // @module-tag slow
 // Each change reaches every member once, and the ring repairs what is missed.
 import { describe, expect, it } from 'vitest';
+import { SETTLE_MS } from '../../src/protocol/fast/ring-repair.ts';
 import { runChangeTrial } from '../../src/sim/trial/change-trial.ts';
 import { MESSAGE } from '../../src/wire/constants.ts';
 import { decodeDigests, encodeDigests } from '../../src/wire/digests.ts';
 import { acquainted, sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
+import { zonedCluster } from '../helpers/zones.ts';
 
 it.each([
   { members: sweep(40, 200), zones: 0, loss: 0, hasGap: false },
@@ -80,6 +82,26 @@ describe('a record of a map', () => {
     expect(total(maps, 'stale') - before).toBeLessThan(30);
   });
 
+  it("is sent once in another zone, also when it arrives before its writer's announcement of maps", () => {
+    const { sim } = zonedCluster({ sizes: [5, 40], seed: 1, history: 0 });
+    const rome = sim.up.filter(({ name }) => name.startsWith('rome'));
+    const maps = rome.map(({ name }) => sim.map(name, 'm'));
+    sim.run(5000);
+    sim.addNode('paris-late', { zone: 'paris', seeds: ['paris-0'] });
+    sim.run(5000);
+    sim.network.clear();
+    const announcedMs = sim.nowMs + 10;
+    sim.rule(({ from, to, nowMs }) => {
+      const isRecord = from === 'paris-late' && nowMs > announcedMs;
+      return from.startsWith('paris') && to.startsWith('rome') && !isRecord ? { delayMs: 500 } : undefined;
+    });
+    const before = total(maps, 'stale');
+    sim.map('paris-late', 'm').set('k', 'v');
+    sim.run(5000);
+    expect(maps.every((one) => one.has('k'))).toBe(true);
+    expect(total(maps, 'stale') - before).toBeLessThan(maps.length);
+  });
+
   it('is gossiped while a member of another profile has the map', () => {
     const { sim, maps, isKnown } = withMap(1);
     sim.addNode('slow', { tuning: { ringIntervalMs: 0, urgentNews: false } });
@@ -107,6 +129,40 @@ it('an update is gossiped only by its origin, unless a member depends on gossip'
   sim.joinAll();
   sim.run(5000);
   expect(gossipOf(2)).toBe(61);
+});
+
+it('an update from another zone is not gossiped, unless a member depends on gossip', () => {
+  const { sim } = zonedCluster({ sizes: [5, 40], seed: 3, history: 0 });
+  sim.run(10_000);
+  const rome = () => sim.up.filter(({ name }) => !name.startsWith('paris'));
+  const queued = () => rome().reduce((count, { engine }) => count + engine.stats.broadcastsQueued, 0);
+  const gossipOf = (value) => {
+    const before = queued();
+    const cluster = sim.cluster('paris-4');
+    void cluster.setTags({ value });
+    sim.run(5000);
+    const { incarnation } = sim.node('paris-4').member('paris-4');
+    expect(rome().filter((node) => node.member('paris-4').incarnation !== incarnation)).toEqual([]);
+    return queued() - before;
+  };
+  expect(gossipOf('1')).toBe(0);
+  sim.addNode('rome-slow', { zone: 'rome', seeds: ['rome-0'], tuning: { ringIntervalMs: 0, urgentNews: false } });
+  sim.run(10_000);
+  expect(gossipOf('2')).toBe(41);
+});
+
+it("a missed update is fetched as soon as the successor's heartbeat shows it", () => {
+  const sim = acquainted(20, { seed: 3, history: 0 }, 5000);
+  for (const [i, victim] of sim.up.slice(1).entries()) {
+    const isKnown = () => victim.member('n0').meta[0] === i;
+    deafen(sim, victim.name, 10);
+    sim.act('n0', (engine, nowMs) => engine.setMeta(nowMs, Uint8Array.of(i)));
+    sim.run(SETTLE_MS + 2);
+    const { ringBeatsReceived } = victim.engine.stats;
+    sim.until(() => victim.engine.stats.ringBeatsReceived > ringBeatsReceived, 1000);
+    expect(sim.until(isKnown, 1000)).toBeLessThan(10);
+    sim.run(3000);
+  }
 });
 
 describe('bad input', () => {

@@ -56,6 +56,7 @@ export class RingRepair {
   #noted = 0;
   /** True while our heartbeat may have outdated digests. */
   #hasChanged = false;
+  #changedMs = LONG_AGO_MS;
   #answeredMs = LONG_AGO_MS;
   #token = 0;
 
@@ -93,8 +94,9 @@ export class RingRepair {
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
       if (this.#hasChanged) return;
-      // A change that they have may still be on its way to us.
-      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? nowMs + SETTLE_MS : undefined);
+      // Their heartbeat shows a change only after SETTLE_MS. But after an update our leader holds the next for longer.
+      const atMs = Math.max(nowMs, this.#changedMs + 2 * SETTLE_MS);
+      this.#tickAt(this.#differing(nowMs, 0).length > 0 ? atMs : undefined);
     } else if (theirs.members !== this.#digestLike(theirs) && nowMs - this.#answeredMs >= SETTLE_MS) {
       this.#answeredMs = nowMs;
       this.#recentChanges(nowMs)?.send(this.#parts.outbox, [slot]);
@@ -119,7 +121,8 @@ export class RingRepair {
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
     // Look again just after the next heartbeat, which is not decoded if its digests are the same.
-    this.#tickAt(Math.max(nowMs + SETTLE_MS, heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10));
+    const nextMs = heartbeatMs + this.#context.config.ringIntervalMs + SETTLE_MS / 10;
+    this.#tickAt(nextMs > nowMs ? nextMs : nowMs + SETTLE_MS);
     const due = differing.filter(([, mismatch]) => mismatch.isDue(nowMs, heartbeatMs));
     if (due.length === 0 || this.#shedding.sheds(lateMs)) return;
     for (const [id, mismatch] of due) {
@@ -129,6 +132,7 @@ export class RingRepair {
   }
 
   #onChange(nowMs: number): void {
+    this.#changedMs = nowMs;
     if (this.#hasChanged || !this.#context.self.isFast) return;
     this.#hasChanged = true;
     this.#tickAt(nowMs + SETTLE_MS);
