@@ -54,7 +54,8 @@ class Heartbeats {
   Outcome take_next(Intake* intake) {
     if (!is_taking() || first_ip_ != 0 || !socket_.peek(peeked_)) return Outcome::passed_on;
     const kernels::Datagram datagram = datagram_of(UdpDescriptor(peeked_.data(), 0), peeked_);
-    const Outcome outcome = datagram.bytes.empty() ? Outcome::passed_on : finish(0, std::floor(now()), datagram, intake, true);
+    const Outcome outcome =
+        datagram.bytes.empty() ? Outcome::passed_on : finish(0, std::floor(now()), datagram, intake, true);
     if (outcome != Outcome::passed_on) socket_.discard();
     flush();
     return outcome;

@@ -72,7 +72,8 @@ inline bool is_plain_ping(const MemberRows& rows, Interner& names, Interner& pro
   };
   const uint32_t target = slot_named(ping.name_offset, ping.name_length);
   const uint32_t sender = slot_named(ping.from_offset, ping.from_length);
-  if (ping.number == kHeartbeat || !rows.is_used(target) || !rows.is_self(target) || !rows.is_used(sender)) return false;
+  if (ping.number == kHeartbeat || !rows.is_used(target) || !rows.is_self(target) || !rows.is_used(sender))
+    return false;
   const Row& row = rows.row(sender);
   const Profile profile(profiles.bytes(row.profile_id));
   return row.status == status::alive && (row.flags & (row_flag::heard | row_flag::self)) == row_flag::heard &&
