@@ -26,6 +26,7 @@ void run_one(const uint8_t* bytes, std::size_t length) {
       const Bytes ip(sent.ip.begin(), sent.ip.end());
       const Bytes packet(sent.bytes.begin(), sent.bytes.end());
       board.take(row, now_ms, {ip, sent.port, packet});
+      board.renew(row, now_ms, {ip, sent.port, packet}, Bytes(input.u8() % 40));
     });
     const Bytes ip = input.take(input.u8() % 17);
     const Bytes packet = input.take(input.u8() % 40);

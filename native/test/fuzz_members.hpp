@@ -228,12 +228,19 @@ class Members {
     for (uint32_t position = 0; position < live; position++) {
       const uint32_t slot = table.rows().slot_at(position);
       const kernels::Row& row = table.rows().row(slot);
-      require(row.order_index == position, "order index");
+      require(row.position == kernels::ring_position(name_kernel.bytes(row.name_id)), "position on the ring");
       require(table.rows().slot_of(row.name_id) == slot, "slot of a name");
       require(!name_kernel.bytes(row.name_id).empty(), "a member without a name");
       require(!kernels::Profile(profile_kernel.bytes(row.profile_id)).vsn.empty(), "a member without a profile");
       require(((row.flags & row_flag::suspicion) != 0) == (row.status == status::suspect), "suspicion");
     }
+  }
+
+  /// Marks a member as verified, as the engine does.
+  void hear(uint32_t slot) {
+    using namespace layout;
+    rows.data()[table::outOffset + kOut * change::stride + kPicks * 4 + slot * row::stride + row::flags] |=
+        row_flag::heard;
   }
 
   double now_ms() const { return now_ms_; }

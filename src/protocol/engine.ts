@@ -55,7 +55,7 @@ export class GossipEngine {
   readonly #events: GossipEvent[] = [];
   #nextEvent = 0;
   #hasStarted = false;
-  /** The extension word in the standing ack. */
+  /** The extension word in the standing ack, 0 = there is none. */
   #ackExt = 0;
 
   /**
@@ -316,15 +316,12 @@ export class GossipEngine {
 
   /** The next datagram to send. */
   pollTransmit(): Transmit | undefined {
-    const { layers, ring, self, timers } = this.#parts;
+    const { layers, outbox, ring, timers } = this.#parts;
     layers.reportChanges(timers.nowMs);
     if (ring.heartbeats.isOutdated) ring.forgetHeartbeats();
-    if (layers.isAckStale || self.ext !== this.#ackExt) {
-      this.#ackExt = self.ext;
-      const ack = this.#parts.responder.standingAck(timers.nowMs);
-      ring.heartbeats.keeper?.offerAck(ack);
-    }
-    return this.#parts.outbox.poll();
+    const transmit = outbox.poll();
+    if (transmit === undefined) this.#offerAck();
+    return transmit;
   }
 
   /** The next stream exchange. A driver with `mayDefer` gets the compression of a large message as a job. */
@@ -540,6 +537,15 @@ export class GossipEngine {
     const bytes = yield* streamSeal.wrapInTurns(streamSeal.pack(answer), false);
     if (this.#parts.self.isFast && ackSeqNo(answer) === HEARTBEAT) return { bytes, more: false, isWatch: true };
     return { bytes, more: answer[0] === MESSAGE.sync };
+  }
+
+  /** Keeps the standing ack up to date. While updates wait, acks carry them, so the engine has to answer. */
+  #offerAck(): void {
+    const { layers, queue, responder, ring, self, timers } = this.#parts;
+    const ext = queue.isEmpty ? self.ext : 0;
+    if (ext === this.#ackExt && (ext === 0 || !layers.isAckStale)) return;
+    this.#ackExt = ext;
+    ring.heartbeats.keeper?.offerAck(ext === 0 ? NO_BYTES : responder.standingAck(timers.nowMs));
   }
 
   #advance(nowMs: number): void {

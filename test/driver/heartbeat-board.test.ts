@@ -1,6 +1,5 @@
 // Members of the fast profile whose heartbeats are kept by a board: their engines do not run for each heartbeat.
 import { describe, expect, it } from 'vitest';
-import { Silences } from '../../src/loadtest/silences.ts';
 import { type EngineConfig, fast } from '../../src/protocol/base/config.ts';
 import { HeartbeatBoard, ONE_ROW } from '../../src/transport/heartbeat-board.ts';
 import type { Address } from '../../src/util/address.ts';
@@ -172,18 +171,11 @@ describe('a board of heartbeats', () => {
   });
 });
 
-it('when a thousand heartbeats are late at once, the load test probes the longest silence first, and few at a time', () => {
-  const board = new HeartbeatBoard({ ...ONE_ROW, rows: 1000 });
-  const from = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
-  for (let row = 0; row < 1000; row++) board.keeper(row).listen(Uint8Array.of(1), from, row === 700 ? 0 : 250, 280);
-  const silent: number[] = [];
-  const silences = new Silences(board);
-  silences.mayHaveSome = true;
-  const tend = (): void => silences.report(1000, (row) => silent.push(row));
-  tend();
-  expect(silent).toEqual([700]);
-  tend();
-  expect(silent).toHaveLength(9);
-  for (let i = 0; i < 200; i++) tend();
-  expect(silent).toHaveLength(1000);
+it('rows keep their phases after a pause, so that their heartbeats do not fall into step', () => {
+  const board = new HeartbeatBoard({ ...ONE_ROW, rows: 3 });
+  const to = { ip: Uint8Array.of(127, 0, 0, 1), port: 1 };
+  for (const row of [0, 1, 2]) board.keeper(row).send(Uint8Array.of(1), to, 10 + 80 * row, 250);
+  const sent: string[] = [];
+  for (let nowMs = 1000; nowMs < 1250; nowMs++) board.tend(nowMs, (row) => sent.push(`${row} at ${nowMs}`));
+  expect(sent.slice(3)).toEqual(['0 at 1010', '1 at 1090', '2 at 1170']);
 });

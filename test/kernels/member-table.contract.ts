@@ -3,7 +3,6 @@ import { grownInternerArena } from '../../src/kernels/arenas/interner.ts';
 import { grownMemberTableArena } from '../../src/kernels/arenas/member-table.ts';
 import { MERGE_FLAG, NEED, PICK } from '../../src/kernels/contract.ts';
 import { CHAIN_MAX, HEADER, NO_RECORD, ROW_FLAG, TABLE } from '../../src/kernels/layout.ts';
-import { ChangeView } from '../../src/protocol/table/change-view.ts';
 import { EXT, LEAP_MAX, MESSAGE, META_BYTES_MAX, STATUS } from '../../src/wire/constants.ts';
 import { collidingStrings } from '../helpers/collisions.ts';
 import {
@@ -23,14 +22,6 @@ const word = (sequence: number, bits = 0): number => ((sequence << EXT.sequenceS
 /** Cases that the vectors and the precedence table do not cover: start, news and effects. */
 export function memberTableContract(engine: TableEngine): void {
   describe(`member table, ${engine.name}: starting`, () => {
-    it('a change names the accuser only for the death of an unsuspected member by a known one', () => {
-      const rig = startedRig(engine);
-      rig.merge(1, [...['a', 'b', 'c', 'd', 'e'].map((name) => alive(name, 1)), suspect('c', 1)]);
-      rig.merge(2, [dead('b', 1, 'a'), dead('c', 1, 'a'), dead('d', 1, 'unknown'), dead('e', 1, 'e')]);
-      const accusers = [0, 1, 2, 3].map((index) => new ChangeView().of(rig.table, index).accuser);
-      expect(accusers).toEqual([rig.names.lookup(Buffer.from('a')), 0, 0, 0]);
-    });
-
     it('the first record about ourselves creates the local member with its incarnation', () => {
       const rig = new Rig(engine);
       rig.start('self', 7, { meta: 'm' });

@@ -9,7 +9,7 @@ import { type Arena, MERGE_FLAG, NEED } from '../../src/kernels/contract.ts';
 import { CHANGE, HEADER, RECORD, ROW, TABLE } from '../../src/kernels/layout.ts';
 import { Prng } from '../../src/util/prng.ts';
 import { ringPosition } from '../../src/util/ring.ts';
-import { MESSAGE, STATUS } from '../../src/wire/constants.ts';
+import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../src/wire/constants.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 import { ENGINES, type RecordSpec, Rig, type RigOptions, writeRecords } from './member-table.fixtures.ts';
 
@@ -46,6 +46,7 @@ const STATUSES = [0, 0, 1, 2, 3, 255];
 class Log {
   readonly prng: Prng;
   nowMs = 0;
+  absorbed = 0;
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
@@ -135,10 +136,40 @@ function grow(rig: Rig, need: number, by: number): void {
   }
 }
 
+/** A datagram that is usual more often than not. The engine watches some rows, and reads the journal at times. */
+function drawAbsorb(log: Log, lead: Rig) {
+  const { prng, nowMs } = log;
+  const records = Array.from({ length: 1 + prng.below(3) }, (): RecordSpec => {
+    if (log.chance(50)) return log.record();
+    const usual = { ...log.record(), ip: '10.0.0.1', port: 7946, vsn: VERSIONS[0], incarnation: 8 + prng.below(12) };
+    return log.chance(500)
+      ? { ...usual, kind: MESSAGE.alive, ext: EXT.present | EXT.fast }
+      : { ...usual, kind: MESSAGE.dead, ext: log.one([0, EVIDENCE.confirmed, EVIDENCE.confirmed | EVIDENCE.crashed]) };
+  });
+  writeRecords(lead.codec, records);
+  const from = { ip: Uint8Array.of(10, 0, 0, 1), port: log.one([7946, 7946, 7946, 80]) };
+  const words = [TABLE.leader, TABLE.successor, TABLE.predecessor].map((field) => [
+    field,
+    prng.below(lead.table.capacity + 1),
+  ]);
+  words.push([TABLE.absorbs, Number(log.chance(950))], [TABLE.unread, log.one([0, 0, 5, 126])]);
+  return {
+    title: `absorb ${JSON.stringify([records, words])}`,
+    run: (rig) => {
+      for (const [field, value] of words) rig.setWord(field, value);
+      const before = rig.word(TABLE.unread);
+      const isDone = rig.table.absorb(nowMs, lead.codec, 0, records.length, from);
+      if (rig === lead) log.absorbed += rig.word(TABLE.unread) - before;
+      return isDone;
+    },
+  };
+}
+
 /** Draws one operation. `run` executes it on a rig and returns the kernel's answer. */
 function draw(log: Log, lead: Rig): { readonly title: string; run(rig: Rig): unknown } {
   const { prng, nowMs } = log;
   const slot = prng.below(lead.table.capacity + 2) - 1;
+  if (log.chance(200)) return drawAbsorb(log, lead);
   const dice = prng.below(100);
   if (dice < 45) {
     const records = Array.from({ length: 1 + prng.below(8) }, () => log.record());
@@ -228,9 +259,8 @@ function brokenInvariant(rig: Rig): string | undefined {
     digests[1] += stateHash(position, u32[(at + ROW.incarnation) >>> 2], u32[(at + ROW.ext) >>> 2]);
   }
   if (digests[0] !== rig.word(TABLE.nameDigest) || digests[1] !== rig.word(TABLE.stateDigest)) return 'digests';
-  for (const [position, slot] of order.entries()) {
+  for (const slot of order) {
     const at = rowsOffset + slot * ROW.stride;
-    if (u32[(at + ROW.orderIndex) >>> 2] !== position) return `order index of slot ${slot}`;
     if (rig.table.slotOf(u32[(at + ROW.nameId) >>> 2] as number) !== slot) return `name of slot ${slot}`;
     const isSuspicion = ((u8[at + ROW.flags] as number) & 1) !== 0;
     if (isSuspicion !== (u8[at + ROW.status] === 1)) return `suspicion of slot ${slot}`;
@@ -283,8 +313,10 @@ function runEpisodes(
       seen.changes.add(lead.table.u8[lead.table.outOffset + i * CHANGE.stride] as number);
     const need = lead.word(TABLE.need);
     seen.needs.add(need);
-    if (need !== NEED.none && log.chance(60) && lead.table.capacity < 40) for (const rig of rigs) grow(rig, need, 4);
+    if (need !== NEED.none && need !== NEED.engine && log.chance(60) && lead.table.capacity < 40)
+      for (const rig of rigs) grow(rig, need, 4);
   }
+  expect(log.absorbed).toBeGreaterThan(operations / 500);
   return seen;
 }
 
@@ -297,7 +329,7 @@ if (ENGINES.length > 1) {
       const seen = runEpisodes((options) => ENGINES.map((engine) => new Rig(engine, options)), OPERATIONS);
       // A log without refutations, or without a full name heap, would prove little.
       expect([...seen.changes].sort()).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
-      expect([...seen.needs].sort()).toEqual([0, 1, 2, 3, 4]);
+      expect([...seen.needs].sort()).toEqual([0, 1, 2, 3, 4, NEED.engine]);
     });
   });
 }

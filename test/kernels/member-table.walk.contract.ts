@@ -28,9 +28,6 @@ export function memberTableWalkContract(engine: TableEngine): void {
         for (const name of ['self', 'n4', 'n5']) expect(slots).not.toContain(rig.slot(name));
       }
       expect(rounds[1]).not.toEqual(rounds[2]);
-      expect(
-        rig.order().map((slot, position) => rig.table.u32[(rig.table.rowsOffset + slot * 32 + 24) >>> 2] === position),
-      ).not.toContain(false);
     });
 
     it('no member is picked for a probe when nobody else lives', () => {

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { chooseBackend } from '../../src/kernels/backend.ts';
 import { lan } from '../../src/protocol/base/config.ts';
 import { GossipEngine } from '../../src/protocol/engine.ts';
-import { UPDATES_KEPT, UpdateMemory } from '../../src/protocol/table/update-memory.ts';
 import { textOf } from '../../src/util/bytes.ts';
 import { aliveBytes, suspectBytes } from '../helpers/messages.ts';
 import { text } from '../helpers/pair.ts';
@@ -39,16 +38,4 @@ describe.each(['js', 'auto'])('a run of metadata updates (%s)', (backend) => {
     ]);
     expect(engine.stats.memberEvents.update).toBe(4);
   });
-});
-
-it('remembered updates keep their names when the slots are used again', () => {
-  let prefix = 'first';
-  const memory = new UpdateMemory({ name: (slot) => `${prefix}-${slot}` });
-  for (let slot = 0; slot < UPDATES_KEPT + 5; slot++) memory.noteChange(slot, 'dead', slot, -1);
-  memory.keepNames();
-  prefix = 'second';
-  memory.noteChange(100, 'join', UPDATES_KEPT + 4, 1);
-  const names = memory.list().map(({ about }) => about);
-  expect(names.slice(0, 2)).toEqual([`second-${UPDATES_KEPT + 4}`, `first-${UPDATES_KEPT + 4}`]);
-  expect(names.at(-1)).toBe('first-6');
 });

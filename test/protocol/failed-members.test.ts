@@ -18,7 +18,6 @@ describe('the failed members that a node tries to reach again', () => {
     failed.onEvent(event('leave', 2), 5);
     expect(failed.size).toBe(1);
     expect(failed.due(new Prng(1), 6, 1).map(({ address }) => address.port)).toEqual([3]);
-    expect(failed.due(new Prng(1), 7, 1, (name) => name === 'n3')).toEqual([]);
   });
 
   it('are at most 1,024, the latest ones', () => {

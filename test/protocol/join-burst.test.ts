@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { EXPECTED_MS } from '../../src/protocol/table/join-burst.ts';
 import { type SimNode, Simulation } from '../../src/sim/index.ts';
+import { aliveBytes } from '../helpers/messages.ts';
 import { sum } from '../helpers/simulations.ts';
 import { SWEEP, sweep } from '../helpers/sweep.ts';
 
@@ -102,6 +103,22 @@ describe('many members that join through one', () => {
     end();
     expect(last.engine.memberCount).toBeLessThan(newcomers.length);
     expect(sim.until(() => sim.isConverged(), 50_000)).toBeLessThan(50_000);
+  });
+
+  it('a newcomer that hears an update before the answer to its join does not announce the whole cluster', () => {
+    const { sim, newcomers } = cluster(3_600_000, 5, 1);
+    joinAll(sim, sim.addNodes(60, 'more'), 200);
+    sim.run(60_000);
+    const [newcomer] = newcomers;
+    const { address } = sim.node('n1');
+    const before = sum(sim, 'pushPullsStarted');
+    sim.act(newcomer.name, (engine, nowMs) => {
+      engine.join(nowMs, [sim.node('n0').address]);
+      engine.handlePacket(nowMs, newcomer.address, aliveBytes('n1', address.ip, { port: address.port }));
+    });
+    sim.run(10_000);
+    expect(sim.isConverged()).toBe(true);
+    expect(sum(sim, 'pushPullsStarted') - before).toBeLessThan(10);
   });
 
   it('a single join is still known to all within some ms', () => {

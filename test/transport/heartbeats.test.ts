@@ -10,6 +10,7 @@ import { Prng } from '../../src/util/prng.ts';
 
 const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
 const THREE_ROWS = { rows: 3, packetBytes: 16, firstIp: 0x7f000001, stepMs: 1 };
+const plainHeartbeat = (bytes) => ({ datagram: bytes, plain: bytes, digestAt: 0 });
 const until = (check: () => void) => vi.waitFor(check, { interval: 1, timeout: 10_000 });
 
 async function setUp(shape: BoardShape, onAlarm = () => {}) {
@@ -51,7 +52,7 @@ describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')("the a
       const choice = prng.below(8);
       for (const keeper of keepers[row] ?? []) {
         if (choice === 0) keeper.send(bytes, peer, nowMs + 1, 3);
-        else if (choice === 1) keeper.listen(bytes, from, nowMs, 5);
+        else if (choice === 1) keeper.listen(plainHeartbeat(bytes), from, nowMs, 5);
         else if (choice === 2 && step % 4 === 0) keeper.rest();
       }
       if (choice === 3) board.setClock(++nowMs, false);
@@ -76,7 +77,7 @@ describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')("the a
   it('calls JavaScript only for a silence, a pause or another datagram', async () => {
     const { board, seen, send, peer } = await setUp(ONE_ROW);
     const keeper = board.keeper(0);
-    keeper.listen(Uint8Array.of(1), peer, 0, 5);
+    keeper.listen(plainHeartbeat(Uint8Array.of(1)), peer, 0, 5);
     for (let i = 0; i < 10; i++) send(0, Uint8Array.of(1));
     await until(() => expect(keeper.taken).toBe(10));
     expect(seen).toMatchObject({ turns: 0, alarms: 0 });
@@ -101,7 +102,7 @@ describe.runIf(nativeUdp() !== undefined && process.platform === 'linux')("the a
       if (seen.alarms === 2) send(0, Uint8Array.of(2));
       if (seen.alarms === LIMIT || seen.passed.length > 0) board.stop(0);
     });
-    board.keeper(0).listen(Uint8Array.of(1), peer, 0, 1);
+    board.keeper(0).listen(plainHeartbeat(Uint8Array.of(1)), peer, 0, 1);
     board.setClock(0);
     await until(() => expect(seen.passed).toEqual(['2']));
     expect(seen.alarms).toBeLessThan(LIMIT);

@@ -1,0 +1,180 @@
+// Two equal engines get the same datagrams: one through the addon's socket, the other directly.
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { chooseBackend } from '../../src/kernels/backend.ts';
+import { PROFILES } from '../../src/protocol/base/config.ts';
+import { sealOptionsOf } from '../../src/protocol/base/derived.ts';
+import { GossipEngine } from '../../src/protocol/engine.ts';
+import { HeartbeatBoard, ONE_ROW } from '../../src/transport/heartbeat-board.ts';
+import { nativeUdp } from '../../src/transport/native.ts';
+import { BatchedSocket } from '../../src/transport/udp-batched.ts';
+import { bytesOf, toHex } from '../../src/util/bytes.ts';
+import { Prng } from '../../src/util/prng.ts';
+import { EVIDENCE, EXT, MESSAGE, REPAIR_BIT } from '../../src/wire/constants.ts';
+import { systemNonces } from '../../src/wire/crypto.ts';
+import { encodeDigests } from '../../src/wire/digests.ts';
+import { Keyring } from '../../src/wire/keyring.ts';
+import { encodePing, pingSource } from '../../src/wire/messages.ts';
+import { PacketSeal } from '../../src/wire/packet.ts';
+import { aliveBytes, deadBytes, suspectBytes } from '../helpers/messages.ts';
+import { compound } from '../kernels/packet-codec.fixtures.ts';
+
+const LOCALHOST = Uint8Array.of(127, 0, 0, 1);
+const SELF = { ip: LOCALHOST, port: 1 };
+const FAST = { ext: EXT.present | EXT.fast, layers: REPAIR_BIT };
+const KEY = new Uint8Array(32).fill(1);
+const NO_KEY = new Uint8Array(0);
+const until = (check) => vi.waitFor(check, { interval: 1, timeout: 30_000 });
+const member = (i, fields = {}) => aliveBytes(`m${i}`, LOCALHOST, { ...FAST, port: 100 + i, ...fields });
+
+/** An engine whose clock stands. What it sends is only noted. */
+function makeEngine(backendName, key, label) {
+  const backend = chooseBackend(backendName);
+  const kernels = backend.createEngineKernels({ rngSeed: 1 });
+  const keyring = Keyring.create([], key).useCiphers(backend.createCipher);
+  const board = new HeartbeatBoard(ONE_ROW);
+  const settings = { name: 'self', address: SELF, keyring, label, nonces: systemNonces(), heartbeats: board.keeper(0) };
+  const engine = new GossipEngine(PROFILES.fast(settings), kernels);
+  const options = sealOptionsOf(engine.config, kernels);
+  const seen = { events: [], answers: [] };
+  const drain = () => {
+    for (let sent = engine.pollTransmit(); sent; sent = engine.pollTransmit()) seen.answers.push(sent.bytes.slice());
+    for (let event = engine.pollEvent(); event; event = engine.pollEvent())
+      seen.events.push(`${event.type} ${event.member?.name}`);
+  };
+  engine.start(0);
+  return { engine, kernels, keyring, board, options, seal: new PacketSeal(options), seen, drain };
+}
+
+async function setUp(key, label, members) {
+  const [native, twin] = ['native', 'js'].map((backend) => makeEngine(backend, key, label));
+  const counts = { sent: 0, passedOn: 0 };
+  const handlers = {
+    packet: (from, bytes) => {
+      counts.passedOn++;
+      native.engine.addPacket(0, from, bytes);
+    },
+    turn: () => native.engine.handleInbox(0) && native.drain(),
+    error: (error) => expect.fail(error.message),
+  };
+  const socket = new BatchedSocket({ ip: LOCALHOST, port: 0 }, handlers, nativeUdp());
+  const { port } = await socket.open();
+  socket.keepHeartbeats({ board: native.board, now: () => 0, alarm() {} });
+  socket.absorbInto(0, native.kernels.table, native.options);
+  const other = createSocket('udp4').bind(0, '127.0.0.1');
+  await once(other, 'listening');
+  onTestFinished(() => socket.close().then(() => void other.close()));
+  other.on('message', (bytes) => native.seen.answers.push(bytes));
+  const peer = { ip: LOCALHOST, port: other.address().port };
+  const all = Array.from({ length: members }, (_, i) => member(i));
+  for (const { engine, kernels, seal, drain, seen } of [native, twin]) {
+    engine.handlePacket(
+      0,
+      SELF,
+      seal.seal(compound(aliveBytes('peer', LOCALHOST, { ...FAST, port: peer.port }), ...all), true),
+    );
+    engine.tableWritten(0);
+    // While updates wait for gossip, the engine answers pings itself.
+    for (let nameId = 1; nameId <= members + 2; nameId++) kernels.queue.invalidate(nameId);
+    drain();
+    seen.answers.length = 0;
+  }
+  const send = async (datagram) => {
+    other.send(datagram, port, '127.0.0.1');
+    twin.engine.handlePacket(0, peer, datagram);
+    twin.drain();
+    counts.sent++;
+    await until(() => {
+      expect(socket.stats.packetsReceived).toBe(counts.sent);
+      expect(native.seen.answers.length).toBe(twin.seen.answers.length);
+    });
+  };
+  const ping = (seqNo, digests) => {
+    const out = new Uint8Array(256);
+    const source = pingSource({ sourceAddr: peer.ip, sourcePort: peer.port, sourceNode: bytesOf('peer') });
+    return out.slice(0, encodePing(out, 0, seqNo, bytesOf('self'), FAST.ext, source, digests));
+  };
+  return { native, twin, counts, send, ping };
+}
+
+const rejectedBy = ({ engine }) => Object.values(engine.stats.rejected).reduce((sum, count) => sum + count);
+
+const stateOf = ({ engine, seal, seen }) => ({
+  members: engine.members(),
+  stats: engine.stats,
+  events: seen.events,
+  answers: seen.answers.map((bytes) => toHex(seal.open(bytes))),
+});
+
+describe.runIf(nativeUdp() !== undefined)("the addon's socket", () => {
+  it.each([
+    ['a key and a label', KEY, 'blue'],
+    ['a key', KEY, ''],
+    ['a label', NO_KEY, 'blue'],
+    ['neither', NO_KEY, ''],
+  ])('with %s finishes the usual datagrams, with the same result as the engine', async (_, key, label) => {
+    const { native, twin, counts, send, ping } = await setUp(key, label, 12);
+    const prng = new Prng(key.length + label.length);
+    let last = twin.seal.seal(ping(1), false);
+    for (let step = 0; step < 250; step++) {
+      const i = prng.below(14);
+      const { incarnation = 1 } = twin.engine.member(`m${i}`) ?? {};
+      const own = aliveBytes('peer', LOCALHOST, {
+        ...FAST,
+        port: twin.engine.member('peer').address.port,
+        incarnation: 0,
+      });
+      const message = [
+        ping(prng.next() >>> prng.below(32) || 1),
+        deadBytes(`m${i}`, incarnation, 'peer', EVIDENCE.confirmed),
+        compound(own, member(i, { incarnation: incarnation + 1, meta: bytesOf('x'.repeat(step)) })),
+        prng.below(4) === 0 ? suspectBytes(`m${i}`, incarnation, 'peer') : deadBytes(`m${i}`, incarnation, 'peer'),
+      ][prng.below(prng.below(4) === 0 ? 4 : 3)];
+      const datagram = twin.seal.seal(message, message[0] !== MESSAGE.ping).slice();
+      const harm = prng.below(12);
+      if (harm === 0) datagram[prng.below(datagram.length)] ^= 1 << prng.below(8);
+      last = harm === 1 ? datagram.subarray(0, 1 + prng.below(datagram.length)) : harm === 2 ? last : datagram;
+      await send(last);
+    }
+    expect(stateOf(native)).toEqual(stateOf(twin));
+    expect(rejectedBy(twin)).toBeGreaterThan(10);
+    expect(counts.sent - counts.passedOn).toBeGreaterThan(60);
+  });
+
+  it('draws the nonces of its acks from the source of the engine', async () => {
+    const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
+    for (let seqNo = 1; seqNo <= 4; seqNo++) await send(twin.seal.seal(ping(seqNo), seqNo === 3));
+    // The first ping verifies its sender, and the third has a CRC.
+    expect(counts.passedOn).toBe(2);
+    const nonces = native.seen.answers.map((bytes) => BigInt(`0x${toHex(bytes.subarray(1, 13))}`));
+    const steps = nonces.slice(1).map((nonce, i) => BigInt.asUintN(64, nonce - nonces[i]));
+    expect(new Set(nonces.map((nonce) => nonce >> 64n)).size).toBe(1);
+    expect([steps[1], steps.every((step) => step > 0n && step < 2n ** 53n)]).toEqual([1n, true]);
+  });
+
+  it('follows the keyring at once: no plain text after the first key, and no key that was removed', async () => {
+    const { native, twin, counts, send, ping } = await setUp(NO_KEY, '', 0);
+    const next = new Uint8Array(16).fill(2);
+    const onBoth = (change) => [native, twin].map(({ keyring }) => change(keyring));
+    for (const seqNo of [1, 2]) await send(ping(seqNo));
+    onBoth((keyring) => keyring.add(KEY));
+    await send(ping(3));
+    const old = twin.seal.seal(ping(4), false);
+    await send(old);
+    onBoth((keyring) => [keyring.add(next), keyring.use(next), keyring.remove(KEY)]);
+    await send(old);
+    await send(twin.seal.seal(ping(5), false));
+    expect([native.seen.answers.length, rejectedBy(native), counts.passedOn]).toEqual([4, 2, 3]);
+    expect(native.seal.open(native.seen.answers[3])).toEqual(twin.seal.open(twin.seen.answers[3]));
+  });
+
+  it('takes a heartbeat with a new digest, and lets the engine repair a difference', async () => {
+    const { native, twin, counts, send, ping } = await setUp(KEY, '', 0);
+    const heartbeat = (members) => twin.seal.seal(ping(0, encodeDigests({ members, checksums: new Map() })), false);
+    for (const digest of [1, 2, 3]) await send(heartbeat(digest));
+    expect([counts.passedOn, native.engine.stats.ringBeatsReceived]).toEqual([1, 3]);
+    expect(stateOf(native)).toEqual(stateOf(twin));
+    expect(native.engine.pollTimeout()).toBe(twin.engine.pollTimeout());
+  });
+});
