@@ -24,8 +24,8 @@ $(INSTALLED): package-lock.json
 gossip: build ## Run a cluster on this machine: joining, a rumor, a silent failure, a crash (ARGS="--nodes 50")
 	@node dist/cli/main.js gossip $(ARGS)
 
-loadtest: build ## 10,000 real nodes on this machine: kill some, see when all others knew (6 GiB; fewer: ARGS="--nodes 1000")
-	@node dist/cli/main.js loadtest --nodes 10000 $(ARGS)
+loadtest: build ## 10,000 real nodes with keys on this machine: kill some, see when all others knew (6 GiB; fewer: ARGS="--nodes 1000")
+	@node dist/cli/main.js loadtest --nodes 10000 $(if $(findstring --simulate,$(ARGS)),,--keys) $(ARGS)
 
 sim: build ## Run one simulated cluster drawn from a seed (SEED=n), with its faults, and check its invariants
 	@node dist/cli/main.js sim --seed $(SEED) $(ARGS)

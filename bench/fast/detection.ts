@@ -19,6 +19,7 @@ type PeerReport = Outcome & { readonly idlePackets: number; readonly idleBytes: 
 const { values } = parseArgs({
   options: {
     nodes: { type: 'string', default: '5,100,1000,10000' },
+    'js-nodes': { type: 'string', default: '3000' },
     runs: { type: 'string', default: '5' },
     write: { type: 'boolean' },
   },
@@ -51,12 +52,21 @@ function peerCell(peer: PeerReport): string {
   return text(p99Of(peer)) + (peer.accused > 0 ? overload : '');
 }
 
-function rowOf(nodes: number, killed: number, peer?: PeerReport): string {
-  const runs = Array.from({ length: Number(values.runs) }, () => loadTest(nodes, '--kill', killed));
+/** The time depends on where in a heartbeat's interval the failure falls, so each run has its own seed. */
+function runsOf(nodes: number, ...args: (string | number)[]): LoadTestReport[] {
+  return Array.from({ length: Number(values.runs) }, (_, i) => loadTest(nodes, '--seed', i + 1, ...args));
+}
+
+function p99Cell(runs: readonly Outcome[]): string {
+  return `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`;
+}
+
+function rowOf(nodes: number, killed: number, peer?: PeerReport, backend = 'native'): string {
+  const runs = runsOf(nodes, '--kill', killed, '--keys', '--backend', backend);
   const cells = [
-    `${killed} of ${text(nodes)}`,
-    `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`,
-    text(p99Of(loadTest(nodes, '--kill', killed, '--simulate'))),
+    `${killed} of ${text(nodes)}${backend === 'js' ? ', `--backend js`' : ''}`,
+    p99Cell(runs),
+    p99Cell(runsOf(nodes, '--kill', killed, '--simulate')),
     peer ? peerCell(peer) : 'not run',
     runs.reduce((sum, { accused }) => sum + accused, 0),
     `${(median(runs.map(({ rssBytes }) => rssBytes)) / 2 ** 30).toFixed(2)} GiB`,
@@ -86,6 +96,8 @@ for (const nodes of sizes) {
 }
 const largest = Math.max(...sizes);
 if (largest >= 200) lines.push(rowOf(largest, Math.round(largest / 100)));
+const jsNodes = Math.min(largest, Number(values['js-nodes']));
+lines.push(rowOf(jsNodes, Math.ceil(jsNodes / 100), undefined, 'js'));
 lines.push(...idle, '', methodLine(`make detection ARGS="--nodes ${values.nodes} --runs ${values.runs}"`));
 console.log(lines.join('\n'));
 if (values.write) writeBetween('docs/performance.md', 'detection', lines);

@@ -192,7 +192,8 @@ class HeartbeatBoard {
     const size_t at = row_at(row);
     const double every_ms = get(at + board_row::every_ms);
     // The phase is kept. Otherwise all rows would fall into step after a pause.
-    set(send_at(row), now_ms + every_ms - std::fmod(now_ms - get(send_at(row)), every_ms));
+    const double due_ms = get(send_at(row));
+    set(send_at(row), due_ms + (std::floor((now_ms - due_ms) / every_ms) + 1) * every_ms);
     add(at + board_row::sent, 1);
     return datagram(datagram_at(row, 1));
   }

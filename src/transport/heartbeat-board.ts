@@ -258,7 +258,8 @@ export class HeartbeatBoard {
     const at = this.#rowAt(row);
     const everyMs = this.#get(at + ROW.everyMs);
     // The phase is kept. Otherwise all rows would fall into step after a pause.
-    this.#sendMs[row] = nowMs + everyMs - ((nowMs - (this.#sendMs[row] as number)) % everyMs);
+    const dueMs = this.#sendMs[row] as number;
+    this.#sendMs[row] = dueMs + (Math.floor((nowMs - dueMs) / everyMs) + 1) * everyMs;
     this.#set(at + ROW.sent, this.#get(at + ROW.sent) + 1);
     const out = this.#outgoingAt(row);
     const part = (field: number, length = 0): Uint8Array => this.memory.slice(out + field, out + field + length);

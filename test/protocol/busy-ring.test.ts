@@ -109,3 +109,20 @@ it('a member stays dead when its second death overtakes the news of its return',
   expect(isKnown()).toBe(true);
   for (const { engine } of sim.up) expect(engine.stats.memberEvents.dead).toBe(1);
 });
+
+it('votes that are merely late cause no more questions, and the death is still confirmed', () => {
+  const asked = [0, 400].map((delayMs) => {
+    const { sim, watcher, watched, isKnown } = ring(200);
+    sim.run(3000);
+    const { engine } = sim.node(watcher);
+    const questions = () => sim.up.reduce((sum, node) => sum + node.engine.stats.relaysAsked, 0);
+    sim.crash(watched);
+    // The poll begins after the relays of the probe have answered.
+    sim.until(() => questions() > 20, 2000);
+    sim.rule(({ to }) => (to === watcher ? { delayMs } : undefined));
+    sim.until(isKnown, 5000);
+    expect(engine.member(watched)?.isConfirmed).toBe(true);
+    return sim.up.filter((node) => node.engine.stats.relaysAsked > 0).length;
+  });
+  expect(asked[1]).toBe(asked[0]);
+});

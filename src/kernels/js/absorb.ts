@@ -1,4 +1,4 @@
-// Which datagrams the member table merges without the engine (protocol §24.11).
+// Which datagrams the member table merges without the engine (protocol §24.12).
 import type { Address } from '../../util/address.ts';
 import { EVIDENCE, EXT, MESSAGE, STATUS } from '../../wire/constants.ts';
 import { type PacketCodec, PROFILE } from '../contract.ts';

@@ -20,7 +20,7 @@ interface AbsorbedParts {
   readonly watcher: TableWatcher;
 }
 
-/** Acts on the changes that the table has absorbed without the engine (protocol §24.11). */
+/** Acts on the changes that the table has absorbed without the engine (protocol §24.12). */
 export class AbsorbedChanges {
   readonly #parts: AbsorbedParts;
 
