@@ -56,7 +56,7 @@ function withConst(bundle) {
 
 /** Names stay, and lines stay short, so that stack traces can be read. */
 function compact(bundle) {
-  return transformSync(bundle, { minifyWhitespace: true, lineLimit: 120 }).code;
+  return transformSync(bundle, { minifyWhitespace: true, minifySyntax: true, lineLimit: 120 }).code;
 }
 
 /** Indentation is a tenth of a bundle. Without it each statement still has its own line, which a crash prints. */

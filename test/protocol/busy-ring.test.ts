@@ -119,7 +119,8 @@ it('votes that are merely late cause no more questions, and the death is still c
     sim.crash(watched);
     // The poll begins after the relays of the probe have answered.
     sim.until(() => questions() > 20, 2000);
-    sim.rule(({ to }) => (to === watcher ? { delayMs } : undefined));
+    // Nacks are the shortest packets.
+    sim.rule(({ to, lengthBytes }) => (to === watcher && lengthBytes < 20 ? { delayMs } : undefined));
     sim.until(isKnown, 5000);
     expect(engine.member(watched)?.isConfirmed).toBe(true);
     return sim.up.filter((node) => node.engine.stats.relaysAsked > 0).length;
