@@ -1,7 +1,6 @@
 import type { NodeDriver } from '../driver/node-driver.ts';
 import type { EngineKernels } from '../kernels/contract.ts';
 import type { GossipEngine } from '../protocol/engine.ts';
-import type { PacketSocket } from '../transport/packet-socket.ts';
 import type { Address } from '../util/address.ts';
 import type { NodeView } from './view.ts';
 
@@ -26,7 +25,6 @@ export interface LoadNode extends NodeView {
   periodicMs: number;
   /** True when the engine led its slice at the end of its last turn. */
   isLeader: boolean;
-  socket: PacketSocket;
   /** The entries of the table's journal before this one were counted. */
   journalRead: number;
   /** True when the socket has finished a datagram on which the engine has not acted yet. */

@@ -13,38 +13,29 @@ import { GossipEngine } from '../protocol/engine.ts';
 import { busyPauseMs } from '../protocol/fast/two-hop.ts';
 import { HeartbeatBoard } from '../transport/heartbeat-board.ts';
 import { tendByTimer } from '../transport/heartbeat-timer.ts';
-import { nativeUdp } from '../transport/native.ts';
-import type { PacketHandlers, PacketSocket } from '../transport/packet-socket.ts';
+import type { PacketHandlers } from '../transport/packet-socket.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
-import { TcpEndpoint } from '../transport/tcp.ts';
-import { BatchedSocket } from '../transport/udp-batched.ts';
-import { DgramSocket } from '../transport/udp-dgram.ts';
 import type { Address } from '../util/address.ts';
-import { HearsayError } from '../util/errors.ts';
 import { Prng } from '../util/prng.ts';
 import { STATUS } from '../wire/constants.ts';
 import { systemNonces } from '../wire/crypto.ts';
 import { Keyring } from '../wire/keyring.ts';
-import { addressOf, FIRST_IP, indexOf, ipOf, nameOf } from './addresses.ts';
+import { addressOf, FIRST_IP, indexOf, nameOf } from './addresses.ts';
 import { Broadcasts, timedMessage } from './broadcasts.ts';
 import { suspectFalsely } from './false-suspicion.ts';
 import { Faults } from './faults.ts';
 import { introduction, stateOf } from './introduction.ts';
 import { type LoadNode, NEVER_MS } from './load-node.ts';
-import { PortPerNode } from './loopback.ts';
 import { type ThreadWorld, WorldOfNode } from './node-world.ts';
 import { Scheduler } from './scheduler.ts';
 import { clockOf, Stopwatch } from './stopwatch.ts';
 import { Tally } from './tally.ts';
 import { ThreadProgress } from './thread-progress.ts';
+import { PASS_PACKETS, ThreadSockets } from './thread-sockets.ts';
 import type { Fault, Sample, ThreadInput } from './types.ts';
 import { noteView, viewSizes } from './view.ts';
 
-/**
- * Some nodes of a load test on one thread. Each node has the engine and driver of production. All share a
- * clock, a listener for streams and a UDP socket. This socket is bound to all addresses, and the destination
- * of a packet shows which node is meant. With dgram each node has its own socket.
- */
+/** Some nodes of a load test on one thread. Each has the engine and driver of production, and all share a clock. */
 export class LoadThread {
   readonly #input: ThreadInput;
   readonly #backend: Backend;
@@ -60,14 +51,9 @@ export class LoadThread {
   #stopHeartbeats: (() => void) | undefined;
   readonly #time = new Stopwatch(() => performance.now());
   readonly #luck: Prng;
-  readonly #streams = new TcpEndpoint(
-    { stream: (connection) => this.#accept(connection, connection.localIp ? indexOf(connection.localIp) : -1) },
-    { streamsAcceptedMax: STREAMS_MAX },
-  );
   readonly #clock = clockOf(this.#time);
   readonly #delay = monitorEventLoopDelay({ resolution: 5 });
-  readonly #translation: PortPerNode | undefined;
-  #sockets: PacketSocket[] = [];
+  readonly #sockets: ThreadSockets;
   #ports: readonly number[] = [];
   #timer: NodeJS.Timeout | undefined;
   #world: ThreadWorld | undefined;
@@ -85,12 +71,16 @@ export class LoadThread {
   #received = 0;
   #receivedBefore = 0;
   #pendingJoins: LoadNode[] = [];
+  readonly #joinDone = new Map<LoadNode, { readonly request: number; readonly next: () => void }>();
   readonly #rejoiner: NodeJS.Timeout;
   #stopped = false;
 
   constructor(input: ThreadInput) {
     this.#input = input;
-    this.#translation = input.hasOneAddress ? new PortPerNode() : undefined;
+    this.#sockets = new ThreadSockets(input, {
+      handlers: (index) => this.#handlers(index),
+      accept: (connection, index) => this.#accept(connection, index),
+    });
     this.#tally = new Tally(input.nodes, (index) =>
       this.#failed.add({ name: nameOf(index), address: addressOf(index, this.#ports), startedMs: 0 }, this.#now()),
     );
@@ -112,51 +102,14 @@ export class LoadThread {
 
   /** Binds the sockets. Returns the port of the thread, or that of each of its nodes. */
   async bind(): Promise<{ readonly ports: readonly number[]; readonly packets: 'dgram' | 'batched' }> {
-    const wildcard = { ip: new Uint8Array(4), port: 0 };
-    const native = this.#input.udp === 'dgram' || this.#translation ? undefined : nativeUdp();
-    if (this.#input.udp === 'batched' && native === undefined) {
-      throw new HearsayError(
-        'ERR_BACKEND_UNAVAILABLE',
-        "udp: 'batched' needs the addon, Linux, and a HEARSAY_BACKEND other than js; use 'auto' or 'dgram'",
-      );
-    }
-    if (this.#translation) return { ports: await this.#bindPorts(this.#translation), packets: 'dgram' };
-    const { port } = await this.#streams.listen(wildcard);
-    if (native === undefined) {
-      await this.#bindEach(port);
-      return { ports: [port], packets: 'dgram' };
-    }
-    const socket = new BatchedSocket({ ip: wildcard.ip, port }, this.#handlers(undefined), native, {
-      bufferBytes: BUFFER_BYTES,
-      passPackets: PASS_PACKETS,
-    });
-    await socket.open();
-    this.#sockets = [socket];
-    return { ports: [port], packets: 'batched' };
-  }
-
-  async #bindEach(port: number): Promise<void> {
-    for (let index = this.#input.index; index < this.#input.nodes; index += this.#input.threads) {
-      const socket = new DgramSocket({ ip: ipOf(index), port }, this.#handlers(index));
-      await socket.open();
-      this.#sockets.push(socket);
-    }
-  }
-
-  async #bindPorts(translation: PortPerNode): Promise<number[]> {
-    const ports: number[] = [];
-    for (let index = this.#input.index; index < this.#input.nodes; index += this.#input.threads) {
-      const { socket, port } = await translation.bind(this.#handlers(index), (stream) => this.#accept(stream, index));
-      this.#sockets.push(socket);
-      ports.push(port);
-    }
-    return ports;
+    const ports = await this.#sockets.bind();
+    return { ports, packets: this.#sockets.shared ? 'batched' : 'dgram' };
   }
 
   /** Creates the nodes and starts them. They do not know each other. */
   start(ports: readonly number[]): void {
     this.#ports = ports;
-    if (this.#translation) this.#translation.ports = ports;
+    this.#sockets.ports = ports;
     const { index: first, nodes, threads } = this.#input;
     let shared: EngineKernels | undefined;
     this.#keepHeartbeats();
@@ -177,8 +130,7 @@ export class LoadThread {
     };
     const heartbeats = { board: this.#heartbeats, now: () => this.#now(), alarm };
     this.#heartbeats.setClock(this.#time.nowMs);
-    const [socket] = this.#sockets;
-    if (socket instanceof BatchedSocket) socket.keepHeartbeats(heartbeats);
+    if (this.#sockets.shared) this.#sockets.shared.keepHeartbeats(heartbeats);
     else this.#stopHeartbeats = tendByTimer(heartbeats, (index, to, packet) => this.#world?.send(index, to, packet));
   }
 
@@ -186,13 +138,11 @@ export class LoadThread {
   #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
     this.#world ??= this.#makeWorld(kernels);
-    const socket = (this.#sockets[Math.floor(index / this.#input.threads)] ?? this.#sockets[0]) as PacketSocket;
-    if (socket instanceof BatchedSocket) socket.absorbInto(index, kernels.table, sealOptionsOf(engine.config, kernels));
+    this.#sockets.shared?.absorbInto(index, kernels.table, sealOptionsOf(engine.config, kernels));
     return {
       index,
       pausedUntilMs: 0,
       held: [],
-      socket,
       engine,
       driver: new NodeDriver(engine, new WorldOfNode(this.#world, index)),
       kernels,
@@ -292,8 +242,6 @@ export class LoadThread {
     for (let i = 0; i < atOnce; i++) next();
   }
 
-  readonly #joinDone = new Map<LoadNode, { readonly request: number; readonly next: () => void }>();
-
   kill(indices: readonly number[], atMs: number): void {
     for (const index of indices) {
       this.#tally.killed(index, atMs);
@@ -357,8 +305,8 @@ export class LoadThread {
     this.#broadcasts.reset();
     this.#scheduler.lateness.reset();
     this.#delay.reset();
-    this.#dropsBefore = this.#kernelDrops();
-    this.#sentBefore = this.#packetsSent();
+    this.#dropsBefore = this.#sockets.kernelDrops;
+    this.#sentBefore = this.#sockets.packetsSent;
     for (const node of this.#nodes) {
       node.packetsBefore = node.engine.stats.packetsSent;
       node.bytesBefore = node.engine.stats.bytesSent;
@@ -381,9 +329,9 @@ export class LoadThread {
       ...counts,
       declarations: isFull ? counts.declarations : undefined,
       // Read from the sockets, because asking thousands of nodes takes long.
-      packetsSent: this.#packetsSent() - this.#sentBefore,
-      kernelDrops: this.#kernelDrops() - this.#dropsBefore,
-      sendDrops: this.#sockets.reduce((sum, { stats }) => sum + stats.packetsDropped, 0),
+      packetsSent: this.#sockets.packetsSent - this.#sentBefore,
+      kernelDrops: this.#sockets.kernelDrops - this.#dropsBefore,
+      sendDrops: this.#sockets.sendDrops,
       perNode: isFull ? per : undefined,
       broadcasts: isFull ? this.#broadcasts.counts : undefined,
       loopDelay: { p50: ms(this.#delay.percentile(50)), p99: ms(this.#delay.percentile(99)), max: ms(this.#delay.max) },
@@ -397,11 +345,7 @@ export class LoadThread {
     clearInterval(this.#rejoiner);
     this.#stopHeartbeats?.();
     for (const { driver } of this.#nodes) driver.stop();
-    await Promise.all([
-      this.#streams.close(),
-      this.#translation?.close(),
-      ...this.#sockets.map((socket) => socket.close()),
-    ]);
+    await this.#sockets.close();
   }
 
   /** Integer ms since the start of the thread. */
@@ -412,14 +356,6 @@ export class LoadThread {
   /** The same on the clock that all threads share. */
   #shared(nowMs: number): number {
     return TIME_ORIGIN_MS + this.#time.toClock(nowMs);
-  }
-
-  #packetsSent(): number {
-    return this.#sockets.reduce((sum, { stats }) => sum + stats.packetsSent, 0);
-  }
-
-  #kernelDrops(): number {
-    return this.#sockets.reduce((sum, socket) => sum + socket.kernelDrops(), 0);
   }
 
   #handlers(index: number | undefined): PacketHandlers {
@@ -475,10 +411,9 @@ export class LoadThread {
       soon: this.#clock.soon,
       after: this.#clock.after,
       jobs: localJobs(this.#clock, codec),
-      send: (index, to, bytes) =>
-        nodeAt(index).socket.send(this.#translation?.translate(to) ?? to, bytes, ipOf(index, SOURCE_IP)),
+      send: (index, to, bytes) => this.#sockets.send(index, to, bytes),
       flush: (index) => {
-        if (this.#sockets.length > 1) nodeAt(index).socket.flush();
+        if (!this.#sockets.shared) this.#sockets.of(index).flush();
       },
       connect: (index, to, timeoutMs, done) => {
         // The system of a killed node would refuse connections, but the thread's listener would accept them. So refuse
@@ -487,8 +422,8 @@ export class LoadThread {
         if (this.#tally.isKilled(target) || this.#faults.isLost(this.#now(), index, target, this.#luck))
           setImmediate(done, new Error('connection refused'));
         else
-          void this.#streams
-            .connect(this.#translation?.translate(to) ?? to, timeoutMs, this.#translation ? undefined : ipOf(index))
+          void this.#sockets
+            .connect(index, to, timeoutMs)
             .catch((error: Error) => error)
             .then(done);
       },
@@ -522,7 +457,7 @@ export class LoadThread {
     this.#packetsMs = undefined;
     this.#scheduler.handleCollected();
     this.#isTurnPlanned = false;
-    if (this.#sockets.length === 1) this.#sockets[0]?.flush();
+    this.#sockets.shared?.flush();
   }
 
   /**
@@ -540,8 +475,7 @@ export class LoadThread {
 
   /** Returns true when there are more. */
   #fireTimers(now: number): boolean {
-    const [socket] = this.#sockets;
-    const received = socket instanceof BatchedSocket ? socket.stats.packetsReceived : this.#received;
+    const received = this.#sockets.shared?.stats.packetsReceived ?? this.#received;
     const isDrained = received - this.#receivedBefore < PASS_PACKETS;
     this.#receivedBefore = received;
     const sharedMs = TIME_ORIGIN_MS + performance.now();
@@ -588,24 +522,13 @@ export class LoadThread {
   }
 }
 
-/** The sender of a packet. The socket copies it. */
-const SOURCE_IP = new Uint8Array(4);
 const NONCES = systemNonces();
 /** Space for a heartbeat between nodes with the longest names, encrypted. */
 const HEARTBEAT_BYTES = 144;
 const TIME_ORIGIN_MS = performance.timeOrigin;
-/** Maximum number of streams that others may have open to the nodes of one thread. */
-const STREAMS_MAX = 4096;
-/**
- * Buffer size of the socket that serves all nodes of a thread. In production each node has 2 MiB. Without the necessary
- * privilege the system grants less.
- */
-const BUFFER_BYTES = 256 * 1024 * 1024;
 /** How often to choose nodes that try failed members again, ms. */
 const REJOIN_LOOK_MS = 500;
 /** Time limit for merging all nodes, ms. */
 const MERGE_MS_MAX = 30_000;
-/** A socket delivers at least so many packets before timers have their turn, if it has them. */
-const PASS_PACKETS = 256;
 /** How often timers are checked, ms. */
 const STEP_MS = 4;
