@@ -113,6 +113,10 @@ export class Exchanges {
     this.#options = options;
   }
 
+  get isIdle(): boolean {
+    return this.#exchanges.size === 0;
+  }
+
   hasExchangeWith(peer: string): boolean {
     for (const exchange of this.#exchanges.values()) if (exchange.isOpener && exchange.peer === peer) return true;
     return false;

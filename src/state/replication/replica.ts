@@ -132,6 +132,7 @@ export class Replica {
   #next: string | undefined;
   #exchangeAtMs: number;
   #collectAtMs: number;
+  #wantsExchange = false;
   #wantsFull = false;
   #writtenBefore = 0;
   #isHandedOver = true;
@@ -297,12 +298,17 @@ export class Replica {
     this.spreader.arrival = peer === undefined ? undefined : { nowMs, peer, by: 'exchange' };
     const hasMore = this.#exchanges.work(nowMs);
     this.spreader.arrival = undefined;
+    if (this.#wantsExchange && this.#exchangeAtMs > nowMs + 2 * SOON_MS)
+      this.#exchangeAtMs = nowMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
+    this.#wantsExchange = false;
     return this.#catchUp.advance(nowMs, this.#replicaPeers.nearest) || hasMore;
   }
 
   /** When tick() is due. */
   get dueMs(): number {
-    const ownMs = Math.min(this.#tickMs + SOON_MS, this.#exchangeAtMs, this.#collectAtMs);
+    const isIdle = this.#exchanges.isIdle && !this.store.awaitsTime && this.#given === 0;
+    const checkMs = isIdle ? Number.POSITIVE_INFINITY : this.#tickMs + SOON_MS;
+    const ownMs = Math.min(checkMs, this.#exchangeAtMs, this.#collectAtMs);
     return Math.min(ownMs, this.spreader.dueMs, this.#exchanges.dueMs, this.#history.dueMs);
   }
 
@@ -414,8 +420,7 @@ export class Replica {
   }
 
   #exchangeSoon(): void {
-    if (this.#options.intervalMs === 0 || this.#exchangeAtMs <= this.#tickMs + 2 * SOON_MS) return;
-    this.#exchangeAtMs = this.#tickMs + Math.floor(SOON_MS * (1 + this.#prng.unit()));
+    this.#wantsExchange = this.#options.intervalMs > 0;
   }
 
   #hear(arrival: Arrival, body: Uint8Array): void {

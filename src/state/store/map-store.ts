@@ -388,6 +388,11 @@ export class MapStore implements ReconcileStore {
 
   // Expiry
 
+  /** True when the passing of time alone can change a record. */
+  get awaitsTime(): boolean {
+    return this.#sets.hasEndings || this.restamper.hasWork;
+  }
+
   /** Removes expired values, and corrects our stamps when the time has jumped. */
   sweep(): void {
     const { wallMs } = this;

@@ -35,6 +35,11 @@ export class Restamper {
     this.#writers = writers;
   }
 
+  /** True while repair() or tick() has something left to do. */
+  get hasWork(): boolean {
+    return this.#pending !== undefined || this.#deferred.size > 0;
+  }
+
   /** The machine's clock has jumped. */
   doubt(): void {
     this.#trusted = this.#writers.sequences();

@@ -93,6 +93,10 @@ export class SlotSets {
     else if (expiryOf(value) > 0) this.#endings.remove(secondOf(value), slot);
   }
 
+  get hasEndings(): boolean {
+    return !this.#endings.ids().next().done;
+  }
+
   /** Slots of values that have expired by now. Looks only once a second. */
   ended(wallMs: number): number[] {
     const second = Math.floor(wallMs / SECOND_MS);
