@@ -12,7 +12,7 @@ class BroadcastQueue : public KernelHandle<BroadcastQueue, kernels::BroadcastQue
  public:
   static constexpr uint32_t kClassId = layout::kernel_id::broadcastQueue;
 
-  explicit BroadcastQueue(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+  explicit BroadcastQueue(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
   /// (count: u32) -> number of items queued.
   Napi::Value enqueue(const Napi::CallbackInfo& info) {
@@ -74,7 +74,7 @@ class BroadcastQueue : public KernelHandle<BroadcastQueue, kernels::BroadcastQue
 inline void register_broadcast_queue(Napi::Env env, AddonData& data, Napi::Object exports) {
   BroadcastQueue::define(
       env, data, exports, "BroadcastQueue",
-      {BroadcastQueue::method<&BroadcastQueue::rehome>("rehome"),
+      {BroadcastQueue::method<&BroadcastQueue::set_arena>("setArena"),
        BroadcastQueue::method<&BroadcastQueue::enqueue>("enqueue"),
        BroadcastQueue::method<&BroadcastQueue::relay>("relay"), BroadcastQueue::method<&BroadcastQueue::fill>("fill"),
        BroadcastQueue::method<&BroadcastQueue::invalidate>("invalidate"),

@@ -12,7 +12,7 @@ class Delta : public KernelHandle<Delta, kernels::Delta> {
  public:
   static constexpr uint32_t kClassId = layout::kernel_id::delta;
 
-  explicit Delta(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+  explicit Delta(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
   /// (table: MemberTable, first: u32, count: u32, budgetBytes: u32) -> number of slots that are done.
   Napi::Value encode(const Napi::CallbackInfo& info) {
@@ -47,7 +47,7 @@ class Delta : public KernelHandle<Delta, kernels::Delta> {
 
 inline void register_delta(Napi::Env env, AddonData& data, Napi::Object exports) {
   Delta::define(env, data, exports, "Delta",
-                {Delta::method<&Delta::rehome>("rehome"), Delta::method<&Delta::encode>("encode"),
+                {Delta::method<&Delta::set_arena>("setArena"), Delta::method<&Delta::encode>("encode"),
                  Delta::method<&Delta::decode>("decode")});
 }
 

@@ -12,7 +12,7 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
  public:
   static constexpr uint32_t kClassId = layout::kernel_id::digest;
 
-  explicit Digest(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+  explicit Digest(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
   /// (table: MemberTable, rowsMax: u32) -> number of items, or -1.
   Napi::Value hash_table(const Napi::CallbackInfo& info) {
@@ -80,7 +80,7 @@ class Digest : public KernelHandle<Digest, kernels::Digest> {
 
 inline void register_digest(Napi::Env env, AddonData& data, Napi::Object exports) {
   Digest::define(env, data, exports, "Digest",
-                 {Digest::method<&Digest::rehome>("rehome"), Digest::method<&Digest::hash_table>("hashTable"),
+                 {Digest::method<&Digest::set_arena>("setArena"), Digest::method<&Digest::hash_table>("hashTable"),
                   Digest::method<&Digest::range_sums>("rangeSums"), Digest::method<&Digest::sketch>("sketch"),
                   Digest::method<&Digest::peel>("peel"), Digest::method<&Digest::match>("match")});
 }

@@ -7,7 +7,7 @@
 //   class Counter : public KernelHandle<Counter, kernels::Counter> {
 //    public:
 //     static constexpr uint32_t kClassId = layout::kernel_id::counter;  // or class_id in addon_data.hpp
-//     explicit Counter(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+//     explicit Counter(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 //     Napi::Value add(const Napi::CallbackInfo& info) {  // (count: u32) -> number
 //       Args args(info);
 //       const uint32_t count = args.u32(0, "count");
@@ -17,7 +17,7 @@
 //   };
 //   inline void register_counter(Napi::Env env, AddonData& data, Napi::Object exports) {
 //     Counter::define(env, data, exports, "Counter",
-//                     {Counter::method<&Counter::rehome>("rehome"), Counter::method<&Counter::add>("add")});
+//                     {Counter::method<&Counter::set_arena>("setArena"), Counter::method<&Counter::add>("add")});
 //   }
 //   }  // namespace hearsay::binding
 //
@@ -198,7 +198,7 @@ class KernelHandle : public Handle<Derived> {
 
   /// (arena: Uint8Array) -> void. The constructor must call this with its first argument. When it throws, the
   /// handle keeps its old arena.
-  Napi::Value rehome(const Napi::CallbackInfo& info) {
+  Napi::Value set_arena(const Napi::CallbackInfo& info) {
     Arena next;
     if (!next.attach(info, 0, Derived::kClassId)) return {};
     if (!static_cast<Derived*>(this)->attach(next.data(), next.size())) {

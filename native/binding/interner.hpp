@@ -11,7 +11,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
  public:
   static constexpr uint32_t kClassId = layout::kernel_id::interner;
 
-  explicit Interner(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+  explicit Interner(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
   /// (bytes: Uint8Array) -> id with a reference added, or 0.
   Napi::Value intern(const Napi::CallbackInfo& info) {
@@ -50,7 +50,7 @@ class Interner : public KernelHandle<Interner, kernels::Interner> {
 
 inline void register_interner(Napi::Env env, AddonData& data, Napi::Object exports) {
   Interner::define(env, data, exports, "Interner",
-                   {Interner::method<&Interner::rehome>("rehome"), Interner::method<&Interner::intern>("intern"),
+                   {Interner::method<&Interner::set_arena>("setArena"), Interner::method<&Interner::intern>("intern"),
                     Interner::method<&Interner::lookup>("lookup"), Interner::method<&Interner::retain>("retain"),
                     Interner::method<&Interner::release>("release")});
 }

@@ -16,7 +16,7 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
   /// (arena: Uint8Array, names: Interner, profiles: Interner)
   explicit MemberTable(const Napi::CallbackInfo& info) : KernelHandle(info) {
     if (info.Env().IsExceptionPending()) return;
-    if (names_.set(info, 1, "names") && profiles_.set(info, 2, "profiles")) rehome(info);
+    if (names_.set(info, 1, "names") && profiles_.set(info, 2, "profiles")) set_arena(info);
   }
 
   bool attach(uint8_t* data, size_t size) { return kernel_.attach(data, size, names_->kernel(), profiles_->kernel()); }
@@ -137,7 +137,7 @@ class MemberTable : public KernelHandle<MemberTable, kernels::MemberTable> {
 inline void register_member_table(Napi::Env env, AddonData& data, Napi::Object exports) {
   MemberTable::define(
       env, data, exports, "MemberTable",
-      {MemberTable::method<&MemberTable::rehome>("rehome"), MemberTable::method<&MemberTable::merge>("merge"),
+      {MemberTable::method<&MemberTable::set_arena>("setArena"), MemberTable::method<&MemberTable::merge>("merge"),
        MemberTable::method<&MemberTable::accuse>("accuse"), MemberTable::method<&MemberTable::next_probe>("nextProbe"),
        MemberTable::method<&MemberTable::set_own_ext>("setOwnExt"),
        MemberTable::method<&MemberTable::note_ext>("noteExt"), MemberTable::method<&MemberTable::copy_rows>("copyRows"),

@@ -11,7 +11,7 @@ class PacketCodec : public KernelHandle<PacketCodec, kernels::PacketCodec> {
  public:
   static constexpr uint32_t kClassId = layout::kernel_id::packetCodec;
 
-  explicit PacketCodec(const Napi::CallbackInfo& info) : KernelHandle(info) { rehome(info); }
+  explicit PacketCodec(const Napi::CallbackInfo& info) : KernelHandle(info) { set_arena(info); }
 
   /// (count: u32, first: u32) -> number of records.
   Napi::Value index(const Napi::CallbackInfo& info) {
@@ -66,7 +66,7 @@ class PacketCodec : public KernelHandle<PacketCodec, kernels::PacketCodec> {
 inline void register_packet_codec(Napi::Env env, AddonData& data, Napi::Object exports) {
   PacketCodec::define(
       env, data, exports, "PacketCodec",
-      {PacketCodec::method<&PacketCodec::rehome>("rehome"), PacketCodec::method<&PacketCodec::index>("index"),
+      {PacketCodec::method<&PacketCodec::set_arena>("setArena"), PacketCodec::method<&PacketCodec::index>("index"),
        PacketCodec::method<&PacketCodec::index_state>("indexState"),
        PacketCodec::method<&PacketCodec::skip_structs>("skipStructs"),
        PacketCodec::method<&PacketCodec::decompress>("decompress"),

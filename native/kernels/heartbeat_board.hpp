@@ -3,7 +3,6 @@
 #pragma once
 
 #include <algorithm>
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -193,7 +192,11 @@ class HeartbeatBoard {
     const double every_ms = get(at + board_row::every_ms);
     // The phase is kept. Otherwise all rows would fall into step after a pause.
     const double due_ms = get(send_at(row));
-    set(send_at(row), due_ms + (std::floor((now_ms - due_ms) / every_ms) + 1) * every_ms);
+    const double periods = (now_ms - due_ms) / every_ms;
+    // From 2^53 on every double is an integer. A NaN fails the comparison too.
+    const double missed =
+        periods >= 0 && periods < 0x1p53 ? static_cast<double>(static_cast<uint64_t>(periods)) : periods;
+    set(send_at(row), due_ms + (missed + 1) * every_ms);
     add(at + board_row::sent, 1);
     return datagram(datagram_at(row, 1));
   }

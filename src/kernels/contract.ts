@@ -86,12 +86,14 @@ export const PICK = {
 
 interface Kernel {
   readonly backend: BackendName;
+  /** The addon's object. A twin has none. */
+  readonly handle?: object;
   readonly arena: Arena;
-  /** Views of the arena. rehome() replaces them. */
+  /** Views of the arena. setArena() replaces them. */
   readonly u8: Uint8Array;
   readonly u32: Uint32Array;
   /** Continues in a larger arena made by grow.ts. The old one is no longer used. */
-  rehome(arena: Arena): void;
+  setArena(arena: Arena): void;
 }
 
 /**

@@ -17,6 +17,7 @@ import type { PacketHandlers } from '../transport/packet-socket.ts';
 import type { StreamConnection } from '../transport/stream-connection.ts';
 import type { Address } from '../util/address.ts';
 import { Prng } from '../util/prng.ts';
+import { addonSeal } from '../wire/addon-seal.ts';
 import { STATUS } from '../wire/constants.ts';
 import { systemNonces } from '../wire/crypto.ts';
 import { Keyring } from '../wire/keyring.ts';
@@ -138,7 +139,7 @@ export class LoadThread {
   #startEngine(index: number, seed: number, shared: EngineKernels | undefined): LoadNode {
     const { engine, kernels } = this.#makeEngine(index, seed, shared);
     this.#world ??= this.#makeWorld(kernels);
-    this.#sockets.shared?.absorbInto(index, kernels.table, sealOptionsOf(engine.config, kernels));
+    this.#sockets.shared?.absorbInto(index, kernels.table, addonSeal(sealOptionsOf(engine.config, kernels)));
     return {
       index,
       pausedUntilMs: 0,

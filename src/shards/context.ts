@@ -65,8 +65,8 @@ export class Context {
     this.port = port;
     this.clock = port.clock;
     this.hosts = new HostList(name, port);
-    this.prng = new Prng(hashOf(`${port.node}/${port.life}/${name}`));
-    this.record = callerRecord(port.life);
+    this.prng = new Prng(hashOf(`${port.node}/${port.bootId}/${name}`));
+    this.record = callerRecord(port.bootId);
   }
 
   get isDraining(): boolean {

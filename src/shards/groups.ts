@@ -109,7 +109,7 @@ export class Groups {
   readonly #onControl: Handler = (from, body, reply) => {
     const group = this.all.get(nameOf(body));
     if (group) void group.onControl(from, body).then(reply);
-    else absentHandler(SERVICE.shardControl, this.#port.life)?.(from, body, reply);
+    else absentHandler(SERVICE.shardControl, this.#port.bootId)?.(from, body, reply);
   };
 }
 

@@ -68,7 +68,7 @@ export class HostList {
       // An earlier release passes records on without the fields that it does not know.
       if ((order || Object.keys(record).length - Object.keys(known).length) <= 0) return;
     } else if (known && !isFirstHand) {
-      const bootId = this.#port.member(member)?.life;
+      const bootId = this.#port.member(member)?.bootId;
       if (record.life !== bootId && (known.life === bootId || record.life < known.life)) return;
     }
     this.#records.set(member, record);
@@ -110,8 +110,8 @@ export class HostList {
     const port = this.#port;
     const living: Host[] = [];
     for (const [name, record] of this.#records) {
-      const member = name === port.node ? { life: port.life } : port.member(name);
-      const isReplaced = record.stage === STAGE.caller || record.life < (member?.life ?? 0);
+      const member = name === port.node ? { bootId: port.bootId } : port.member(name);
+      const isReplaced = record.stage === STAGE.caller || record.life < (member?.bootId ?? 0);
       if (member && !isReplaced) {
         living.push({ name, ...record });
         this.#departures.delete(name);

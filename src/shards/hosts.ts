@@ -15,6 +15,7 @@ export const VERSION = 2;
 
 /** What a process says about itself, in the map and in each control message. */
 export interface HostRecord {
+  /** The process's boot id, under its name on the wire. */
   readonly life: number;
   readonly stage: number;
   /** When it became a host, ms since 1970. */

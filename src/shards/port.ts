@@ -8,7 +8,7 @@ import type { Nesting } from './nesting.ts';
 export interface LivingMember {
   readonly isSuspect: boolean;
   /** When its process started; undefined when we have not heard it. */
-  readonly life: number | undefined;
+  readonly bootId: number | undefined;
 }
 
 /** The replicated map in which each host keeps one record per name. */
@@ -29,7 +29,7 @@ export interface HostMap {
 export interface ShardsPort {
   readonly node: string;
   /** When this process started. It tells the processes of one name apart. */
-  readonly life: number;
+  readonly bootId: number;
   readonly clock: Clock;
   readonly calls: Pick<Calls, 'request' | 'replaceLink'>;
   readonly map: HostMap;

@@ -67,7 +67,7 @@ export class Presence {
   nextGeneration(): number {
     const { clock, port } = this.#context;
     const round = Math.max(roundOf(this.generation) + 1, Math.floor(clock.wallMs() / GENERATION_MS));
-    this.witness(round * GENERATION_STEP + (hashOf(`${port.node}/${port.life}`) % GENERATION_STEP));
+    this.witness(round * GENERATION_STEP + (hashOf(`${port.node}/${port.bootId}`) % GENERATION_STEP));
     return this.generation;
   }
 

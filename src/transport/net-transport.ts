@@ -2,13 +2,12 @@ import type { MemberTable } from '../kernels/contract.ts';
 import type { Address } from '../util/address.ts';
 import { HearsayError } from '../util/errors.ts';
 import { AS_IS, choice, type Forms, MS, NUMBER, readOptions } from '../util/options.ts';
-import type { SealOptions } from '../wire/packet.ts';
 import { type Heartbeats, tendByTimer } from './heartbeat-timer.ts';
 import { type NativeUdpConstructor, nativeUdp } from './native.ts';
 import { newPacketStats, type PacketHandlers, type PacketSocket, type PacketStats } from './packet-socket.ts';
 import { TcpEndpoint, type TcpOptions } from './tcp.ts';
 import type { StreamConnection, Transport, TransportHandlers, TransportStats } from './transport.ts';
-import { BatchedSocket } from './udp-batched.ts';
+import { BatchedSocket, type FollowSeal } from './udp-batched.ts';
 import { DgramSocket } from './udp-dgram.ts';
 
 /**
@@ -132,10 +131,13 @@ export class NetTransport implements Transport {
    * the usual datagrams. Call this after start().
    * @internal
    */
-  keepHeartbeats(heartbeats: Heartbeats, table: MemberTable, seal: SealOptions): void {
+  keepHeartbeats(
+    heartbeats: Heartbeats,
+    intake?: { readonly table: MemberTable; readonly followSeal: FollowSeal },
+  ): void {
     if (this.#packets instanceof BatchedSocket) {
       this.#packets.keepHeartbeats(heartbeats);
-      this.#packets.absorbInto(0, table, seal);
+      if (intake) this.#packets.absorbInto(0, intake.table, intake.followSeal);
       return;
     }
     this.#heartbeats = heartbeats;

@@ -1,11 +1,7 @@
 import type { MemberTable } from '../kernels/contract.ts';
-import { NativeMemberTable } from '../kernels/native/member-table.ts';
 import { lend } from '../kernels/native.ts';
 import type { Address } from '../util/address.ts';
 import { formatAddress } from '../util/address.ts';
-import { cipherOf, encryptionVersion, nonceStateOf } from '../wire/crypto.ts';
-import { labelHeader } from '../wire/label.ts';
-import type { SealOptions } from '../wire/packet.ts';
 import { peerAddresses, v4Word } from './address-cache.ts';
 import type { Heartbeats } from './heartbeat-timer.ts';
 import type { NativeUdpConstructor, NativeUdpSocket } from './native.ts';
@@ -42,6 +38,9 @@ class Ring {
 let threadRing: Ring | undefined;
 /** The destination address of the current packet. */
 const localIp = new Uint8Array(4);
+
+/** Calls `use` at once and whenever the keys change, until the function that it returns is called. */
+export type FollowSeal = (use: NativeUdpSocket['useSeal']) => (() => void) | undefined;
 
 /**
  * UDP through the addon: up to 64 datagrams per native call and system call, in both directions. Linux only.
@@ -120,13 +119,15 @@ export class BatchedSocket implements PacketSocket {
    * From now on the addon finishes the usual datagrams for this row of the board, if the table is the addon's. Call this
    * after keepHeartbeats(), with the same seal for all rows.
    */
-  absorbInto(row: number, table: MemberTable, seal: SealOptions): void {
-    if (!(table instanceof NativeMemberTable)) return;
-    this.#socket?.useTable(row, table.handle);
+  absorbInto(row: number, { handle }: MemberTable, followSeal: FollowSeal): void {
+    if (handle === undefined) return;
+    this.#socket?.useTable(row, handle);
     if (this.#hasSeal) return;
     this.#hasSeal = true;
-    this.#announceSeal(seal);
-    this.#stopFollowingKeys = seal.keyring?.onPrimary(() => this.#announceSeal(seal));
+    this.#stopFollowingKeys = followSeal((cipher, header, label, nonces) => {
+      lend(nonces.buffer as ArrayBuffer);
+      this.#socket?.useSeal(cipher, header, label, nonces);
+    });
   }
 
   send(to: Address, bytes: Uint8Array, sourceIp?: Uint8Array): void {
@@ -287,16 +288,6 @@ export class BatchedSocket implements PacketSocket {
     this.#received = Math.max(0, count);
     if (count < 0) this.#handlers.error(new Error(`receiving failed: errno ${-count}`));
     return count > 0;
-  }
-
-  /** The addon answers pings only where datagrams are sealed in the same way in both directions. */
-  #announceSeal({ keyring, label, nonces, protocolVersion, skipInboundLabelCheck, verifyOutgoing }: SealOptions): void {
-    const none = new Uint8Array(0);
-    const isSymmetric = verifyOutgoing && !skipInboundLabelCheck && encryptionVersion(protocolVersion) === 1;
-    const state = (isSymmetric && nonceStateOf(nonces)) || none;
-    const cipher = keyring?.primary ? cipherOf(keyring.primary) : null;
-    lend(state.buffer as ArrayBuffer);
-    this.#socket?.useSeal(cipher, skipInboundLabelCheck ? none : labelHeader(label), label, state);
   }
 
   /** Returns the number of datagrams. */

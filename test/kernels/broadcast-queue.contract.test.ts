@@ -276,7 +276,7 @@ describe.each(ENGINES)('BroadcastQueue on %s: arenas', (engine) => {
       enqueue(each, items);
       drainOnce(each, 5, 30);
     }
-    queue.rehome(grownBroadcastQueueArena(queue.arena, { capacity: 100, heapBytes: 1 << 17, outBytes: 1 << 17 }));
+    queue.setArena(grownBroadcastQueueArena(queue.arena, { capacity: 100, heapBytes: 1 << 17, outBytes: 1 << 17 }));
     expect(queue.capacity).toBe(100);
     expect(queue.outBytes).toBe(1 << 17);
     for (const each of [queue, control]) enqueue(each, [{ key: 3000, bytes: message(9, 40) }]);
@@ -287,7 +287,7 @@ describe.each(ENGINES)('BroadcastQueue on %s: arenas', (engine) => {
   test('packets that were made before the queue grew are still there', () => {
     const queue = makeQueue(engine);
     fill(queue, [{ limit: 0, lead: message(77, 9) }], 4);
-    queue.rehome(grownBroadcastQueueArena(queue.arena, { capacity: 1000 }));
+    queue.setArena(grownBroadcastQueueArena(queue.arena, { capacity: 1000 }));
     const offset = word(queue, queue.packetsOffset);
     expect(queue.u8.slice(offset, offset + 9)).toEqual(message(77, 9));
   });
@@ -311,7 +311,7 @@ describe.each(ENGINES)('BroadcastQueue on %s: arenas', (engine) => {
     const queue = makeQueue(engine);
     const broken = createBroadcastQueueArena(DEFAULT_SIZES);
     new Uint32Array(broken)[offset / 4] = value;
-    expect(() => queue.rehome(broken)).toThrow(expect.objectContaining({ code: 'ERR_ARENA_INVALID' }));
+    expect(() => queue.setArena(broken)).toThrow(expect.objectContaining({ code: 'ERR_ARENA_INVALID' }));
     expect(() => attach(engine, broken)).toThrow(expect.objectContaining({ code: 'ERR_ARENA_INVALID' }));
     enqueue(queue, [{ bytes: message(3, 10) }]);
     expect(drainOnce(queue)).toEqual([3]);

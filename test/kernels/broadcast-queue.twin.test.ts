@@ -42,8 +42,8 @@ describe('native and TypeScript broadcast queues', () => {
               capacity: sizes.capacity + prng.below(20),
               heapBytes: sizes.heapBytes + prng.below(500),
             };
-            twin.rehome(grownBroadcastQueueArena(twin.arena, sizes));
-            native.rehome(grownBroadcastQueueArena(native.arena, sizes));
+            twin.setArena(grownBroadcastQueueArena(twin.arena, sizes));
+            native.setArena(grownBroadcastQueueArena(native.arena, sizes));
           }
         }
       }

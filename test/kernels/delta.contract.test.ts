@@ -22,7 +22,7 @@ function filled(engine: (typeof ENGINES)[number], members: number): { rig: SyncR
 /** Puts a block into the codec's inbox and reads it. */
 function read(rig: SyncRig, codec: PacketCodec, block: Uint8Array): number {
   if (codec.inboxBytes < block.length || codec.u32[CODEC.scratchBytes >>> 2] !== 1 << 20) {
-    codec.rehome(grownPacketCodecArena(codec.arena, { inboxBytes: block.length, scratchBytes: 1 << 20 }));
+    codec.setArena(grownPacketCodecArena(codec.arena, { inboxBytes: block.length, scratchBytes: 1 << 20 }));
   }
   codec.u8.set(block, codec.inboxOffset);
   return rig.delta.decode(codec, 0, block.length);

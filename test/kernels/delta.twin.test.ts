@@ -26,7 +26,7 @@ describe.skipIf(ENGINES.length < 2)('delta kernels in TypeScript and C++', () =>
         const rig = new SyncRig(engine, options, {}, sizes);
         rig.merge(1, specs);
         stir(rig, specs, new Prng(seedOfStir));
-        rig.codec.rehome(grownPacketCodecArena(rig.codec.arena, { inboxBytes: 65536, scratchBytes: 65536 }));
+        rig.codec.setArena(grownPacketCodecArena(rig.codec.arena, { inboxBytes: 65536, scratchBytes: 65536 }));
         return { rig, blocks: rig.encode(rig.used(), budget, seed % 4 !== 0) };
       });
       const [js, native] = rigs as [(typeof rigs)[0], (typeof rigs)[0]];

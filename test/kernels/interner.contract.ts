@@ -130,7 +130,7 @@ export function internerContract(backend: string, make: (arena: Arena) => Intern
       const interner = create({ capacity: 4, heapBytes: 64 });
       for (const text of ['a', 'b', 'c', 'd']) interner.intern(bytesOf(text));
       interner.release(2);
-      interner.rehome(grownInternerArena(interner.arena, { capacity: 100, heapBytes: 4096 }));
+      interner.setArena(grownInternerArena(interner.arena, { capacity: 100, heapBytes: 4096 }));
       expect(interner.capacity).toBe(100);
       expect(['a', 'c', 'd'].map((text) => interner.lookup(bytesOf(text)))).toEqual([1, 3, 4]);
       expect(interner.intern(bytesOf('e'))).toBe(2);

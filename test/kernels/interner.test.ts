@@ -67,7 +67,7 @@ if (ENGINES.length > 1)
         }
         if (step % 4000 === 3999) {
           const larger = { capacity: js.capacity + 5, heapBytes: 800 + Math.floor(step / 4) };
-          for (const one of pair) one.rehome(grownInternerArena(one.arena, larger));
+          for (const one of pair) one.setArena(grownInternerArena(one.arena, larger));
         }
         if (Buffer.compare(Buffer.from(js.arena as ArrayBuffer), Buffer.from(native.arena as ArrayBuffer)) !== 0) {
           expect.fail(`arenas differ after call ${step}`);

@@ -60,7 +60,7 @@ describe.runIf(loadNative().addon)('both interners', () => {
         if (kind === 'release') held = held.toSpliced(held.indexOf(result), 1);
         if (at === STEPS / 2) {
           for (const interner of pair)
-            interner.rehome(grownInternerArena(interner.arena, { capacity: 40, heapBytes: 16_384 }));
+            interner.setArena(grownInternerArena(interner.arena, { capacity: 40, heapBytes: 16_384 }));
         }
       }
       expect(held.length, `seed ${seed}`).toBeGreaterThan(0);

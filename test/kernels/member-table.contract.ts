@@ -244,7 +244,7 @@ export function memberTableContract(engine: TableEngine): void {
       bring(rig, 0, 'n1', STATUS.alive, 1);
       const forged = alive('n1', 0xffffffff, { meta: 'longer than what is left of the heap for profiles' });
       expect([rig.merge(1000, [forged]), rig.word(TABLE.need)]).toEqual([0, NEED.profiles]);
-      rig.profiles.rehome(grownInternerArena(rig.profiles.arena, { heapBytes: 1024 }));
+      rig.profiles.setArena(grownInternerArena(rig.profiles.arena, { heapBytes: 1024 }));
       rig.merge(1000, [forged]);
       expect(rig.row('n1')?.incarnation).toBe(1 + LEAP_MAX);
     });
@@ -331,9 +331,9 @@ export function memberTableContract(engine: TableEngine): void {
         expect([rig.live, rig.slot('c'), rig.word(TABLE.outCount)]).toEqual([2, -1, 2]);
         expect([rig.names, rig.profiles].map((interner) => interner.u32[HEADER.live >>> 2])).toEqual([2, 2]);
 
-        rig.names.rehome(grownInternerArena(rig.names.arena, { capacity: 16, heapBytes: 1024 }));
-        rig.profiles.rehome(grownInternerArena(rig.profiles.arena, { capacity: 16, heapBytes: 1024 }));
-        rig.table.rehome(grownMemberTableArena(rig.table.arena, { capacity: 8, nameCapacity: 16 }));
+        rig.names.setArena(grownInternerArena(rig.names.arena, { capacity: 16, heapBytes: 1024 }));
+        rig.profiles.setArena(grownInternerArena(rig.profiles.arena, { capacity: 16, heapBytes: 1024 }));
+        rig.table.setArena(grownMemberTableArena(rig.table.arena, { capacity: 8, nameCapacity: 16 }));
         expect(rig.table.merge(0, rig.codec, 2, 2, 0)).toBe(2);
         expect(['a', 'b', 'c', 'd'].map((name) => rig.row(name)?.ip[3])).toEqual([0, 1, 2, 3]);
         expect(rig.word(TABLE.need)).toBe(NEED.none);

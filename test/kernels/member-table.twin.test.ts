@@ -116,18 +116,18 @@ function grow(rig: Rig, need: number, by: number): void {
   const { table, names, profiles } = rig;
   const bigger = (field: number): number => rig.word(field) + by;
   if (need === NEED.rows)
-    table.rehome(
+    table.setArena(
       grownMemberTableArena(table.arena, { capacity: table.capacity + by, pickCapacity: bigger(TABLE.pickCapacity) }),
     );
-  if (need === NEED.out) table.rehome(grownMemberTableArena(table.arena, { outCapacity: bigger(TABLE.outCapacity) }));
+  if (need === NEED.out) table.setArena(grownMemberTableArena(table.arena, { outCapacity: bigger(TABLE.outCapacity) }));
   if (need === NEED.names) {
-    names.rehome(
+    names.setArena(
       grownInternerArena(names.arena, { capacity: names.capacity + by, heapBytes: 32 * (names.capacity + by) + 512 }),
     );
-    table.rehome(grownMemberTableArena(table.arena, { nameCapacity: names.capacity }));
+    table.setArena(grownMemberTableArena(table.arena, { nameCapacity: names.capacity }));
   }
   if (need === NEED.profiles) {
-    profiles.rehome(
+    profiles.setArena(
       grownInternerArena(profiles.arena, {
         capacity: profiles.capacity + by,
         heapBytes: 160 * (profiles.capacity + by) + 512,

@@ -254,7 +254,7 @@ export function memberTableWalkContract(engine: TableEngine): void {
         rig.start();
         fill(rig, 10);
       }
-      grow.table.rehome(grownMemberTableArena(grow.table.arena, { capacity: 64, nameCapacity: 64 }));
+      grow.table.setArena(grownMemberTableArena(grow.table.arena, { capacity: 64, nameCapacity: 64 }));
       expect(new Uint8Array(grow.table.arena)).toEqual(new Uint8Array(stay.table.arena));
       for (const rig of [stay, grow]) rig.table.nextProbe(1, 1);
       expect(new Uint8Array(grow.table.arena)).toEqual(new Uint8Array(stay.table.arena));

@@ -176,7 +176,7 @@ export function packetCodecBodyContract(name: string, make: MakeCodec): void {
       const codec = createCodec(make, { recordCapacity: 1 });
       const datagram = compound(ping(), suspect());
       expect(indexed(codec, datagram).codes).toEqual([REJECT.oversized]);
-      codec.rehome(grownPacketCodecArena(codec.arena, { recordCapacity: 8, inboxBytes: 200_000 }));
+      codec.setArena(grownPacketCodecArena(codec.arena, { recordCapacity: 8, inboxBytes: 200_000 }));
       expect(codec.recordCapacity).toBe(8);
       expect(codec.inboxBytes).toBe(200_000);
       expect(codec.index(1)).toBe(2);
@@ -188,9 +188,9 @@ export function packetCodecBodyContract(name: string, make: MakeCodec): void {
       const body = concatBytes([nodeState(), nodeState({ Meta: [1] })]);
       deliverState(codec, body);
       expect(codec.indexState(0, 2)).toBe(-REJECT.oversized);
-      codec.rehome(grownPacketCodecArena(codec.arena, { recordCapacity: 2 }));
+      codec.setArena(grownPacketCodecArena(codec.arena, { recordCapacity: 2 }));
       expect(codec.indexState(0, 2)).toBe(-REJECT.oversized);
-      codec.rehome(grownPacketCodecArena(codec.arena, { scratchBytes: 1 }));
+      codec.setArena(grownPacketCodecArena(codec.arena, { scratchBytes: 1 }));
       expect(codec.indexState(0, 2)).toBe(body.length);
     });
 

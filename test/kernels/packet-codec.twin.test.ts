@@ -139,7 +139,7 @@ describe.runIf(hasNativeClass('PacketCodec'))(`packet codec, twin against native
       for (const codec of [twin, native]) {
         deliver(codec, batch);
         codec.index(batch.length);
-        codec.rehome(grownPacketCodecArena(codec.arena, larger));
+        codec.setArena(grownPacketCodecArena(codec.arena, larger));
         codec.index(batch.length);
       }
       expect(sameArena(twin, native), `round ${round}`).toBe(true);

@@ -22,7 +22,7 @@ const stages = [
   'created',
   'held',
   'used',
-  'rehomed',
+  'moved',
   'construction failed',
   'collected',
   'collected but not finalized',

@@ -147,7 +147,7 @@ describe.runIf(loadNative().addon)('memory of arenas and handles', () => {
       gone = true;
     });
     registry.register(interner.arena, undefined);
-    interner.rehome(createInternerArena({ ...options, capacity: 128 }));
+    interner.setArena(createInternerArena({ ...options, capacity: 128 }));
     expect(await collectUntil(() => gone)).toBe(true);
     expect(interner.intern(bytesOf('new home'))).toBe(1);
   });

@@ -149,11 +149,11 @@ describe.runIf(addon)('attaching an arena', () => {
     const bytes = arenaOf();
     const handle = new Interner(bytes) as unknown as {
       intern(name: Uint8Array): number;
-      rehome(arena: Uint8Array): void;
+      setArena(arena: Uint8Array): void;
       lookup(name: Uint8Array): number;
     };
     const id = handle.intern(new Uint8Array([1, 2, 3]));
-    expect(() => handle.rehome(word(bytes.slice(), HEADER.magic, 0))).toThrow(/wrong magic/);
+    expect(() => handle.setArena(word(bytes.slice(), HEADER.magic, 0))).toThrow(/wrong magic/);
     expect(handle.lookup(new Uint8Array([1, 2, 3]))).toBe(id);
   });
 });

@@ -94,7 +94,7 @@ describe('packets', () => {
 
   it('a flood of new names makes the news queue grow in few steps, because each step copies it', () => {
     const { group, a } = single({ probeIntervalMs: 0, gossipIntervalMs: 0 });
-    const steps = vi.spyOn(a.kernels.queue, 'rehome');
+    const steps = vi.spyOn(a.kernels.queue, 'setArena');
     for (let i = 0; i < 10_000; i++) group.inject(a.address, a, alive(`ghost ${i}`, 1));
     expect(a.kernels.queue.capacity).toBe(ENTRIES_MAX);
     expect(steps.mock.calls.length).toBeLessThan(16);

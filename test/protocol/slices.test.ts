@@ -1,7 +1,7 @@
 // @module-tag slow
 // Urgent news in two hops, beats, and suspicions with witnesses (protocol §24), in simulated clusters.
 import { describe, expect, it } from 'vitest';
-import { sliceRank } from '../../src/kernels/js/ring-search.ts';
+import { sliceRank } from '../../src/kernels/arenas/ring-search.ts';
 import { sliceBits } from '../../src/protocol/fast/slice-leaders.ts';
 import { type SimNode, Simulation, type SimulationOptions } from '../../src/sim/index.ts';
 import { bytesOf } from '../../src/util/bytes.ts';

@@ -11,6 +11,7 @@ import { nativeUdp } from '../../src/transport/native.ts';
 import { BatchedSocket } from '../../src/transport/udp-batched.ts';
 import { bytesOf, toHex } from '../../src/util/bytes.ts';
 import { Prng } from '../../src/util/prng.ts';
+import { addonSeal } from '../../src/wire/addon-seal.ts';
 import { EVIDENCE, EXT, MESSAGE, REPAIR_BIT } from '../../src/wire/constants.ts';
 import { systemNonces } from '../../src/wire/crypto.ts';
 import { encodeDigests } from '../../src/wire/digests.ts';
@@ -61,7 +62,7 @@ async function setUp(key, label, members) {
   const socket = new BatchedSocket({ ip: LOCALHOST, port: 0 }, handlers, nativeUdp());
   const { port } = await socket.open();
   socket.keepHeartbeats({ board: native.board, now: () => 0, alarm() {} });
-  socket.absorbInto(0, native.kernels.table, native.options);
+  socket.absorbInto(0, native.kernels.table, addonSeal(native.options));
   const other = createSocket('udp4').bind(0, '127.0.0.1');
   await once(other, 'listening');
   onTestFinished(() => socket.close().then(() => void other.close()));

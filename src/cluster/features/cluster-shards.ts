@@ -198,7 +198,7 @@ export class ClusterShards {
     if (cluster.isStopped) throw stopped();
     this.#groups ??= new Groups({
       node: cluster.name,
-      life: this.#bootId,
+      bootId: this.#bootId,
       clock: this.#clock,
       map: hostMapOf(cluster.map(HOSTS_MAP, cluster.mapNames().includes(HOSTS_MAP) ? undefined : MAP_OPTIONS)),
       calls: this.#links.calls,
@@ -207,7 +207,7 @@ export class ClusterShards {
       member: (name) => {
         const member = cluster.member(name);
         if (!member || !isLiving(member) || this.#isInLostZone(member)) return undefined;
-        return { isSuspect: member.status === 'suspect', life: member.startedAt };
+        return { isSuspect: member.status === 'suspect', bootId: member.startedAt };
       },
       absence: (name) => {
         const member = cluster.member(name);

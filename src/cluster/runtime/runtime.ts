@@ -21,6 +21,7 @@ import type { Transport, TransportHandlers } from '../../transport/transport.ts'
 import type { Address } from '../../util/address.ts';
 import { HearsayError } from '../../util/errors.ts';
 import { Prng } from '../../util/prng.ts';
+import { addonSeal } from '../../wire/addon-seal.ts';
 import { Keyring } from '../../wire/keyring.ts';
 import { stopped } from '../bridge/abort.ts';
 import type { RuntimeCommandName, RuntimeCommands, RuntimeHello, RuntimeSink } from '../bridge/bridge.ts';
@@ -279,12 +280,8 @@ export class NodeRuntime {
     const board = new HeartbeatBoard(ONE_ROW);
     board.setClock(performance.now() - this.#startedMs);
     const alarm = (): void => this.#driver.onAlarm(board);
-    const seal = sealOptionsOf(config, this.#kernels);
-    (this.#transport as NetTransport).keepHeartbeats(
-      { board, now: () => this.#now(), alarm },
-      this.#kernels.table,
-      seal,
-    );
+    const intake = { table: this.#kernels.table, followSeal: addonSeal(sealOptionsOf(config, this.#kernels)) };
+    (this.#transport as NetTransport).keepHeartbeats({ board, now: () => this.#now(), alarm }, intake);
     return board.keeper(0);
   }
 

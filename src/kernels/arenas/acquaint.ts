@@ -110,7 +110,7 @@ function install({ table, names, rows, order, slotOf, digests }: Installation, s
   const nameCapacity = Math.max(names.capacity, (table.u32[TABLE.nameCapacity >>> 2] as number) - 1);
   if (count > table.capacity || nameCapacity >= (table.u32[TABLE.nameCapacity >>> 2] as number)) {
     const capacity = Math.max(table.capacity, count);
-    table.rehome(grownMemberTableArena(table.arena, { capacity, nameCapacity }));
+    table.setArena(grownMemberTableArena(table.arena, { capacity, nameCapacity }));
   }
   const { u8, u32, rowsOffset, orderOffset, slotOfOffset } = table;
   u8.set(rows, rowsOffset);

@@ -86,7 +86,7 @@ export function createBroadcastQueueArena(options: BroadcastQueueArenaOptions): 
 }
 
 /**
- * Makes a larger arena with the same content, for rehome(). Sizes that are omitted stay as they are, and none
+ * Makes a larger arena with the same content, for setArena(). Sizes that are omitted stay as they are, and none
  * gets smaller. New messages, requests and finished packets that are not sent yet are copied too.
  */
 export function grownBroadcastQueueArena(old: Arena, sizes: Partial<Sizes>): Arena {

@@ -141,5 +141,5 @@ export function grownPacketCodecArena(arena: Arena, wanted: Partial<PacketCodecO
 /** Call this after a delta push-pull. It shrinks the codec when one very large body has made it grow. */
 export function shrinkStateCodec(codec: PacketCodec): void {
   if (codec.arena.byteLength <= STATE_CODEC_BYTES_MAX) return;
-  codec.rehome(createPacketCodecArena({ ...STATE_CODEC_SIZES, shared: codec.arena instanceof SharedArrayBuffer }));
+  codec.setArena(createPacketCodecArena({ ...STATE_CODEC_SIZES, shared: codec.arena instanceof SharedArrayBuffer }));
 }

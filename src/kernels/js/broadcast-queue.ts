@@ -86,10 +86,10 @@ export class JsBroadcastQueue extends WithSections<BroadcastQueueSections> imple
 
   constructor(arena: Arena) {
     super();
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     const sections = broadcastQueueSections(arena);
     Object.assign(this, sections);
     this.arena = arena;

@@ -52,10 +52,10 @@ export class JsDelta extends WithSections<DeltaSections> implements Delta {
   /** Throws ERR_ARENA_INVALID when createDeltaArena() has not made `arena`. */
   constructor(arena: Arena) {
     super();
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     Object.assign(this, deltaSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);

@@ -35,10 +35,10 @@ export class JsDigest extends WithSections<DigestSections> implements Digest {
   /** Throws ERR_ARENA_INVALID when createDigestArena() has not made `arena`. */
   constructor(arena: Arena) {
     super();
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     Object.assign(this, digestSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);

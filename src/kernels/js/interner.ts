@@ -72,7 +72,7 @@ export class JsInterner implements Interner {
 
   /** Throws ERR_ARENA_INVALID when createInternerArena() has not made `arena`. */
   constructor(arena: Arena) {
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
   get arena(): Arena {
@@ -88,7 +88,7 @@ export class JsInterner implements Interner {
     return this.#capacity;
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     const sections = internerSections(arena);
     this.#arena = arena;
     this.#u8 = new Uint8Array(arena);

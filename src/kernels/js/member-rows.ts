@@ -28,10 +28,10 @@ export class MemberRows {
   #slotOf = 0;
 
   constructor(arena: Arena) {
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     this.sections = memberTableSections(arena);
     this.arena = arena;
     this.u8 = new Uint8Array(arena);

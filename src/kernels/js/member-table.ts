@@ -84,8 +84,8 @@ export class JsMemberTable extends WithSections<MemberTableSections> implements 
     return this.#rows.u32;
   }
 
-  rehome(arena: Arena): void {
-    this.#rows.rehome(arena);
+  setArena(arena: Arena): void {
+    this.#rows.setArena(arena);
     Object.assign(this, this.#rows.sections);
   }
 

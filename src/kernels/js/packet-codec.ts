@@ -33,10 +33,10 @@ export class JsPacketCodec extends WithSections<PacketCodecSections> implements 
   /** Throws ERR_ARENA_INVALID when createPacketCodecArena() has not made `arena`. */
   constructor(arena: Arena) {
     super();
-    this.rehome(arena);
+    this.setArena(arena);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     Object.assign(this, packetCodecSections(arena));
     this.arena = arena;
     this.u8 = new Uint8Array(arena);

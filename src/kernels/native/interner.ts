@@ -29,9 +29,9 @@ export class NativeInterner extends NativeKernel<InternerHandle, InternerSection
     this.twin = new JsInterner(arena);
   }
 
-  override rehome(arena: Arena): void {
-    super.rehome(arena);
-    this.twin.rehome(arena);
+  override setArena(arena: Arena): void {
+    super.setArena(arena);
+    this.twin.setArena(arena);
   }
 
   intern(bytes: Uint8Array): number {

@@ -43,9 +43,9 @@ export class NativeMemberTable extends NativeKernel<MemberTableHandle, MemberTab
     this.#order = new MemberOrder(this.#rows, names.twin, profiles.twin);
   }
 
-  override rehome(arena: Arena): void {
-    super.rehome(arena);
-    this.#rows.rehome(arena);
+  override setArena(arena: Arena): void {
+    super.setArena(arena);
+    this.#rows.setArena(arena);
   }
 
   /** The codec may belong to either backend, because only its arena is read. */

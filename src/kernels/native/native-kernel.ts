@@ -3,7 +3,7 @@ import { lend, nativeClass } from '../native.ts';
 
 /** What all objects of the addon with an arena can do. */
 export interface KernelHandle {
-  rehome(arena: Uint8Array): void;
+  setArena(arena: Uint8Array): void;
 }
 
 class Kernel<Handle extends KernelHandle, Sections> {
@@ -30,10 +30,10 @@ class Kernel<Handle extends KernelHandle, Sections> {
     this.handle = new Handle(this.u8, ...others);
   }
 
-  rehome(arena: Arena): void {
+  setArena(arena: Arena): void {
     const sections = this.#sectionsOf(arena);
     const u8 = lend(arena);
-    this.handle.rehome(u8);
+    this.handle.setArena(u8);
     Object.assign(this, sections);
     this.arena = arena;
     this.u8 = u8;

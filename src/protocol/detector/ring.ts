@@ -1,4 +1,4 @@
-import { nextOnArc } from '../../kernels/js/ring-search.ts';
+import { nextOnArc } from '../../kernels/arenas/ring-search.ts';
 import type { Heartbeat } from '../../transport/heartbeat-keeper.ts';
 import type { Address } from '../../util/address.ts';
 import { ringDistance, ringPosition } from '../../util/ring.ts';

@@ -1,4 +1,4 @@
-import { nextBelowRank, sliceOf, sliceRank } from '../../kernels/js/ring-search.ts';
+import { nextBelowRank, sliceOf, sliceRank } from '../../kernels/arenas/ring-search.ts';
 import { ringPosition } from '../../util/ring.ts';
 import { STATUS } from '../../wire/constants.ts';
 import { FEW_SHARE } from '../base/recent-count.ts';

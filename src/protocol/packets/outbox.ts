@@ -69,7 +69,7 @@ export class Outbox {
     const { queue } = context.kernels;
     const packetBytes = context.config.udpBufferBytes + PACKET_SLACK_BYTES;
     if (queue.outBytes < packetBytes || queue.inBytes < packetBytes) {
-      queue.rehome(grownBroadcastQueueArena(queue.arena, { outBytes: packetBytes, inBytes: packetBytes }));
+      queue.setArena(grownBroadcastQueueArena(queue.arena, { outBytes: packetBytes, inBytes: packetBytes }));
     }
     this.#batchMax = Math.min(queue.requestCapacity, Math.floor(Math.min(queue.outBytes, queue.inBytes) / packetBytes));
   }

@@ -160,7 +160,7 @@ export class UpdateQueue {
     // Both grow together, because each step copies the whole queue.
     const capacity = Math.max(queue.capacity, Math.min(capacityMax, GROWTH * entries));
     const heap = Math.max(heapBytes, Math.min(heapMax, GROWTH * bytes));
-    queue.rehome(grownBroadcastQueueArena(queue.arena, { capacity, heapBytes: (heap + 7) & ~7 }));
+    queue.setArena(grownBroadcastQueueArena(queue.arena, { capacity, heapBytes: (heap + 7) & ~7 }));
     return true;
   }
 }

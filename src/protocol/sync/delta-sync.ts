@@ -419,7 +419,7 @@ export class DeltaSync {
     const { digest } = sync;
     const rows = slotEnd(table);
     if (rows > digest.capacity)
-      digest.rehome(grownDigestArena(digest.arena, { capacity: Math.max(rows, 2 * digest.capacity) }));
+      digest.setArena(grownDigestArena(digest.arena, { capacity: Math.max(rows, 2 * digest.capacity) }));
     keyDigest(digest, key, salt);
     digest.hashTable(table, rowsMax);
     uses.delete(digest);

@@ -278,7 +278,7 @@ export class Merger {
     for (let length = Math.ceil(nodes * usual) + NODE_BYTES; ; length *= 2) {
       const taken = Math.min(length, rest, CALL_BYTES);
       if (codec.inboxBytes < taken || codec.recordCapacity < nodes) {
-        codec.rehome(
+        codec.setArena(
           grownPacketCodecArena(codec.arena, { inboxBytes: taken, scratchBytes: taken, recordCapacity: nodes }),
         );
       }

@@ -25,7 +25,7 @@ export function encodeBlock(
   withStarts = true,
 ): RowBlock {
   const count = Math.min(BLOCK_ROWS, slots.length - first);
-  if (count > delta.capacity) delta.rehome(grownDeltaArena(delta.arena, { capacity: BLOCK_ROWS }));
+  if (count > delta.capacity) delta.setArena(grownDeltaArena(delta.arena, { capacity: BLOCK_ROWS }));
   selectRows(delta, slots.subarray(first, first + count), withStarts);
   const used = delta.encode(table, 0, count, delta.blockBytes);
   return { used, bytes: encodedBlock(delta) };
@@ -36,7 +36,7 @@ export function readBlock({ stateCodec: codec, sync }: EngineKernels, block: Uin
   const needs = blockNeeds(block);
   if (typeof needs === 'number') return needs;
   if (codec.inboxBytes < block.length || codec.recordCapacity < needs.rows || scratchBytes(codec) < needs.textBytes) {
-    codec.rehome(
+    codec.setArena(
       grownPacketCodecArena(codec.arena, {
         inboxBytes: block.length,
         recordCapacity: needs.rows,

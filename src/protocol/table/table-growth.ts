@@ -37,7 +37,7 @@ export function reserveTable({ config, kernels, unverified }: Context, members: 
   for (const interner of [names, profiles]) {
     if (interner.capacity >= capacity) continue;
     const heapBytes = Math.max(interner.u32[INTERNER.heapBytes >>> 2] as number, capacity * USUAL_BYTES);
-    interner.rehome(grownInternerArena(interner.arena, { capacity, heapBytes }));
+    interner.setArena(grownInternerArena(interner.arena, { capacity, heapBytes }));
   }
   moveTable(kernels, before, { capacity, nameCapacity: nameCapacityOf(kernels) });
 }
@@ -74,11 +74,11 @@ function moveTable(
   sizes: GrownMemberTableArenaOptions,
 ): void {
   if (table.arena instanceof SharedArrayBuffer) {
-    if (names.arena === before.names) names.rehome(grownInternerArena(names.arena, {}));
-    if (profiles.arena === before.profiles) profiles.rehome(grownInternerArena(profiles.arena, {}));
+    if (names.arena === before.names) names.setArena(grownInternerArena(names.arena, {}));
+    if (profiles.arena === before.profiles) profiles.setArena(grownInternerArena(profiles.arena, {}));
   }
   const outgrown = table.u32;
-  table.rehome(grownMemberTableArena(table.arena, sizes));
+  table.setArena(grownMemberTableArena(table.arena, sizes));
   bumpArenaEpoch(outgrown, table.u32);
 }
 
@@ -94,7 +94,7 @@ function grow(interner: Interner, membersMax: number): void {
   const isPacked = 2 * (usedBytes + BLOCK_BYTES_MAX) > heapBytes;
   // A member that changes needs a second id for a moment.
   const least = usedBytes > COPIED_BYTES_MAX || ids >= LARGE.ids ? Math.min(membersMax, LEAP.members) + 1 : 0;
-  interner.rehome(
+  interner.setArena(
     grownInternerArena(interner.arena, {
       capacity: Math.max(least, ids >= capacity ? 2 * capacity : capacity),
       heapBytes: Math.max(least * LEAP.bytes, isPacked ? 2 * heapBytes : heapBytes),

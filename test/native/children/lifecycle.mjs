@@ -34,12 +34,12 @@ const stages = {
     for (let i = 0; i < 60; i++) turn();
     globalThis.kernels = kernels;
   },
-  rehomed: () => {
+  moved: () => {
     const { kernels, turn } = makeTurn(backend());
     turn();
     const { names, profiles, codec, table, queue, sync } = kernels;
     for (const kernel of [names, profiles, codec, table, queue, sync.digest, sync.delta])
-      kernel.rehome(kernel.arena.slice(0));
+      kernel.setArena(kernel.arena.slice(0));
     turn();
     globalThis.kernels = kernels;
   },
