@@ -1,45 +1,63 @@
-// `make sim-mixed BASE=<commit>`: runs trials in which a third of the processes have the engine and the maps of that
-// commit. Which ones changes with each restart, as in a rolling upgrade. Exits with 1 when a seed fails.
-import { join } from 'node:path';
+// `make sim-mixed BASE=<commit>`: runs trials in which a third of the processes have the engine, the driver and the maps
+// of that commit. Which ones changes with each restart, as in a rolling upgrade. Exits with 1 when a seed fails.
+import { join, sep } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { ROOT } from '../release/build.ts';
 import { kindsOf, loadTrials, readSweep } from './trials.ts';
 
 const sweep = readSweep();
 
-/** Replaces a module of the simulator by one that chooses between its two versions, `Ours` and `Theirs`. */
+/** For the simulator, replaces a module of src/ by one that chooses between its two versions, `Ours` and `Theirs`. */
 function choosing(file: string, name: string, body: string): Plugin {
-  const from = (tree: string): string => JSON.stringify(join(tree, 'src/sim/node', file));
+  const from = (tree: string): string => JSON.stringify(join(tree, 'src', file));
   const contents = `
     import { ${name} as Ours } from ${from(ROOT)};
     import { ${name} as Theirs } from ${from(sweep.base)};
-    const isOld = (node) => (node.address.ip[3] + node.life) % 3 === 0;
     export class ${name} { ${body} }`;
   return {
-    name: file,
+    name,
     setup(plugin) {
-      plugin.onResolve({ filter: new RegExp(`^\\./node/${file}$`) }, () => ({ path: file, namespace: file }));
-      plugin.onLoad({ filter: /./, namespace: file }, () => ({ contents, resolveDir: ROOT }));
+      plugin.onResolve({ filter: /^\./ }, ({ importer, resolveDir, path }) =>
+        importer.startsWith(join(ROOT, 'src/sim') + sep) && join(resolveDir, path) === join(ROOT, 'src', file)
+          ? { path: file, namespace: name }
+          : undefined,
+      );
+      plugin.onLoad({ filter: /./, namespace: name }, () => ({ contents, resolveDir: ROOT }));
     },
   };
 }
 
 const trials = await loadTrials(ROOT, [
   choosing(
-    'engine-maker.ts',
+    'sim/node/engine-maker.ts',
     'EngineMaker',
     `constructor(seed, ...args) { this.both = [new Ours(seed, ...args), new Theirs(~seed, ...args)]; }
      expect(count) { for (const maker of this.both) maker.expect(count); }
-     make(node, ...args) { return this.both[Number(isOld(node))].make(node, ...args); }`,
+     make(node, ...args) {
+       const isOld = (node.address.ip[3] + node.life) % 3 === 0;
+       const made = this.both[Number(isOld)].make(node, ...args);
+       made.engine.isOld = made.kernels.isOld = isOld;
+       return made;
+     }`,
   ),
   choosing(
-    'sim-maps.ts',
+    'driver/node-driver.ts',
+    'NodeDriver',
+    'constructor(engine, ...args) { return new (engine.isOld ? Theirs : Ours)(engine, ...args); }',
+  ),
+  choosing(
+    'cluster/members/shared-table.ts',
+    'SharedTableReader',
+    'static of(kernels) { return (kernels.isOld ? Theirs : Ours).of(kernels); }',
+  ),
+  choosing(
+    'sim/node/sim-maps.ts',
     'SimMaps',
-    'constructor(node, ...args) { return new (isOld(node) ? Theirs : Ours)(node, ...args); }',
+    'constructor(node, ...args) { return new (node.engine.isOld ? Theirs : Ours)(node, ...args); }',
   ),
 ]);
-// Older members need gossip, which exceeds the limits of `changes`.
-for (const kind of kindsOf(trials, sweep).filter((each) => each !== 'changes')) {
+// Older members need gossip, which exceeds the limits of `changes`, and flap in the partial partitions of `detector`.
+for (const kind of kindsOf(trials, sweep).filter((each) => each !== 'changes' && each !== 'detector')) {
   let failed = 0;
   for (const seed of sweep.seeds) {
     const { problem } = await trials[kind](seed);
