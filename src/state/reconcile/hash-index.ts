@@ -40,7 +40,7 @@ interface Part {
  *
  *   top tree, depth 0 to 8 ──> 256 parts ──> each a binary tree over its buckets ──> chains of 2 to 4 slots
  *
- * A write changes one node per level of its part: 11 additions for a million records. Down to the buckets,
+ * A write changes one node per level: 20 additions for a million records. Down to the buckets,
  * the sum of a range is read from one node. Memory: 16 bytes per slot and 28 bytes per bucket, so 23 to 30
  * bytes per record. When a part doubles its buckets, 1/256 of all records are moved (4,000 of a million).
  * This is the longest time that a single write takes.
@@ -48,10 +48,8 @@ interface Part {
 export class HashIndex implements HashIndexView {
   readonly keyId: number;
   readonly #pages: Uint32Array[] = [];
-  /** Made from the roots of the parts when it is read after a change. */
+  /** The levels above the parts. Its leaves equal their roots. */
   readonly #top = new Uint32Array(2 * PARTS * NODE_WORDS);
-  #isTopValid = true;
-  #size = 0;
   readonly #parts: (Part | undefined)[] = [];
 
   /** `keyId` is that of the StateHash that calculates positions and fingerprints. */
@@ -62,7 +60,7 @@ export class HashIndex implements HashIndexView {
   }
 
   get size(): number {
-    return this.#size;
+    return this.#top[NODE_WORDS] as number;
   }
 
   /**
@@ -87,9 +85,7 @@ export class HashIndex implements HashIndexView {
     page[at + 3] = part.heads[bucket] as number;
     part.heads[bucket] = slot + 1;
     part.count++;
-    raise(part.tree, (1 << part.bits) + bucket, 1, low, high);
-    this.#size++;
-    this.#isTopValid = false;
+    this.#raise(part, position, 1, low, high);
   }
 
   /**
@@ -108,7 +104,7 @@ export class HashIndex implements HashIndexView {
       if (link - 1 === slot) {
         if (previous < 0) part.heads[bucket] = next;
         else (this.#pages[previous >>> PAGE_BITS] as Uint32Array)[(previous & PAGE_MASK) * SLOT_WORDS + 3] = next;
-        this.#forget(part, bucket, page[at + 1] as number, page[at + 2] as number);
+        this.#forget(part, position, page[at + 1] as number, page[at + 2] as number);
         page.fill(0, at, at + SLOT_WORDS);
         return true;
       }
@@ -128,14 +124,12 @@ export class HashIndex implements HashIndexView {
     const moreHigh = (high - (page[at + 2] as number) - (low < oldLow ? 1 : 0)) >>> 0;
     page[at + 1] = low;
     page[at + 2] = high;
-    raise(part.tree, (1 << part.bits) + bucketOf(position, part.bits), 0, moreLow, moreHigh);
-    this.#isTopValid = false;
+    this.#raise(part, position, 0, moreLow, moreHigh);
   }
 
   sum(prefix: number, depth: number, out: RangeSum): void {
     assert(depth >= 0 && depth <= 32, `depth ${depth} of a range`);
     if (depth <= PART_BITS) {
-      if (!this.#isTopValid) this.#makeTop();
       load(this.#top, (1 << depth) + prefix, out);
       return;
     }
@@ -212,24 +206,17 @@ export class HashIndex implements HashIndexView {
     return true;
   }
 
-  #forget(part: Part, bucket: number, low: number, high: number): void {
+  #forget(part: Part, position: number, low: number, high: number): void {
     // Subtract (low, high) by adding its two's complement.
     const minusLow = -low >>> 0;
     const minusHigh = (~high + (low === 0 ? 1 : 0)) >>> 0;
     part.count--;
-    raise(part.tree, (1 << part.bits) + bucket, -1, minusLow, minusHigh);
-    this.#size--;
-    this.#isTopValid = false;
+    this.#raise(part, position, -1, minusLow, minusHigh);
   }
 
-  #makeTop(): void {
-    const top = this.#top.fill(0);
-    for (let node = 2 * PARTS - 1; node > 1; node--) {
-      const part = node < PARTS ? undefined : this.#parts[node - PARTS];
-      if (part) addNode(top, node, part.tree, 1);
-      addNode(top, node >>> 1, top, node);
-    }
-    this.#isTopValid = true;
+  #raise(part: Part, position: number, count: number, low: number, high: number): void {
+    raise(part.tree, (1 << part.bits) + bucketOf(position, part.bits), count, low, high);
+    raise(this.#top, PARTS + (position >>> (32 - PART_BITS)), count, low, high);
   }
 
   /**
@@ -270,11 +257,6 @@ function add(tree: Uint32Array, node: number, count: number, low: number, high: 
   tree[at] = (tree[at] as number) + count;
   tree[at + 1] = sum;
   tree[at + 2] = (tree[at + 2] as number) + high + (sum > 0xffffffff ? 1 : 0);
-}
-
-function addNode(tree: Uint32Array, node: number, from: Uint32Array, other: number): void {
-  const at = other * NODE_WORDS;
-  add(tree, node, from[at] as number, from[at + 1] as number, from[at + 2] as number);
 }
 
 /** Adds to a node and to all nodes above it. */
