@@ -19,7 +19,7 @@ type PeerReport = Outcome & { readonly idlePackets: number; readonly idleBytes: 
 const { values } = parseArgs({
   options: {
     nodes: { type: 'string', default: '5,100,1000,10000' },
-    'js-nodes': { type: 'string', default: '3000' },
+    'js-nodes': { type: 'string', default: '5000' },
     runs: { type: 'string', default: '5' },
     write: { type: 'boolean' },
   },
@@ -57,16 +57,12 @@ function runsOf(nodes: number, ...args: (string | number)[]): LoadTestReport[] {
   return Array.from({ length: Number(values.runs) }, (_, i) => loadTest(nodes, '--seed', i + 1, ...args));
 }
 
-function p99Cell(runs: readonly Outcome[]): string {
-  return `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`;
-}
-
 function rowOf(nodes: number, killed: number, peer?: PeerReport, backend = 'native'): string {
   const runs = runsOf(nodes, '--kill', killed, '--keys', '--backend', backend);
   const cells = [
     `${killed} of ${text(nodes)}${backend === 'js' ? ', `--backend js`' : ''}`,
-    p99Cell(runs),
-    p99Cell(runsOf(nodes, '--kill', killed, '--simulate')),
+    `${text(median(runs.map(p99Of)))} / ${text(Math.max(...runs.map(p99Of)))}`,
+    text(p99Of(loadTest(nodes, '--kill', killed, '--simulate'))),
     peer ? peerCell(peer) : 'not run',
     runs.reduce((sum, { accused }) => sum + accused, 0),
     `${(median(runs.map(({ rssBytes }) => rssBytes)) / 2 ** 30).toFixed(2)} GiB`,
