@@ -71,7 +71,7 @@ wrong arguments, or too many nodes for this machine; 130: interrupted.`,
       20,
     )
     .option('--settle <seconds>', 'idle time before the scenario starts', integer(1, 600), 5)
-    .option('--no-rehearsal', 'skip the JIT warm-up, in which some nodes fail and return')
+    .option('--no-rehearsal', 'skip the JIT warm-up, in which spare nodes fail')
     .addOption(
       new Option('--profile <name>', 'settings of all nodes').choices(['fast', 'lan', 'wan', 'local']).default('fast'),
     )

@@ -67,7 +67,10 @@ const YOUNG_MB = 128;
 const JOINS_AT_ONCE = 32;
 /** The share of the memory that counts as available on macOS. */
 const DARWIN_SHARE = 0.75;
-/** The rehearsal kills spare nodes so often, each time one for so many of the others. */
+/**
+ * The rehearsal kills spare nodes so often, each time one for so many of the others. A smaller cluster has none, because
+ * failed members count against the majority that confirms the next death.
+ */
 const REHEARSAL_KILLS = 3;
 const NODES_PER_SPARE = 150;
 const REHEARSAL_SETTLES = 2;
@@ -147,7 +150,7 @@ class LoadFleet implements Stage {
     this.#options = options;
     this.nodes = options.nodes;
     const { nodes, rehearse, scenario } = options;
-    this.#spares = rehearse && !scenario.rehearse && !scenario.startsAlone ? Math.ceil(nodes / NODES_PER_SPARE) : 0;
+    this.#spares = rehearse && !scenario.rehearse && !scenario.startsAlone ? Math.floor(nodes / NODES_PER_SPARE) : 0;
     this.#killedNodes = new KilledNodes(nodes + REHEARSAL_KILLS * this.#spares, new Prng(options.seed));
   }
 
@@ -184,7 +187,12 @@ class LoadFleet implements Stage {
       trace: this.#trace,
       ...processFacts(this.#cpu, measuredMs),
     });
-    return { ...report, differences: differencesOf(report, this.#options.rehearse === true && !scenario.startsAlone) };
+    return { ...report, differences: differencesOf(report, this.#rehearses) };
+  }
+
+  get #rehearses(): boolean {
+    const { rehearse = false, scenario } = this.#options;
+    return rehearse && !scenario.startsAlone && (scenario.rehearse !== undefined || this.#spares > 0);
   }
 
   async joinAll(limitMs: number): Promise<void> {
@@ -268,7 +276,7 @@ class LoadFleet implements Stage {
     this.#phase = 'settling';
     await this.wait(settleMs);
     await this.#untilOnTime();
-    if (this.#options.rehearse) await this.#rehearse();
+    if (this.#rehearses) await this.#rehearse();
   }
 
   /**
