@@ -63,6 +63,7 @@ export class ShardHost {
   #openings = 0;
   #isPlanned = false;
   #cancelTimer: (() => void) | undefined;
+  readonly #hasStore: boolean;
   #hadQuorum = false;
   #isMismatchReported = false;
   /** How its storage differs from that of the others. */
@@ -72,6 +73,7 @@ export class ShardHost {
   constructor(context: Context, settings: HostSettings, { contacts, discovery }: SharedByHosts) {
     const { count, quorum, takeoverMs, minUptimeMs, callbacks } = settings;
     const hooks = callbacks[ACTOR_HOOKS];
+    this.#hasStore = hooks?.store !== undefined;
     const mayServe = (): boolean => this.#mayServe;
     const copies = new Copies(context, callbacks, (id) => {
       this.#changed.add(id);
@@ -211,10 +213,12 @@ export class ShardHost {
 
   /**
    * True for a copy that was created in the absence of its target, which is back and likely has the original.
-   * It answers no more calls, because these would conflict.
+   * It answers no more calls, because these would conflict. With a store they cannot, so it does answer while its
+   * handoff waits for running calls, which may call it.
    */
-  #isStandIn({ id, creation, isStaying }: Copy): boolean {
+  #isStandIn({ id, creation, isStaying, tenure }: Copy): boolean {
     const { view } = this.#context.hosts;
+    if (this.#hasStore && tenure?.priority !== undefined) return false;
     const target = creation && creation.view !== view && !isStaying ? view.target(id) : undefined;
     if (!creation || !target || creation.view.host(target.name)) return false;
     return target.since < creation.at && this.#handoffs.isGood(target.name);

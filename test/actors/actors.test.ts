@@ -395,3 +395,28 @@ describe('with a store', () => {
     expect(operations.filter((name) => name === 'load')).toHaveLength(2);
   });
 });
+
+test('with a store, a method that runs when the cut-off owner returns can still call its own shard', async () => {
+  const gate = {};
+  const methods = {
+    ...COUNTERS.methods,
+    async relay() {
+      await new Promise((resolve) => {
+        gate.open = resolve;
+      });
+      return world.opened.get(standIn).get('other').add();
+    },
+  };
+  const world = await startActors(3, { ...COUNTERS, methods, count: 1, quorum: 2, store: memoryStore() });
+  const { sim, caller } = world;
+  await caller.get('other').add();
+  const heal = sim.partition([await world.ownerOf('k')]);
+  await sim.runAsync(12_000);
+  const standIn = await world.ownerOf('k');
+  const relayed = caller.get('k').relay();
+  await sim.runAsync(10);
+  heal();
+  await sim.runAsync(3000);
+  gate.open();
+  expect(await relayed).toBe(2);
+});
