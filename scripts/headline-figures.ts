@@ -18,7 +18,7 @@ export function headlineFigures(page: string): string[] {
     const [row = ''] = find(section, new RegExp(`^\\| ${escaped} \\| (.*) \\|$`, 'm'));
     return row.split(' | ').map((cell) => cell.replace(/ \/ .*/, ''));
   };
-  const ms = (cell = ''): string => (/^\d/.test(cell) ? `${cell} ms` : cell);
+  const ms = (cell = ''): string => cell.replace(/^[\d,.]+/, '$& ms').replace(/\(overloaded.*/, '(overloaded)');
   const silent = (killed: string): string[] => {
     const [hearsay, , memberlist] = cells('detection', killed);
     return [`silent failure of ${killed} load test nodes, p99`, ms(hearsay), ms(memberlist)];
