@@ -67,6 +67,10 @@ export class StoreClient {
     return false;
   }
 
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#port.soon(resolve));
+  }
+
   async #verify(shard: number): Promise<void> {
     if (!(await this.#identify())) throw new Error('the other hosts have another store');
     await this.acquire(shard);

@@ -147,7 +147,7 @@ class FencedSession implements Session {
   async #commitAll(): Promise<void> {
     this.#isCommitting = true;
     // Calls that have arrived together join the first batch.
-    await undefined;
+    await this.#shard.store.nextTurn();
     for (let batch = this.#next; batch; batch = this.#next) {
       this.#next = undefined;
       const failure = await this.#commit(batch.changes);

@@ -47,6 +47,10 @@ export class Standby implements StorePort {
     return new Promise((resolve) => this.#context.after(ms, resolve));
   }
 
+  soon(run: () => void): void {
+    this.#context.clock.soon(run);
+  }
+
   #announce(): void {
     const context = this.#context;
     const warmUpMs = this.warmUpMs || Number(this.storeError !== undefined);

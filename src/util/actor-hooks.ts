@@ -40,6 +40,8 @@ export interface HostHooks<Shard = unknown> {
 export interface StorePort {
   /** Never resolves once the cluster has stopped. */
   pause(ms: number): Promise<void>;
+  /** Calls `run` in the next turn of the event loop. */
+  soon(run: () => void): void;
   warn(kind: string, message: string, error?: unknown): void;
   /** Returns false when the other hosts use another store. */
   setIdentity(identity: number): boolean;

@@ -317,11 +317,11 @@ describe('with a store', () => {
     return { ...world, store, operations, faults, actor: world.caller.get('k') };
   }
 
-  test('the calls of a hot key share commits', async () => {
+  test('the calls of a hot key that arrive together share one commit', async () => {
     const { sim, actor, faults, operations } = await start();
     faults.commit = (run) => sim.runAsync(50).then(run);
     expect((await Promise.all(Array.from({ length: 64 }, () => actor.add()))).at(-1)).toBe(64);
-    expect(operations.filter((name) => name === 'commit').length).toBeLessThanOrEqual(2);
+    expect(operations.filter((name) => name === 'commit').length).toBe(1);
   });
 
   test.each(['get', 'add', 'fail'])(
