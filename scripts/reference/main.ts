@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { withReadableAnchors } from './anchors.ts';
 import { bareEntries, tuningDescriptions } from './descriptions.ts';
 import { hideInternals, type Reflection } from './internals.ts';
-import { exportClause, PAGES } from './pages.ts';
+import { exportClause, PAGES, summaryOf } from './pages.ts';
 
 const TOOLS = resolve('out/reference');
 const OUT = join(TOOLS, 'pages');
@@ -20,7 +20,7 @@ if (!existsSync(join(TOOLS, 'node_modules/typedoc')))
 const entryPoints = PAGES.map((page) => {
   const file = join(TOOLS, `${page.name}.ts`);
   const exports = `export ${exportClause(page)} from '../../dist/esm/types/${page.entry}.js';`;
-  writeFileSync(file, `/**\n * ${page.description}\n * @module\n */\n${exports}\n`);
+  writeFileSync(file, `/**\n * ${summaryOf(page)}\n * @module\n */\n${exports}\n`);
   return file;
 });
 const compilerOptions = {

@@ -60,6 +60,12 @@ export const PAGES: readonly Page[] = [
   },
 ];
 
+const BETA: readonly string[] = ['actors', 'layers', 'leaf', 'shards'];
+
+/** The text at the top of a page, and in the index. */
+export const summaryOf = ({ name, description }: Page): string =>
+  `${description} Status: ${BETA.includes(name) ? 'beta' : 'stable'}.`;
+
 /** The export clause of a page. Throws when an export of its entry point belongs on no page. */
 export function exportClause(page: Page): string {
   if (!page.files) return '*';
