@@ -253,6 +253,12 @@ export function makeParts(config: EngineConfig, kernels: EngineKernels, emit: (e
       commands.onMemberChange();
     },
     beforeBulkChange: forgetPlaces,
+    onRefuted: (nowMs) => {
+      if (!self.isFast) return;
+      suspicions.checkAll(nowMs);
+      // A cut leaves us with the worst health score, at which probes of a silent successor are seconds apart.
+      ring.watchAt(nowMs);
+    },
   };
   membership.watch(watcher);
   const absorbed = new AbsorbedChanges({ context, updates, urgent, events, suspicions, watcher });

@@ -24,3 +24,12 @@ it.each([55, 101])('a lone member that took the others for invented finds them a
 it('a member that has declared a single other one dead while it was cut off finds it again', async () => {
   expect((await runCutTrial(181)).problem).toBeUndefined();
 });
+
+it.each([10, 28])('a member that is back from a cut declares none of its suspects dead (seed %i)', async (seed) => {
+  const events: string[][] = [];
+  const cut = { ...PLAIN, members: 12, share: 0, cutMs: 6000 };
+  await runCutTrial(seed, { cut, trace: (line) => events.push(line.trim().split(/\s+/)) });
+  const back = events.findIndex(([, , type, , incarnation]) => type === 'join' && Number(incarnation) > 1);
+  expect(back).toBeGreaterThan(0);
+  expect(events.slice(back).filter(([, , type]) => type === 'dead')).toEqual([]);
+});

@@ -65,6 +65,11 @@ export class Suspicions implements SuspicionTimers {
       this.#dampedUntilMs = nowMs + DAMPED_MS;
   }
 
+  /** We may have been cut off ourselves, so the suspects get another chance to refute. */
+  checkAll(nowMs: number): void {
+    for (const [slot, suspicion] of this.#running.entries()) if (suspicion) this.#check(nowMs, slot, suspicion);
+  }
+
   start(nowMs: number, slot: number, accuser: string, isOwn: boolean, isWitnessed: boolean): void {
     const { config, members, scope, stats, unverified, suspicionLog } = this.#context;
     const extraMs = allowanceMs(this.#context, slot) + (nowMs < this.#dampedUntilMs ? dampedMs(config) : 0);

@@ -32,6 +32,8 @@ export interface TableWatcher {
   afterChanges(nowMs: number): void;
   /** So many rows will change that it is cheaper to search all members afterwards. */
   beforeBulkChange(): void;
+  /** We have refuted an accusation, so others reach us again. */
+  onRefuted(nowMs: number): void;
 }
 
 /**
@@ -435,6 +437,7 @@ export class Membership {
         if (this.#isReturning) break;
         stats.refutations++;
         this.#context.awareness.apply(1);
+        this.#watcher.onRefuted(nowMs);
         updates.announceSelf(urgency);
         this.#events.onRevised(slot);
         this.#answerAccuser(this.#accuser(record, slot));
