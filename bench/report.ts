@@ -53,6 +53,18 @@ export function report(results: readonly CaseResult[]): string {
   return lines.join('\n');
 }
 
+/** One row per suite, with its cases of the lowest and the highest ratio. */
+export function summary(results: readonly CaseResult[]): string {
+  const ratioOf = ({ ratio }: CaseResult): number => ratio?.median ?? Number.NaN;
+  const cell = (result: CaseResult): string =>
+    `${ratioOf(result).toFixed(1)}x: ${result.name}, ${nanos(result.timings.native?.medianNs ?? Number.NaN)} ns`;
+  const rows = [...new Set(results.map(({ suite }) => suite))].map((suite) => {
+    const sorted = results.filter((result) => result.suite === suite).sort((a, b) => ratioOf(a) - ratioOf(b));
+    return `| ${suite} | ${cell(sorted[0] as CaseResult)} | ${cell(sorted.at(-1) as CaseResult)} |`;
+  });
+  return ['| kernel | lowest speedup, its case and native time | highest |', '|---|---|---|', ...rows].join('\n');
+}
+
 /** The method in two lines. `peers` are the versions of the other programs. */
 export function setting(where: Environment, peers: readonly string[]): string[] {
   const peer = peers.map((version) => `, ${version}`).join('');

@@ -25,7 +25,7 @@ import { writeFigures } from './program/figures.ts';
 import { measureGrowth } from './program/growth.ts';
 import { measureIdle } from './program/idle.ts';
 import { measurePrograms } from './program/measure.ts';
-import { environment, report, setting } from './report.ts';
+import { environment, report, setting, summary } from './report.ts';
 import { VERSUS } from './versus/cases.ts';
 import { makeInputs, writeInputs } from './versus/inputs.ts';
 import { measureVersus, type Programs, type VersusResult } from './versus/measure.ts';
@@ -93,7 +93,7 @@ async function runAll(): Promise<void> {
   }
   if (!values.write) return;
   // A part of the cases, or a run without the addon, must not replace the whole comparison.
-  const kernels = results.filter(({ ratio }) => ratio).length === cases.length ? tables.trimEnd() : '';
+  const kernels = results.filter(({ ratio }) => ratio).length === cases.length ? summary(results) : '';
   writeFigures({ ...figures, maps: mapsReport(compared?.results ?? []), kernels }, where.command);
 }
 

@@ -49,13 +49,13 @@ export const MESSAGE = {
  * in alive messages, node states, pings and acks. A member that sends it runs hearsay.
  */
 export const EXT = {
-  /** Always set. */
+  /** Always set. Understands MESSAGE.rumor. */
   present: 1,
   /** The process of the member answers, but its application thread is blocked. */
   stalled: 2,
   /** Understands MESSAGE.sync. */
   deltaSync: 4,
-  /** Reads packed messages of replicated maps (docs/internals/wire.md §11). */
+  /** Reads packed messages of replicated maps (state/replication/body.ts). Set together with `state`. */
   packed: 8,
   /** Runs the fast profile: may be suspected and declared dead on its terms. */
   fast: 16,

@@ -25,6 +25,7 @@ export const FIELDS = {
   pushPullHeader: keys('Nodes', 'UserStateLen', 'Join', BATCH),
   nodeState: keys('Name', 'Addr', 'Port', 'Meta', 'Incarnation', 'State', 'Vsn', EXT, LAYERS),
   userHeader: keys('UserMsgLen', 'Node'),
+  /** Algo 0 is LZW. */
   compress: keys('Algo', 'Buf'),
 } as const;
 

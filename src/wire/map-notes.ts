@@ -7,7 +7,9 @@ import { HASH_START, hashBytes, mixBits } from '../util/hash.ts';
 export const NOTE = {
   /** From our engine: the sender has maps in the form of the first version, without this layer. */
   noLayer: 0,
+  /** The asker's monotonic clock | the time that it uses, in ms as varints. */
   clockRequest: 1,
+  /** That monotonic clock | the machine's clock | the time in use | for how long it has been in use. */
   clockAnswer: 2,
   /** A whole message about a map follows. */
   map: 3,

@@ -8,6 +8,16 @@ import { DELTA_BLOCK_BYTES_MAX, DIGEST_CELL_BYTES, MESSAGE, NAME_BYTES_MAX, REJE
  *
  *   c9 | length u32 BE | version u8 | step u8 | parts u8 | key 16 | salt u32 | items varint | sum 8 |
  *   parts in the order of their bits
+ *
+ *   sketch      cells varint | cells x 13 (state u32, name u32, check u32, count u8)
+ *   ranges      bits u8 | 2^bits bytes
+ *   rows        blocks varint | (length varint | block) x blocks
+ *   wants       count varint | name half u32 x count
+ *   user state  length varint | bytes
+ *
+ * The other parts are flags. Integers are little-endian but for the length. An item is 64 bits: the upper half of
+ * SipHash-2-4(key, name), and a state half that also covers profile, incarnation, status, extension word and salt. Dead
+ * and left rows are not items. Step 2 carries the acceptor's key.
  */
 
 /** In version 2 rows may contain the start of their member. An answer has the version of its request. */

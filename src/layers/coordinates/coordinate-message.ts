@@ -16,7 +16,7 @@ const VEC = bytesOf('Vec');
 
 /**
  * The coordinate in acks of hearsay members (docs/internals/wire.md §14): version u8 | vec, error, height,
- * adjustment as f32 LE.
+ * adjustment as f32 LE. The vector has 8 dimensions, and distances are in s.
  */
 export function encodeCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
   const out = new ByteWriter(COORDINATE_BYTES).u8(VERSION);

@@ -7,6 +7,21 @@ import { ByteWriter } from '../byte-writer.ts';
  * names. An observer who repeats an envelope can forge the address of the packet, but not these names.
  *
  *   kind u8 | id f64 | time f64 | length of `to` u16 | length of `from` u16 | to | from | data
+ *
+ *   data of a request  about u8 | the sender's timeout u32 LE, ms | the request
+ *   data of an answer  outcome u8: 0 answer, 1 error, 2 takes no such requests | the answer, or a text that says why
+ *
+ * By `about`, a request is:
+ *
+ *   0  for the program
+ *   1  keys: step u8 (0 accept, 1 encrypt with it, 2 forget all others) and a key; or 3 and the 8-byte fingerprint of a
+ *      key to forget; or 4, answered with all fingerprints, the primary first. With a 1 after the 4, the answer goes
+ *      on with 8 zero bytes and the failed members (length u16, name)
+ *   2  `name:port` of a service's instance, answered with its problem
+ *   3  the notice that the sender had declared the receiver dead
+ *   4  an operator's, JSON both ways: {"what":"maps"} gives the names of the open maps, {"what":"suspicion","name"} the
+ *      latest report about that member or null, {"what":"drain","service","undo"} the number of instances
+ *   5  for the program, as a topic frame
  */
 export interface Envelope {
   readonly kind: number;

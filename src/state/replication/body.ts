@@ -1,4 +1,28 @@
-/** First byte of a message about one map, after its name (docs/internals/wire.md §11). */
+/**
+ * First byte of a message about one map (docs/internals/wire.md §11). It follows the length of the map's name u8 and
+ * the name. Those from 5 on travel in a NOTE.map.
+ *
+ *   rumors        entries | names of large records: count, (writer, sequence) ...
+ *   want          names that rumors have announced; answered with rumors over a stream
+ *   exchange      conversation u32 | flags u8 | (length, message) ...
+ *   unknown       nothing: there is no such map here
+ *   repeated      as exchange
+ *   purgedWanted  checksum of the asker's deletion history u32
+ *   purged        id of the hash key u32 | for how long the sender knows of all deletions, ms |
+ *                 count, (place, time of the last deletion) ...; none when the checksums are equal
+ *
+ *   entries       count, (writer, sequence and time as differences, counter, kind u8: 0 value, 1 tombstone,
+ *                 length and key, length and value) ...
+ *   flags         1 from the opener, 2 busy, 4 the acceptor does not listen, 8 no answer expected, 16 over;
+ *                 the upper three bits are the packet's number
+ *
+ * Numbers are LEB128 varints, zigzag-encoded if signed; u8, u16 and u32 are little-endian. A writer's first mention in
+ * a message is 0, length and name, and later ones are its number.
+ *
+ * The first byte of a message in an exchange names the strategy. After a 0, brotli (RFC 7932) follows; only members
+ * with bit 3 of the extension word get that, and only over streams. A short message that is alone goes as a packet, and
+ * others in batches of about 256 KiB over streams.
+ */
 export const BODY = { rumors: 1, want: 2, exchange: 3, unknown: 4, repeated: 5, purgedWanted: 6, purged: 7 } as const;
 
 /** In place of such a byte: rumors that every member gets once. They travel as NOTE.records. */

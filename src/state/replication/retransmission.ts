@@ -9,6 +9,10 @@ const NUMBERS = 7;
  * Makes the packets of one exchange reliable (docs/internals/wire.md §11). The side that waits repeats its last packet,
  * and the other side recognizes a repetition by the packet's number. The opening, streams and all messages of older
  * versions have the number 0.
+ *
+ * Other packets are numbered 1 to 7, cyclically. The first repetition comes after 200 ms, and later ones with
+ * exponential backoff; after a turn on streams only the head is repeated. A finished exchange answers with its last
+ * packet, and an unknown one with `busy`.
  */
 export class Retransmission {
   /** When poll() has something. */

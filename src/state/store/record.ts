@@ -17,6 +17,11 @@ import type { Stamp } from './clock.ts';
  *
  * A tag consists of the writer and the sequence of the write, so it is a dot. The length of a set's element
  * is written between the element and the tag.
+ *
+ * A tag is `writer@sequence`, and a writer `node#generation`, with `!` appended in the spaces 2 and 6; numbers are in
+ * base 36. The key of a writer's later parts of a counter ends with `.sequence`. That of a fold ends with
+ * `writer.fold`, and a fold holds two more numbers: the time up to which it contains all parts, and how often that time
+ * had to go back. The fold with the most resets, then the latest time, replaces all other folds and those parts.
  */
 export const SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horizon: 6 } as const;
 export type Space = (typeof SPACE)[keyof typeof SPACE];
@@ -156,6 +161,10 @@ export function mayWrite(key: RecordKey, writer: string, isTombstone: boolean): 
   }
 }
 
+/**
+ * The first byte of a value says what follows: its expiry time, and the stamp of what it replaced. The tombstone of an
+ * expired value keeps that time, and a node whose clock is earlier refuses it.
+ */
 const FLAG = { expires: 1, base: 2 } as const;
 
 /** The parsed value of a record: head and payload. */
