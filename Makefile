@@ -128,7 +128,7 @@ smoke: build ## A short, seeded run of each kind of trial, of two planted bugs, 
 	@for kind in '' --maps --zones --cuts --chaos --shards; do node dist/cli/main.js sim-swarm --seeds 2 --threads 1 --quiet $$kind; done
 	@if git cat-file -e d7fbcc63 2>/dev/null; then $(NODE_TS) scripts/sim/mixed.ts d7fbcc63 --seeds 1 --only maps,shards; \
 	else echo 'SKIPPED the mixed trials: d7fbcc63 is not in the history here'; fi
-	@node scripts/plant-bugs.mjs --seeds 5 --only weak-refutation,believed-accusations
+	@node scripts/plant-bugs.mjs --seeds 20 --only weak-refutation,believed-accusations
 	@node scripts/fuzz.mjs --count 100000 --seed 1
 
 coverage: build ## Report in coverage/ which lines of src/ the tests run in their own process (ARGS picks tests)

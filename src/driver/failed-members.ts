@@ -40,9 +40,10 @@ export class FailedMembers {
     else if (this.size > 0) this.#failed.delete(event.member.name);
   }
 
-  /** True when this very process had failed, and not an earlier one of its name. Ask before onEvent(). */
-  has({ name, startedMs }: FailedMember): boolean {
-    return startedMs !== 0 && this.size > 0 && this.#failed.get(name)?.startedMs === startedMs;
+  /** When this very process has failed, and not an earlier one of its name. Ask before onEvent(). */
+  failedMs({ name, startedMs }: FailedMember): number | undefined {
+    const failed = this.#failed.get(name);
+    return startedMs !== 0 && failed?.startedMs === startedMs ? failed.atMs : undefined;
   }
 
   /**

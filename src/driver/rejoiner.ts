@@ -32,8 +32,8 @@ export class Rejoiner {
   #cancelQuick: (() => void) | undefined;
   /** When the last member failed. */
   #failedMs = Number.NEGATIVE_INFINITY;
-  /** A failed member is back since the last quick round. We may have missed that others came with it. */
-  #hasReturn = false;
+  /** When the members that are back since the last quick round had failed. Others may have come with them. */
+  #absentSinceMs = Number.POSITIVE_INFINITY;
   /** Our refutations at the last quick round. A new one hints that we were cut off, and wrong about others. */
   #refutations = 0;
   #isStopped = false;
@@ -53,10 +53,7 @@ export class Rejoiner {
   onEvent(event: GossipEvent): void {
     if (this.#isStopped) return;
     this.seeds?.onEvent(event);
-    if (event.type === 'join' && this.#failed.has(event.member)) {
-      this.#notices.add(event.member.name);
-      this.#hasReturn = true;
-    }
+    if (event.type === 'join') this.#onJoin(event.member);
     this.#failed.onEvent(event, this.#port.clock.now());
     if (this.#cancelRound === undefined && this.hasFailed) this.#planRound();
     if (event.type === 'dead') this.#onFailure();
@@ -74,6 +71,13 @@ export class Rejoiner {
   /** We were alone, and have found a cluster. If we had lost one, nobody there may remember us to say so. */
   #onSeedFound(): void {
     if (this.#failed.size > 0) this.#notices.add(this.#port.engine.config.name);
+  }
+
+  #onJoin(member: FailedMember): void {
+    const failedMs = this.hasFailed ? this.#failed.failedMs(member) : undefined;
+    if (failedMs === undefined) return;
+    this.#notices.add(member.name);
+    this.#absentSinceMs = Math.min(this.#absentSinceMs, failedMs);
   }
 
   #onFailure(): void {
@@ -94,10 +98,10 @@ export class Rejoiner {
     this.#cancelQuick = clock.after(rejoinPauseMs(pauseMs, prng), () => {
       this.#planQuick();
       const { refutations } = engine.stats;
-      const wasAway = refutations > this.#refutations;
+      if (refutations > this.#refutations) this.#absentSinceMs = Math.min(this.#absentSinceMs, clock.now());
       this.#refutations = refutations;
-      const recent = this.#hasReturn || wasAway ? this.#failed.since(clock.now() - QUICK_MS * QUICK_ROUNDS) : [];
-      this.#hasReturn = false;
+      const recent = this.#failed.since(this.#absentSinceMs - QUICK_MS * QUICK_ROUNDS);
+      this.#absentSinceMs = Number.POSITIVE_INFINITY;
       this.#ping(recent.length > 0 ? recent.slice(-SOUGHT_AT_ONCE) : this.#failed.some(prng, engine.aliveCount));
     });
   }

@@ -33,3 +33,8 @@ it.each([10, 28])('a member that is back from a cut declares none of its suspect
   expect(back).toBeGreaterThan(0);
   expect(events.slice(back).filter(([, , type]) => type === 'dead')).toEqual([]);
 });
+
+it('a member that misses some returns after a long cut asks those who failed with the returned', async () => {
+  const cut = { ...PLAIN, profile: 'lan', members: 30, share: 1 / 3, cutMs: 150_000, zones: 3 } as const;
+  expect((await runCutTrial(1, { cut })).problem).toBeUndefined();
+});
