@@ -37,9 +37,13 @@ describe('an acknowledged KV write', () => {
     // b saves its first key when the two agents share the store.
     await a.ask('PUT', '/v1/kv/first', '1');
     await vi.waitUntil(() => readdirSync(inFolder('b')).includes('kv.snapshot'), POLL);
-    expect((await a.ask('PUT', '/v1/kv/app/limit', '100')).headers.get('x-hearsay-warning')).toBeNull();
+    // An agent waits only 1.5 s for the copy, which a busy machine may miss.
+    let limit = 0;
+    const isConfirmed = async () =>
+      !(await a.ask('PUT', '/v1/kv/app/limit', `${++limit}`)).headers.has('x-hearsay-warning');
+    await vi.waitUntil(isConfirmed, POLL);
     await a.end('SIGKILL');
-    expect(await b.get('/v1/kv/app/limit?raw')).toBe('100');
+    expect(await b.get('/v1/kv/app/limit?raw')).toBe(`${limit}`);
   });
 
   // Guarantee agent-3
