@@ -107,7 +107,7 @@ export const MISTAKES = {
 };
 
 /** The manual shows the causes of HEARSAY_NO_SEED, which only the message tells apart. */
-const IN_MANUAL = ['HEARSAY_NO_SEED'];
+const IN_MANUAL = ['HEARSAY_NO_SEED', 'HEARSAY_KEYS_DIFFER', 'HEARSAY_LABEL_DIFFERS'];
 
 export const documentOf = (code) => (IN_MANUAL.includes(code) ? 'docs/warnings.md' : 'test/cluster/transcripts.md');
 
