@@ -74,7 +74,7 @@ export class Rejoiner {
   }
 
   #onJoin(member: FailedMember): void {
-    const failedMs = this.hasFailed ? this.#failed.failedMs(member) : undefined;
+    const failedMs = this.#failed.failedMs(member);
     if (failedMs === undefined) return;
     this.#notices.add(member.name);
     this.#absentSinceMs = Math.min(this.#absentSinceMs, failedMs);

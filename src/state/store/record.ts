@@ -15,13 +15,12 @@ import type { Stamp } from './clock.ts';
  *   05 length u16 LE, name, tag               a value of a multi-value register, under a tag used once
  *   06 00 00, node                            how far a node has seen tombstones (certificates.ts)
  *
- * A tag consists of the writer and the sequence of the write, so it is a dot. The length of a set's element
- * is written between the element and the tag.
+ * A tag is a dot: `writer@sequence`. A writer is `node#generation`, with `!` appended in the spaces 2 and 6. Numbers
+ * are in base 36. The length of a set's element is written between the element and the tag.
  *
- * A tag is `writer@sequence`, and a writer `node#generation`, with `!` appended in the spaces 2 and 6; numbers are in
- * base 36. The key of a writer's later parts of a counter ends with `.sequence`. That of a fold ends with
- * `writer.fold`, and a fold holds two more numbers: the time up to which it contains all parts, and how often that time
- * had to go back. The fold with the most resets, then the latest time, replaces all other folds and those parts.
+ * The key of a writer's later parts of a counter ends with `.sequence`. That of a fold ends with `writer.fold`, and a
+ * fold holds two more numbers: the time up to which it contains all parts, and how often that time had to go back. The
+ * fold with the most resets, then the latest time, replaces all other folds and those parts.
  */
 export const SPACE = { shared: 1, own: 2, counter: 3, set: 4, register: 5, horizon: 6 } as const;
 export type Space = (typeof SPACE)[keyof typeof SPACE];
