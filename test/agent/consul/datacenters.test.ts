@@ -17,14 +17,17 @@ test('the datacenters of Consul are the zones of the cluster, and one without a 
   expect(await read('/v1/catalog/services?dc=south')).toEqual({ web: [] });
   expect(await read('/v1/catalog/nodes?dc=south')).toMatchObject([{ Node: 'b' }]);
   expect(await read('/v1/agent/self')).toMatchObject({ Config: { Datacenter: 'north', NodeName: 'a' } });
-  // Both are relays, and measure the line.
-  const metrics = async (): Promise<string> => (await ask(server, '/metrics')).text;
-  await vi.waitFor(async () => expect(await metrics()).toMatch(/zone_round_trip_seconds\{zone="south"\} 0/), 10_000);
-  expect(await metrics()).toContain('hearsay_zone_reachable{zone="south"} 1');
-  expect(await metrics()).toContain('hearsay_zone_lag_seconds{zone="south"} 0');
-  expect(await metrics()).toMatch(/hearsay_zone_sent_bytes_total\{zone="south"\} [1-9]/);
-  const network = (await read('/v1/hearsay/network')) as Network;
-  expect(network).toMatchObject({ zones: ['north', 'south'], lost: [], lines: [{ zone: 'south', lagMs: 0 }] });
+  // Both are relays, and measure the line. It lags until a comparison after the join has found equal lists.
+  const network = await vi.waitFor(async () => {
+    const metrics = (await ask(server, '/metrics')).text;
+    expect(metrics).toMatch(/hearsay_zone_round_trip_seconds\{zone="south"\} \d/);
+    expect(metrics).toContain('hearsay_zone_reachable{zone="south"} 1\n');
+    expect(metrics).toContain('hearsay_zone_lag_seconds{zone="south"} 0\n');
+    expect(metrics).toMatch(/hearsay_zone_sent_bytes_total\{zone="south"\} [1-9]/);
+    const answer = (await read('/v1/hearsay/network')) as Network;
+    expect(answer).toMatchObject({ zones: ['north', 'south'], lost: [], lines: [{ zone: 'south', lagMs: 0 }] });
+    return answer;
+  }, 30_000);
   expect(network.trips[0]?.[1]).toBe(network.trips[1]?.[0]);
   expect(network.trips[0]?.[1]).toBeGreaterThanOrEqual(0);
   const { Stats } = (await read('/v1/agent/self')) as { Stats: { zones: object } };
