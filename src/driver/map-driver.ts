@@ -76,9 +76,7 @@ export class MapDriver {
   }
 
   onMemberChange(member: MemberLike): void {
-    if (!this.#isAnnounced) return;
-    this.#peers.note(member);
-    this.#wake();
+    if (this.#isAnnounced && this.#peers.note(member)) this.#wake();
   }
 
   /** Hands this node's writes to another member before it leaves. Calls `done` once, within `limitMs`. */

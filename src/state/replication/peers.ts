@@ -57,13 +57,17 @@ export class PeerTracker {
     this.#known = known;
   }
 
-  /** The event can be older than a read of the table, so it is not believed that a member has no maps. */
-  note(member: MemberLike): void {
+  /**
+   * The event can be older than a read of the table, so it is not believed that a member has no maps. Returns false
+   * when it does not concern maps.
+   */
+  note(member: MemberLike): boolean {
     const { name } = member;
     if (member.replicates) this.#changed.set(name, member);
     // A live member that is no peer becomes one only with a later event, or with a record.
     else if (!isLiving(member) || name === this.#source.node || this.#known.has(name) || this.#changed.has(name))
       this.#changed.set(name, undefined);
+    return this.#changed.has(name);
   }
 
   /**
