@@ -115,6 +115,16 @@ describe('a record of a map', () => {
   });
 });
 
+it('a member that joins a large cluster alone does not take that for a join burst', () => {
+  const sim = acquainted(100, { seed: 3, history: 0 }, 5000);
+  const { engine } = sim.addNode('late');
+  sim.act('late', (_, nowMs) => engine.join(nowMs, [sim.node('n0').address]));
+  sim.run(25_000);
+  expect(engine.memberCount).toBe(101);
+  // The join, and one exchange that finds nobody new.
+  expect(engine.stats.pushPullsStarted).toBe(2);
+});
+
 it('an update is gossiped only by its origin, unless a member depends on gossip', () => {
   const sim = acquainted(60, { seed: 3, history: 0 }, 5000);
   const gossipOf = (meta) => {

@@ -16,10 +16,21 @@ export const SOURCE = {
    * sources.
    */
   bulk: 3,
+  /** The cluster that we join alone. Its members are new only to us, so they are no sign of a join burst. */
+  firstJoin: 4,
 } as const;
 
+/** True when the members that we learn from this SOURCE need no announcement from us. */
+export const isBulk = (source: number): boolean => source >= SOURCE.bulk;
+
 /** Urgency of the update that a member has joined, by SOURCE. */
-export const JOIN_URGENCY = [URGENCY.joinPassedOn, URGENCY.joinPassedOn, URGENCY.joinOwn, URGENCY.none] as const;
+export const JOIN_URGENCY = [
+  URGENCY.joinPassedOn,
+  URGENCY.joinPassedOn,
+  URGENCY.joinOwn,
+  URGENCY.none,
+  URGENCY.none,
+] as const;
 
 /** Why rows of the table change. */
 export interface Cause {

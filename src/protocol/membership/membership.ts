@@ -15,7 +15,7 @@ import type { Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import { hasGoneMembers, listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
-import { type Cause, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { type Cause, isBulk, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
@@ -91,7 +91,7 @@ export class Membership {
   expect(nodes: number, source: number): void {
     const unknown = nodes - this.#context.members.count;
     reserveTable(this.#context, nodes);
-    if (source !== SOURCE.bulk && unknown > 0) this.#queue.expect(unknown);
+    if (!isBulk(source) && unknown > 0) this.#queue.expect(unknown);
   }
 
   /**
@@ -317,13 +317,13 @@ export class Membership {
     const { table } = kernels;
     const count = listedChanges(table);
     this.#queue.beginChanges(codec);
-    const isListed = cause.source === SOURCE.bulk;
+    const isListed = isBulk(cause.source);
     if (following >= BULK_CHANGES && following > this.#context.members.count) this.#watcher.beforeBulkChange();
     let listed = 0;
     let runEnd = 0;
     for (let i = 0; i < count; i++) {
       if (isListed) {
-        const joined = this.#applyListed(nowMs, i, count);
+        const joined = this.#applyListed(nowMs, i, count, cause);
         listed += joined;
         i += joined;
       }
@@ -351,15 +351,19 @@ export class Membership {
    * Acts on a run of joins among the changes [first, end), and returns its length. Others have announced
    * these members, so each costs only its event.
    */
-  #applyListed(nowMs: number, first: number, end: number): number {
+  #applyListed(nowMs: number, first: number, end: number, cause: Cause): number {
     const slots = slotsOfRun(this.#context, JOINS, first, end);
     if (slots.length === 0) return 0;
     this.listed.push(slots);
     this.#context.scope.onMemberChanges(slots);
     this.#events.onRun('join', slots);
     this.#watcher.onRun(nowMs, slots);
-    this.#urgent.noteJoins(nowMs, slots.length);
+    this.#noteListed(nowMs, slots.length, cause);
     return slots.length;
+  }
+
+  #noteListed(nowMs: number, count: number, { source }: Cause): void {
+    if (source !== SOURCE.firstJoin) this.#urgent.noteJoins(nowMs, count);
   }
 
   /** Acts on a run of new metadata. Returns false when each needs handling of its own. */
@@ -396,7 +400,7 @@ export class Membership {
     switch (kind) {
       case CHANGE_KIND.alive:
         if ((flags & CHANGE_FLAG.self) !== 0) updates.announceSelf(urgency, cause.token);
-        else if (cause.source === SOURCE.bulk && isGone(prevStatus)) this.#urgent.noteJoins(nowMs, 1);
+        else if (isBulk(cause.source) && isGone(prevStatus)) this.#noteListed(nowMs, 1, cause);
         else if (record !== undefined) updates.relayAlive(record, slot, incarnation, urgency, change);
         if (prevStatus === STATUS.suspect)
           suspicionLog.ended(nowMs, slot, ended, isRestart(flags) ? 'failed' : 'answered');

@@ -297,7 +297,7 @@ export class PushPull {
           if (
             problem === undefined &&
             isUnchanged &&
-            source === SOURCE.bulk &&
+            source === SOURCE.firstJoin &&
             this.#context.joinBurst.phase(endMs) === BURST.listAwaited
           )
             this.#membership.dropOwnUpdate();
@@ -385,5 +385,5 @@ export class PushPull {
  */
 function sourceOf(join: boolean, hasCompany: boolean): number {
   if (!join) return SOURCE.exchange;
-  return hasCompany ? SOURCE.join : SOURCE.bulk;
+  return hasCompany ? SOURCE.join : SOURCE.firstJoin;
 }
