@@ -8,6 +8,7 @@ import { withReadableAnchors } from './anchors.ts';
 import { bareEntries, tuningDescriptions } from './descriptions.ts';
 import { hideInternals, type Reflection } from './internals.ts';
 import { exportClause, PAGES, summaryOf } from './pages.ts';
+import { withoutRepeats } from './repeats.ts';
 
 const TOOLS = resolve('out/reference');
 const OUT = join(TOOLS, 'pages');
@@ -80,7 +81,7 @@ for (const reflection of Object.values<Reflection>(project.reflections)) hideInt
 await app.generateOutputs(project);
 if (app.logger.hasErrors()) process.exit(1);
 const pages = new Map(readdirSync(OUT).map((file) => [file, readFileSync(join(OUT, file), 'utf8')]));
-for (const [file, page] of withReadableAnchors(pages)) writeFileSync(join(OUT, file), page);
+for (const [file, page] of withReadableAnchors(pages)) writeFileSync(join(OUT, file), withoutRepeats(page));
 
 if (!process.argv.includes('--check')) {
   rmSync('docs/reference', { recursive: true, force: true });
