@@ -57,7 +57,7 @@ export function report(results: readonly CaseResult[]): string {
 export function summary(results: readonly CaseResult[]): string {
   const ratioOf = ({ ratio }: CaseResult): number => ratio?.median ?? Number.NaN;
   const cell = (result: CaseResult): string =>
-    `${ratioOf(result).toFixed(1)}x: ${result.name}, ${nanos(result.timings.native?.medianNs ?? Number.NaN)} ns`;
+    `${showRatio(result)}: ${result.name}, ${nanos(result.timings.native?.medianNs ?? Number.NaN)} ns`;
   const rows = [...new Set(results.map(({ suite }) => suite))].map((suite) => {
     const sorted = results.filter((result) => result.suite === suite).sort((a, b) => ratioOf(a) - ratioOf(b));
     return `| ${suite} | ${cell(sorted[0] as CaseResult)} | ${cell(sorted.at(-1) as CaseResult)} |`;
