@@ -2,7 +2,8 @@
 // compile it with the options in native/flags.txt.
 //
 // Worker threads load the addon many times. Each load gets its own Addon object and AddonData, and nothing is
-// static.
+// static. Handles are type-tagged, so a method on a foreign object throws instead of crashing. A handle keeps its
+// arena alive.
 
 #ifndef NAPI_VERSION
 #define NAPI_VERSION 9

@@ -1,5 +1,7 @@
 // Attacks a cluster of real processes on this machine while it works. Shows the attacker's cost and the
-// cluster's cost for each attack.
+// cluster's cost for each attack, with missed targets in bold. Memory includes what the allocator keeps free, and a
+// pause is the engine's CPU time between two timers of 1 ms. Attacks that fill the member table can make a slow
+// machine miss its targets.
 import { setPriority } from 'node:os';
 import { parseArgs } from 'node:util';
 import { methodLine } from '../../scripts/markers.mjs';

@@ -2,7 +2,8 @@
 
 namespace hearsay::kernels {
 
-/// Asks the processor for memory that will be needed soon, without waiting for it.
+/// Asks the processor for memory that will be needed soon, without waiting for it. The tables of a load test are
+/// never in the cache.
 inline void fetch(const void* at) {
 #ifdef __GNUC__
   __builtin_prefetch(at);

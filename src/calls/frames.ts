@@ -5,6 +5,13 @@ import { Fifo } from '../util/fifo.ts';
  * Frames are the messages of a link. They are packed into records without regard to their boundaries.
  *
  *   kind u8 | service u8 | id u32 | length u32 | body
+ *
+ * A header never spans two records. Request ids count up from 1, a reply has its request's id, and a receipt confirms a
+ * message. The bodies, by service:
+ *
+ *   0 messages   1 with a topic, else 0 | data
+ *   1 requests   about u8, as in an envelope | request        reply: outcome u8 | answer
+ *   2 calls, 3 control: src/shards/messages.ts
  */
 export const FRAME = {
   request: 0,

@@ -24,6 +24,10 @@ const NO_BYTES = new Uint8Array(0);
  * One stream that the other side opened. Reads a message, writes the answer, and continues to read when the
  * engine says so. The other side has `tcpTimeoutMs` for its first message, and the same time again until
  * everything is answered and read. Nothing that it sends can extend this.
+ *
+ * It answers with an error message for a frame without keys, plain bytes where encryption is required, a frame that is
+ * too long or that no key opens, and corrupt compression. It closes silently on anything else. An initiator never
+ * answers.
  */
 export class AcceptedStream {
   readonly #connection: StreamConnection;

@@ -229,9 +229,11 @@ export interface MemberTable extends Kernel {
   nextProbe(nowMs: number, reapAfterMs: number): number;
 
   /**
-   * Writes up to `count` different random slots (§14.4) into the section `picks`, and returns how many.
+   * Writes up to `count` different random slots into the section `picks`, and returns how many.
    * `mask` consists of PICK bits. Dead members are chosen only when they died at most `deadForMs` ago. Never
    * chooses ourselves or `exceptSlot` (-1 = none).
+   *
+   * It is exhaustive below 3 x `count` entries. Otherwise it makes up to three draws per entry, and may find fewer.
    */
   sample(nowMs: number, count: number, mask: number, deadForMs: number, exceptSlot: number): number;
 

@@ -232,8 +232,8 @@ export class GossipEngine {
   }
 
   /**
-   * Sends a payload to a member (by name) or to an address, in one packet or reliably over a stream. Throws
-   * ERR_MEMBER_UNKNOWN and ERR_MESSAGE_TOO_LARGE.
+   * Sends a payload to a member (by name) or to an address, in one packet or reliably over a stream. The request is
+   * done when that is handed over or written. Throws ERR_MEMBER_UNKNOWN and ERR_MESSAGE_TOO_LARGE.
    */
   send(nowMs: number, to: string | Address, payload: Uint8Array, reliable: boolean): number {
     this.#advance(nowMs);

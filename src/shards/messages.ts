@@ -13,6 +13,12 @@ import type { CallHeaders, ShardPhase } from './types.ts';
  * Before its key, a nested call has `0xffff | priority f64`, and then a call with headers has
  * `0xfffe | length u16 | JSON`. With the top bit of the key's length, the caller accepts RESULT.thrown.
  * Version 1 lacks all three, and the optional fields.
+ *
+ * The JSON of both sides has the sender's host record. A member that is not a host replies with its record alone.
+ *
+ * A record with `version: 2` announces all of these, and exceptions as JSON. A copy from a host without it counts as
+ * having answered, and such a host keeps the higher epoch of two copies. While there is one, targets ignore `warmUpMs`
+ * and `failedAt`.
  */
 
 /** Maximum number of bytes of a call's data and of its answer. */

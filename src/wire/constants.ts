@@ -110,22 +110,26 @@ export const EVIDENCE = {
 /** Map key in the answer to a join: many others join too, and a list of them follows (protocol §24.5). */
 export const BATCH_KEY = 'Hc';
 
-/** Why a datagram or body was dropped. `stats` counts them under these names. Append only. */
+/**
+ * Why a datagram or body was dropped. `stats` counts them under these names. Append only. It also counts `notMember`: a
+ * piece of a map on a stream from an address without a member. With keys, the name that the sender gives counts instead
+ * of its address.
+ */
 export const REJECT = {
   none: 0,
-  empty: 1,
+  empty: 1, // no bytes, or none left inside a layer
   crcMismatch: 2,
-  unknownType: 3,
+  unknownType: 3, // a type that does not belong here; inside a compound such a part is skipped
   malformed: 4, // msgpack that cannot be decoded
   truncated: 5, // a body or compound that is cut off
   nestedTooDeep: 6, // more than NESTING_MAX compounds and compressed messages inside each other
-  lzwCorrupt: 7,
+  lzwCorrupt: 7, // a code that is not assigned, or no end code
   oversized: 8, // a decompressed size or a record count above its limit
   fieldInvalid: 9, // a field outside its range: name length, address length, metadata length
-  labelMismatch: 10,
-  labelMalformed: 11,
-  decryptFailed: 12,
-  notEncrypted: 13,
+  labelMismatch: 10, // another label, a missing one, or an unexpected one
+  labelMalformed: 11, // an empty label, or a header longer than the datagram
+  decryptFailed: 12, // no key opens it, too short, invalid padding; on a stream also a frame without keys
+  notEncrypted: 13, // the first byte is no encryption version, or a plain stream while encryption is required
   collision: 14, // a name or profile whose hash equals those of CHAIN_MAX others; only this record is dropped
 } as const;
 export type RejectCode = (typeof REJECT)[keyof typeof REJECT];

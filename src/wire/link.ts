@@ -10,6 +10,12 @@ import type { Keyring } from './keyring.ts';
  *
  *   hello   cd | length u32 | version u8 | nonce 12 B | length u16 | from | to
  *   record  flags u8 | length u32 | sequence f64 | credit u32 | data, or its envelope
+ *
+ * Numbers are big-endian, and the version is 1. The acceptor closes the stream unless the hello's `from` is a live
+ * member and `to` is its own name. Each side begins with an empty record, at sequence 0.
+ *
+ * Encrypted data is an AES-GCM envelope of version 1. Data has at most 256 KiB. A side may send 2 MiB of data, plus the
+ * credit that it has received. One that has sent nothing for 2 s sends an empty record.
  */
 
 const VERSION = 1;

@@ -5,6 +5,14 @@ export { MsgpackWriter } from './msgpack-writer.ts';
 /**
  * The msgpack profile of memberlist (protocol §3): a lenient reader here, a strict writer in
  * msgpack-writer.ts. Both use bytes that the caller owns, and allocate nothing per value.
+ *
+ * Writing: strings and bytes use the raw family (`a0..bf`, `da`, `db`), because old peers refuse str8 and bin. Structs
+ * are maps with keys in byte order. Unsigned integers take the shortest form, and signed fields above 127 the signed
+ * form. "None" is nil. Only the three Source fields of pings are omitted when empty.
+ *
+ * Reading accepts any key order, unknown keys, a struct as a list in declaration order, any integer form that fits,
+ * bytes as bin or a list of integers, and trailing bytes. The last duplicate wins, and missing or nil means zero or
+ * empty.
  */
 
 /** In which form a struct was written. */

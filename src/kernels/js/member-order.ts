@@ -9,7 +9,7 @@ const PRNG = HEADER.prng >>> 2;
 
 /**
  * Goes through the members of a table: probing in rounds, with the removal of old dead members (§11.1,
- * §14.3), and random choices (§14.4).
+ * §14.3), and random choices.
  */
 export class MemberOrder {
   readonly #rows: MemberRows;
@@ -54,7 +54,7 @@ export class MemberOrder {
     if (wanted <= 0 || live === 0) return 0;
     if ((mask & PICK.heardFirst) !== 0) return this.#sampleHeardFirst(nowMs, wanted, mask, deadForMs, exceptSlot);
     if (live < 3 * wanted && live <= capacity) {
-      // Shuffles a copy of the list and looks at each member (§14.4), until there are enough. Chosen members
+      // Shuffles a copy of the list and looks at each member, until there are enough. Chosen members
       // are written to the front of the copy, which the shuffle has already passed.
       for (let i = 0; i < live; i++) u32[picks + i] = rows.slotAt(i);
       for (let i = 0; i < live && found < wanted; i++) {

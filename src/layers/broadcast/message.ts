@@ -16,6 +16,13 @@ import { NAMES_MAX, type Tally } from './tally.ts';
  *              | count u8 | count x (length u16 | name) | combined answers
  *   request  3 | id (8 bytes) | level           "Have all reported to you?"
  *   want     4 | id (8 bytes) | level           "I lack this message"
+ *
+ * - A member with a zone has the first 9 bits of the zone's hash (FNV-1a, mixed as for the ring) in front of its ring
+ *   position, which loses its last 9.
+ * - Parts, and all that does not fit in a packet, go by stream and are never compressed. The request whether a member
+ *   has all parts has the message's id as its text.
+ * - A requested message comes at level 12, which nobody forwards.
+ * - A member without the layer gets a rumor with the same id, or a user message.
  */
 export const KIND = { message: 0, ack: 1, report: 2, request: 3, want: 4 } as const;
 

@@ -79,7 +79,12 @@ const SLOW_MS = 3000;
 /** A part waits this long for a silent member even on an idle link, ms. */
 const SILENT_MS = 3500;
 
-/** Congestion control for this member's messages that travel on streams. Its signal is the delay. */
+/**
+ * Congestion control for this member's messages that travel on streams. Its signal is the delay.
+ *
+ * Their ack timeout is twice the slowest recent transfer. Data is not retransmitted while its stream is open or after
+ * it has completed.
+ */
 export class StreamWindow {
   #limit = PARTS_FIRST * PART_BYTES;
   #bytes = 0;

@@ -32,7 +32,11 @@ export function parseCoordinate(data: Uint8Array): Coordinate | undefined {
   return possible({ vec, error: input.f32(), height: input.f32(), adjustment: input.f32() });
 }
 
-/** Encodes the coordinate in Serf's form. */
+/**
+ * Encodes the coordinate in Serf's form.
+ *
+ * The form is `01`, then a msgpack map of `Adjustment`, `Error`, `Height` and the list `Vec`, all f64.
+ */
 export function encodeSerfCoordinate({ vec, error, height, adjustment }: Coordinate): Uint8Array {
   const writer = new MsgpackWriter().byte(VERSION).mapHeader(4);
   writer.raw(ADJUSTMENT).float64(adjustment).raw(ERROR).float64(error).raw(HEIGHT).float64(height);
@@ -58,7 +62,11 @@ export function parseSerfCoordinate(data: Uint8Array): Coordinate | undefined {
   return reader.ok ? possible({ vec, error, height, adjustment }) : undefined;
 }
 
-/** Returns the coordinate if it is possible: nobody is farther away than the longest accepted round trip. */
+/**
+ * Returns the coordinate if it is possible: nobody is farther away than the longest accepted round trip.
+ *
+ * Impossible are non-finite numbers, components above 10 s, a height of 0 or less, and an error above 1.5.
+ */
 function possible(coordinate: Coordinate): Coordinate | undefined {
   const { vec, error, height, adjustment } = coordinate;
   const isNear = (value: number): boolean => Math.abs(value) <= ROUND_TRIP_MAX;

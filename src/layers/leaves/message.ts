@@ -25,6 +25,9 @@ export const LEAVES_LAYER = 7;
  * `bootId` and `core` are random numbers of the two processes, and `attempt` one of each attachment. `away` is
  * for how many ms the leaf may have missed broadcasts. Positions count the broadcasts that the core member
  * has received. An id takes two words, and a part has at most 1,200 bytes.
+ *
+ * A hello without the right cookie is answered with the cookie, which depends on the address. Once a leaf has asked for
+ * all broadcasts, it gets them until the session ends, because heartbeats may overtake each other.
  */
 export const LEAF_MESSAGE = {
   hello: 0,

@@ -11,6 +11,9 @@ import { ByteWriter } from '../byte-writer.ts';
  *
  * `time` is what the asker's clock said when it sent the request. The answer repeats it, so the round trip
  * is known also when the request was sent twice. A member gossips a rumor when it first receives it.
+ *
+ * The two sums over the living members are those of their ring positions, and of these hashed once more. An answer of
+ * `ffffffff` means that the member has not heard the update.
  */
 export const REPORT = { request: 0, answer: 1, rumor: 2 } as const;
 

@@ -47,6 +47,9 @@ export interface ZonesCommands {
  * The relays of the zones watch each other's zones, and exchange lists of members when these differ
  * (protocol §27). All members of a zone hear when another zone can no longer be reached. Members
  * with this layer have a zone.
+ *
+ * For statistics a member asks its three relays, sums their bytes, and takes the shortest round trip and lag. A new
+ * member asks once, to learn which zones are lost.
  */
 export const zones: LayerKind<undefined> = {
   id: 6,

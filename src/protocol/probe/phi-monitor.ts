@@ -50,6 +50,9 @@ class Watch implements Waiting {
  * period it pings up to nine members, which stay the same as long as the membership does. Their acks are the
  * heartbeats. A member whose phi exceeds the threshold is declared dead at once, without a suspicion, because the
  * threshold already acts as the timeout. Everything else is as in SWIM, refutations too.
+ *
+ * It has no indirect or stream pings and no health score, and learns nothing from silences above four periods.
+ * Suspicions of others still run. A node that is itself more than a period late shortens all silences by that much.
  */
 export class PhiMonitor {
   readonly #context: Context;

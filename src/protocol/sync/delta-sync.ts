@@ -95,6 +95,15 @@ const uses = new WeakMap<Digest, DigestUse>();
  * The acceptor keeps no state between messages: each message contains all that its answer needs. Received
  * rows go through the member table, as in a full exchange, so the same rules apply to changes in the
  * meantime.
+ *
+ * The size of a sketch follows the largest recent difference, halved after each smaller one. After a failure, k equal
+ * ranges of n give an estimate of -n ln(k/n).
+ *
+ * Each message carries the hash key, and all adopt the smallest, so hashes can be cached. The salt is new in each
+ * exchange, so a collision does not repeat.
+ *
+ * A message is refused whole, and the stream closed, if it is unreadable or compressed, has more rows than `membersMax`
+ * or more wanted names than a digest holds, or names a member twice.
  */
 export class DeltaSync {
   readonly #context: Context;

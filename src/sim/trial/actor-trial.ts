@@ -61,7 +61,14 @@ function drawPlan(seed: number, random: Prng): Plan {
   return { setup, latencyMs: pick([1, 20]), hosts, episodes: Array.from({ length: EPISODES }, drawEpisode) };
 }
 
-/** Durable actors that move money under faults. Seeds 1, 5, 9 and so on have default options. */
+/**
+ * Durable actors that move money under faults. Seeds 1, 5, 9 and so on have default options.
+ *
+ * Wallets pay shops while hosts and their database fail. The sum of money must not change, keys that a fault did not
+ * touch must keep working, and no call that begins after a fault may fail more than 5 s after it. For a killed host
+ * these 5 s count from the kill. If it was paused before, they count from when all see its death, and at the latest
+ * from the end of its pause allowance.
+ */
 export async function runActorTrial(seed: number, options: TrialOptions = {}): Promise<TrialReport> {
   const random = new Prng(seed ^ 0x61_63_74_6f);
   const { setup, latencyMs, hosts, episodes } = drawPlan(seed, random);

@@ -72,7 +72,7 @@ export class PeerTracker {
 
   /**
    * A map that this member opened at `openedMs` has written a record. When a thousand members open their maps
-   * at once, gossip is slow to announce that, and meanwhile rumors would miss some of them.
+   * at once, gossip announces only about 200 per second, and meanwhile rumors would miss some of them.
    */
   noteWriter(name: string, openedMs: number): void {
     const member = this.#source.member(name);

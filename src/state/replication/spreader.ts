@@ -20,7 +20,8 @@ const RETRANSMIT_MULT = 4;
 const SEND_TO_ALL_MAX = 8;
 /**
  * With more waiting records than this, those of others are passed on only so many times. That misses about
- * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost.
+ * e^-3, 5 %, of the members, and an exchange finds so many records for less than further copies cost. That
+ * takes up to 1.5 s.
  */
 const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
@@ -52,7 +53,7 @@ interface SpreaderPort {
 
 /**
  * Sends the new records of a map. Where the ring repairs what members miss, the origin of a record sends it to each
- * member once (protocol §25). Otherwise every member gossips it.
+ * member once (protocol §25). Otherwise every member gossips it. A packet is encoded once for all its receivers.
  */
 export class Spreader {
   /** Set it while the store applies the records of a message. */

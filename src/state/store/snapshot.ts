@@ -17,7 +17,11 @@ import type { Dormant } from './store-types.ts';
  * or damaged is recognized.
  *
  *   "hearsay map 1\n"
- *   { kind u8 | length u32 LE | body | XXH3 of all bytes of the file before it, u64 LE } ...
+ *   { kind u8 | length u32 LE | body | hash u64 LE } ...
+ *   kind: 1 name, 2 versions, 3 dormant tombstones, 4 entries, 5 end, 6 where something was deleted
+ *
+ * The hash is XXH3-64 of kind, length and body, seeded with the hash before it. The number in the first line is the
+ * format's version.
  */
 const FRAME = { name: 1, versions: 2, dormant: 3, entries: 4, end: 5, purged: 6 } as const;
 const HEAD_BYTES = 5;
