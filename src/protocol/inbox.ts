@@ -11,6 +11,7 @@ import type { RingRepair } from './fast/ring-repair.ts';
 import type { Rumors } from './gossip/rumors.ts';
 import type { Layers } from './layer-runner/layers.ts';
 import type { AbsorbedChanges } from './membership/absorbed-changes.ts';
+import { SOURCE } from './membership/cause.ts';
 import type { Membership } from './membership/membership.ts';
 import type { DirectUpdates } from './packets/direct-updates.ts';
 import type { Gate } from './packets/gate.ts';
@@ -192,7 +193,7 @@ export class Inbox {
     if (hasUpdates) {
       const { members } = this.#context;
       if (hasOthers) incarnation = members.incarnation(members.selfSlot);
-      this.#parts.membership.merge(nowMs, codec, firstRecord, records - firstRecord, 0);
+      this.#parts.membership.merge(nowMs, codec, firstRecord, records - firstRecord, 0, this.#sourceOf(start, end));
       if (hasAlive) this.#settleDisputes(start, end);
     }
     if (!hasOthers) return;
@@ -206,6 +207,17 @@ export class Inbox {
       if (record.kind === MESSAGE.suspect || record.kind === MESSAGE.dead) this.#remind(record, packet, incarnation);
       else this.#dispatch(nowMs, record, packet);
     }
+  }
+
+  /** The SOURCE of these datagrams. Only a relay has to know whether all are from its own zone. */
+  #sourceOf(start: number, end: number): number {
+    const { members, scope } = this.#context;
+    if (!scope.isRelay) return SOURCE.packets;
+    for (let packet = start; packet < end; packet++) {
+      const slot = members.recentSlotAt(this.#froms[packet] as Address);
+      if (slot < 0 || !scope.isNear(slot)) return SOURCE.packets;
+    }
+    return SOURCE.zonePackets;
   }
 
   /**

@@ -19,6 +19,13 @@ it.each([
   expect(costs).toHaveLength(7);
 });
 
+it.each([
+  { seed: 194, fault: 'a member misses that both its neighbours on the ring have changed' },
+  { seed: 385, fault: 'a leader has a new extension word from a heartbeat before the update comes' },
+])('the changes stay within their time when $fault', async ({ seed }) => {
+  expect((await runChangeTrial(seed)).problem).toBeUndefined();
+});
+
 /** Every `step`th of 60 members has the map. */
 function withMap(step, options = {}) {
   const sim = acquainted(60, { seed: 3, history: 0, ...options }, 2000);
@@ -159,6 +166,16 @@ it('an update from another zone is not gossiped, unless a member depends on goss
   sim.addNode('rome-slow', { zone: 'rome', seeds: ['rome-0'], tuning: { ringIntervalMs: 0, urgentNews: false } });
   sim.run(10_000);
   expect(gossipOf('2')).toBe(41);
+});
+
+it('an update from another zone is announced only by the two relays that get it from there', () => {
+  const { sim } = zonedCluster({ sizes: [5, 20], seed: 3, history: 0 });
+  sim.run(10_000);
+  const rome = sim.up.filter(({ name }) => name.startsWith('rome'));
+  const before = rome.map(({ engine }) => engine.stats.urgentPackets);
+  void sim.cluster('paris-4').setTags({ value: '1' });
+  sim.run(1000);
+  expect(rome.map(({ engine }, i) => engine.stats.urgentPackets - before[i]).filter(Boolean)).toEqual([19, 19]);
 });
 
 it("a missed update is fetched as soon as the successor's heartbeat shows it", () => {

@@ -47,6 +47,8 @@ export class RingRepair {
   /** The successor that has last sent digests, and those. */
   #peer = -1;
   #theirs: Digests | undefined;
+  /** A successor that has sent none yet. */
+  #awaited: { readonly slot: number; untilMs: number } | undefined;
   readonly #list = new Mismatch();
   /** Our refutations until the last exchange. */
   #refutations = 0;
@@ -90,6 +92,7 @@ export class RingRepair {
   onDigests(nowMs: number, slot: number, theirs: Digests): void {
     if (slot === this.#parts.ring.successor) {
       this.#peer = slot;
+      this.#awaited = undefined;
       this.#theirs = theirs;
       this.#list.theirs = theirs.members;
       for (const [id, mismatch] of this.#shared ?? []) mismatch.theirs = theirs.checksums?.get(id) ?? mismatch.theirs;
@@ -117,6 +120,10 @@ export class RingRepair {
     if (this.#hasChanged) ring.refreshHeartbeat(nowMs);
     this.#hasChanged = false;
     this.#token = 0;
+    if (this.#peer !== ring.successor) {
+      this.#awaitSuccessor(nowMs);
+      return;
+    }
     const differing = this.#differing(nowMs, lateMs);
     if (differing.length === 0) return;
     const heartbeatMs = ring.heartbeats.heardMs;
@@ -136,6 +143,26 @@ export class RingRepair {
     if (this.#hasChanged || !this.#context.self.isFast) return;
     this.#hasChanged = true;
     this.#tickAt(nowMs + SETTLE_MS);
+  }
+
+  /**
+   * A new successor that sends us no heartbeat has missed the change that made us neighbours. If it has missed that of
+   * its own successor too, nobody compares digests with it.
+   */
+  #awaitSuccessor(nowMs: number): void {
+    const { config, joinBurst, members } = this.#context;
+    const { outbox, ring } = this.#parts;
+    const slot = ring.successor;
+    if (slot < 0 || !members.isRepaired(slot) || joinBurst.phase(nowMs) >= BURST.batched) return;
+    const waitMs = config.ringIntervalMs + 2 * SETTLE_MS;
+    if (this.#awaited?.slot !== slot) this.#awaited = { slot, untilMs: nowMs + waitMs };
+    else if (nowMs >= this.#awaited.untilMs) {
+      const batch = this.#recentChanges(nowMs);
+      if (batch === undefined || batch.isEmpty) return;
+      batch.send(outbox, [slot]);
+      this.#awaited.untilMs = nowMs + waitMs;
+    }
+    this.#tickAt(this.#awaited.untilMs);
   }
 
   /** What differs from the successor's last heartbeat: the list of members, which has no id, and checksums. */

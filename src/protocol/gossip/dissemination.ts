@@ -98,6 +98,15 @@ export class Dissemination {
     this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, ROUTE.gossip);
   }
 
+  /** Passes on what we know about a member, if we lead a slice. */
+  relayToSlice(slot: number): void {
+    const { kernels, members } = this.#context;
+    const route = this.#route(this.#urgent.covers(slot) ? URGENCY.passedOn : URGENCY.none);
+    if ((route & ROUTE.slice) === 0) return;
+    const start = this.#queue.open();
+    this.#stage(start, members.encodeAlive(kernels.queue.u8, start, slot), slot, 0, route);
+  }
+
   /**
    * Announces that we are alive, by default at our present incarnation and address. `token` is reported when
    * the update was sent.

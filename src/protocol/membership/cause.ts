@@ -4,27 +4,32 @@ import { URGENCY } from '../gossip/urgent-path.ts';
 export const SOURCE = {
   /** Packets. Others got them too, so we pass on what is new to us, unless leaders do it. */
   packets: 0,
+  /** Packets from our own zone. What they say of other zones, another relay has already announced here. */
+  zonePackets: 1,
   /** An exchange in which a few rows differed. We pass them on like those of packets. */
-  exchange: 1,
+  exchange: 2,
   /**
    * A join that connects two clusters, or a new member with ours. Nobody else knows these members, so we
    * announce them.
    */
-  join: 2,
+  join: 3,
   /**
    * Many rows at once from a member that got them from others. The others hear of them from that member's
    * sources.
    */
-  bulk: 3,
+  bulk: 4,
   /** The cluster that we join alone. Its members are new only to us, so they are no sign of a join burst. */
-  firstJoin: 4,
+  firstJoin: 5,
 } as const;
+
+export const isStream = (source: number): boolean => source >= SOURCE.exchange;
 
 /** True when the members that we learn from this SOURCE need no announcement from us. */
 export const isBulk = (source: number): boolean => source >= SOURCE.bulk;
 
 /** Urgency of the update that a member has joined, by SOURCE. */
 export const JOIN_URGENCY = [
+  URGENCY.joinPassedOn,
   URGENCY.joinPassedOn,
   URGENCY.joinPassedOn,
   URGENCY.joinOwn,

@@ -1,7 +1,7 @@
 import { CHANGE_FLAG, CHANGE_KIND, MERGE_FLAG, NEED, type PacketCodec } from '../../kernels/contract.ts';
 import type { Address } from '../../util/address.ts';
 import { assert } from '../../util/assert.ts';
-import { EVIDENCE, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
+import { EVIDENCE, EXT, MESSAGE, REJECT, STATUS } from '../../wire/constants.ts';
 import { encodeDead } from '../../wire/messages.ts';
 import { countReject } from '../base/stats.ts';
 import type { Dissemination } from '../gossip/dissemination.ts';
@@ -15,7 +15,7 @@ import type { Context } from '../table/context.ts';
 import { forgetExtensions, RecordView } from '../table/record-view.ts';
 import { hasGoneMembers, listedChanges, neededSpace, ownIncarnation } from '../table/table-fields.ts';
 import { growTable, reserveTable } from '../table/table-growth.ts';
-import { type Cause, isBulk, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
+import { type Cause, isBulk, isStream, JOIN_URGENCY, OWN, RECEIVED, SOURCE } from './cause.ts';
 import type { AccusationScreen, SuspicionTimers } from './detector-port.ts';
 import { isGone, isRefutation, isRestart, type MemberEvents } from './member-events.ts';
 import { INCARNATION_MAX, NameConflicts } from './name-conflicts.ts';
@@ -140,8 +140,7 @@ export class Membership {
       if (need === NEED.out && used > 0) continue;
       if (need !== NEED.refusal && growTable(this.#context, need)) continue;
       // Not for packets: they can bring thousands of invented members at once.
-      if (need === NEED.rows && cause.source !== SOURCE.packets && unverified.mayEvict(nowMs) && this.#evict(nowMs))
-        continue;
+      if (need === NEED.rows && isStream(cause.source) && unverified.mayEvict(nowMs) && this.#evict(nowMs)) continue;
       this.#records.of(codec, at).refuse();
       if (need === NEED.refusal) countReject(this.#context.stats, REJECT.collision);
       else this.#context.stats.refusedByMembersMax++;
@@ -276,7 +275,10 @@ export class Membership {
     const known = members.ext(slot);
     const isIncomplete = known === 0 || (self.layers !== 0 && members.layers(slot) === 0);
     if (isIncomplete && !isGone(members.status(slot)) && this.#direct.mayWarn()) this.#direct.requestAlive(slot);
-    if (known !== 0 && ext !== known && kernels.table.noteExt(slot, ext, nowMs) > 0) this.#applyChanges(nowMs, OWN);
+    if (known === 0 || ext === known || kernels.table.noteExt(slot, ext, nowMs) === 0) return;
+    this.#applyChanges(nowMs, OWN);
+    // The member announces these bits, but its update will no longer be new to us.
+    if (((ext ^ known) & (EXT.stalled | EXT.state)) !== 0) this.#updates.relayToSlice(slot);
   }
 
   /**
@@ -379,7 +381,7 @@ export class Membership {
     if (!this.#urgent.covers(slot) || kind === CHANGE_KIND.conflict) return URGENCY.none;
     const { scope } = this.#context;
     // Our zone hears of other zones only from its relays.
-    const isEntry = scope.isRelay && !scope.has(slot);
+    const isEntry = scope.isRelay && !scope.has(slot) && source !== SOURCE.zonePackets;
     if (kind === CHANGE_KIND.alive && isGone(prevStatus))
       return isEntry ? URGENCY.joinOwn : (JOIN_URGENCY[source] as number);
     // A second-hand suspicion expires at many members at once. They must not all notify everybody.
