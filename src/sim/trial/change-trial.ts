@@ -139,7 +139,11 @@ class ChangeTrial {
     simulation.run(3000);
     await this.#openRegistries();
     simulation.network.options = { ...simulation.network.options, loss };
-    if (loss > 0) this.idlePackets = await this.#rateIn(WINDOW_MS);
+    if (loss > 0) {
+      // A member probes more often once it has had a late ack, so the idle traffic rises for some seconds.
+      await simulation.runAsync(WINDOW_MS);
+      this.idlePackets = await this.#rateIn(WINDOW_MS);
+    }
     const bystanders = Array.from({ length: members - FIRST_BYSTANDER }, (_, i) => this.#cluster(FIRST_BYSTANDER + i));
     for (const [kind, change] of Object.entries(this.#changes())) await this.#measure(kind, change, bystanders);
     if (this.#problems.length > 0) throw new Error(`cost: ${this.#problems.join('; ')}`);
