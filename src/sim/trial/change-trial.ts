@@ -1,6 +1,7 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import { asIs, defined, type Overrides, readOptions } from '../../util/options.ts';
 import { Prng } from '../../util/prng.ts';
+import { MESSAGE } from '../../wire/constants.ts';
 import type { Simulation } from '../simulation.ts';
 import { stage, type TrialOptions, type TrialReport } from './play.ts';
 
@@ -61,6 +62,13 @@ const ZONE_DELAY_MS = 30;
 /** The members before this one make the changes. */
 const FIRST_BYSTANDER = 8;
 
+const PROBES: readonly unknown[] = [MESSAGE.ping, MESSAGE.indirectPing, MESSAGE.ack, MESSAGE.nack];
+const CRC_BYTES = 5;
+
+/** True for a heartbeat or a message of a probe on which no update rides. */
+const isBareProbe = (packet: Uint8Array): boolean =>
+  PROBES.includes(packet[packet[0] === MESSAGE.hasCrc ? CRC_BYTES : 0]);
+
 function draw(seed: number): ChangeSetting {
   const random = new Prng(seed ^ 0x63_68_61_6e);
   const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T;
@@ -117,6 +125,9 @@ class ChangeTrial {
   readonly #prefix: string;
   /** The member that receives nothing, and until when. */
   #gap = { name: '', untilMs: 0 };
+  /** Packets so far that were no bare probes, and their idle rate per member and second. */
+  #others = 0;
+  #idleOthers = 0;
   readonly #problems: string[] = [];
 
   constructor(simulation: Simulation, setting: ChangeSetting, prefix: string) {
@@ -142,7 +153,14 @@ class ChangeTrial {
     if (loss > 0) {
       // A member probes more often once it has had a late ack, so the idle traffic rises for some seconds.
       await simulation.runAsync(WINDOW_MS);
+      simulation.check({
+        name: 'packets',
+        packet: (_, bytes) => {
+          if (!isBareProbe(bytes)) this.#others++;
+        },
+      });
       this.idlePackets = await this.#rateIn(WINDOW_MS);
+      this.#idleOthers = this.#others / members / (WINDOW_MS / 1000);
     }
     const bystanders = Array.from({ length: members - FIRST_BYSTANDER }, (_, i) => this.#cluster(FIRST_BYSTANDER + i));
     for (const [kind, change] of Object.entries(this.#changes())) await this.#measure(kind, change, bystanders);
@@ -222,6 +240,7 @@ class ChangeTrial {
     const simulation = this.#simulation;
     const { hasGap, loss, members, zones } = this.#setting;
     const { nowMs: fromMs, packetsSent } = simulation;
+    const others = this.#others;
     const victim = bystanders[this.costs.length % bystanders.length] as Cluster;
     if (hasGap) this.#gap = { name: victim.name, untilMs: fromMs + GAP_MS };
     Promise.resolve(change.make()).catch((error: unknown) => this.#problems.push(`${kind}: ${String(error)}`));
@@ -231,21 +250,24 @@ class ChangeTrial {
     }
     const ms = Math.round(simulation.nowMs - fromMs);
     await simulation.runAsync(fromMs + WINDOW_MS - simulation.nowMs);
-    const sent = simulation.packetsSent - packetsSent;
-    const idle = this.idlePackets * simulation.up.length * (WINDOW_MS / 1000);
-    const packets = (sent - idle) / members;
+    const beyond = (sent: number, idleRate: number): number =>
+      (sent - idleRate * simulation.up.length * (WINDOW_MS / 1000)) / members;
+    const packets = beyond(simulation.packetsSent - packetsSent, this.idlePackets);
     this.costs.push({ kind, packets, ms });
 
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // With loss, the idle traffic varies by some packets per member over the root of their number.
-    const fixed = (ORIGIN_PACKETS * Math.max(1, zones)) / members + (loss > 0 ? 40 / Math.sqrt(members) : 0);
+    // The probes that loss causes come in clusters, and vary by more than a change costs. So only runs without loss
+    // count probes.
+    const counted = loss > 0 ? beyond(this.#others - others, this.#idleOthers) : packets;
+    const fixed = (ORIGIN_PACKETS * Math.max(1, zones)) / members;
     const limit =
-      change.updates * ((loss > 0 ? PACKETS_MAX.lossy : PACKETS_MAX.plain) + fixed) +
-      (change.hasPoll ? POLL_PACKETS / members : 0);
-    if (packets > limit)
-      this.#problems.push(`${kind} took ${packets.toFixed(1)} packets each, limit ${limit.toFixed(1)}`);
+      loss > 0
+        ? change.updates * (PACKETS_MAX.lossy + fixed)
+        : change.updates * (PACKETS_MAX.plain + fixed) + (change.hasPoll ? POLL_PACKETS / members : 0);
+    if (counted > limit)
+      this.#problems.push(`${kind} took ${counted.toFixed(1)} packets each, limit ${limit.toFixed(1)}`);
   }
 
   /** Packets per member and second. */
