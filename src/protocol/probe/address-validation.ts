@@ -40,8 +40,9 @@ interface Candidate {
   readonly ping: Uint8Array;
   /** Pings that we may still send. */
   pingsLeft: number;
-  /** The alive message about it. */
-  readonly updates: Uint8Array;
+  readonly name: Uint8Array;
+  /** The first alive message about it, and the latest. */
+  readonly updates: Uint8Array[];
   isThere: boolean;
 }
 
@@ -59,9 +60,9 @@ export class AddressValidation {
   readonly #sequences: Sequences;
   readonly #record = new RecordView();
   readonly #engine = ++engines;
-  /** Newcomers by the number of our ping, and their addresses. */
+  /** Newcomers by the number of our ping, and by their addresses. */
   readonly #asked = new Map<number, Candidate>();
-  readonly #addresses = new Set<string>();
+  readonly #addresses = new Map<string, Candidate>();
   /** Datagrams by unknown senders since the last search for one. */
   #unsearched = 0;
 
@@ -127,8 +128,8 @@ export class AddressValidation {
     this.#asked.delete(seqNo);
     this.#addresses.delete(formatAddress(candidate.to));
     this.#sequences.release(seqNo);
-    if (candidate.isThere) this.#membership.learn(nowMs, candidate.updates);
-    else this.#context.stats.newcomersRefused++;
+    if (!candidate.isThere) this.#context.stats.newcomersRefused++;
+    else for (const update of candidate.updates) this.#membership.learn(nowMs, update);
   }
 
   /** True when this alive message would make us send packets to an address where no member was until now. */
@@ -141,17 +142,22 @@ export class AddressValidation {
     );
   }
 
-  /** Sends a ping. Returns false when there is no space, or the address was asked already. */
+  /** Holds the update, and sends a ping once. Returns false when there is no space, or another name has the address. */
   #ask(nowMs: number, record: RecordView): boolean {
     const { config, self, timers } = this.#context;
     const to = record.address(config.address.port);
     const address = formatAddress(to);
-    if (this.#asked.size >= VALIDATIONS_MAX || this.#addresses.has(address)) return false;
+    const asked = this.#addresses.get(address);
+    if (asked ? !record.isNamed(asked.name) : this.#asked.size >= VALIDATIONS_MAX) return false;
     const outbox = this.#outbox;
     outbox.reserve(PING_BYTES_MAX);
     const { ext, layers, number } = record;
     const updatesEnd = encodeAliveAgain(outbox.bytes, outbox.top, record, number, to.port, ext, layers);
-    const updates = outbox.bytes.slice(outbox.top, updatesEnd);
+    const update = outbox.bytes.slice(outbox.top, updatesEnd);
+    if (asked) {
+      asked.updates[1] = update;
+      return true;
+    }
     const waiting: Waiting = {
       // The codec still holds the datagram with the ack, so we learn of the newcomer in the next turn.
       onAck: (ackMs) => {
@@ -162,9 +168,16 @@ export class AddressValidation {
     };
     const seqNo = this.#sequences.allocate(waiting);
     const ping = outbox.bytes.slice(outbox.top, self.encodePing(outbox.bytes, outbox.top, seqNo, record.name));
-    const candidate: Candidate = { to, ping, updates, isThere: false, pingsLeft: VALIDATION_PINGS };
+    const candidate: Candidate = {
+      to,
+      ping,
+      name: record.name.slice(),
+      updates: [update],
+      isThere: false,
+      pingsLeft: VALIDATION_PINGS,
+    };
     this.#asked.set(seqNo, candidate);
-    this.#addresses.add(address);
+    this.#addresses.set(address, candidate);
     this.#ping(nowMs, seqNo, candidate);
     return true;
   }
