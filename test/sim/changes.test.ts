@@ -109,6 +109,22 @@ describe('a record of a map', () => {
     expect(total(maps, 'stale') - before).toBeLessThan(maps.length);
   });
 
+  it('reaches another zone within a second when both its copies are lost', () => {
+    const { sim } = zonedCluster({ sizes: [10, 10], seed: 1, history: 0 });
+    const maps = sim.up.map(({ name }) => sim.map(name, 'm'));
+    sim.run(5000);
+    sim.network.clear();
+    for (let i = 0; i < 5; i++) {
+      const untilMs = sim.nowMs + 400;
+      sim.rule(({ from, to, nowMs }) =>
+        from === 'paris-5' && to.startsWith('rome') && nowMs < untilMs ? 'drop' : undefined,
+      );
+      sim.map('paris-5', 'm').set(`k${i}`, 'v');
+      expect(sim.until(() => maps.every((map) => map.has(`k${i}`)), 1000)).toBeGreaterThan(400);
+      sim.run(3000);
+    }
+  });
+
   it('is gossiped while a member of another profile has the map', () => {
     const { sim, maps, isKnown } = withMap(1);
     sim.addNode('slow', { tuning: { ringIntervalMs: 0, urgentNews: false } });
@@ -176,6 +192,17 @@ it('an update from another zone is announced only by the two relays that get it 
   void sim.cluster('paris-4').setTags({ value: '1' });
   sim.run(1000);
   expect(rome.map(({ engine }, i) => engine.stats.urgentPackets - before[i]).filter(Boolean)).toEqual([19, 19]);
+});
+
+it('a newcomer whose address is being validated does not lose its next update', () => {
+  const { sim } = zonedCluster({ sizes: [5, 20], seed: 3, history: 0 });
+  sim.run(10_000);
+  sim.addNode('rome-late', { zone: 'rome' });
+  sim.act('rome-late', (engine, nowMs) => engine.join(nowMs, [sim.node('paris-0').address]));
+  sim.until(() => sim.node('rome-late').engine.memberCount > 1, 1000);
+  sim.act('rome-late', (engine, nowMs) => engine.setReplicates(nowMs, true));
+  sim.until(() => sim.up.every((node) => node.member('rome-late')?.replicates), 100);
+  expect(sum(sim, 'newcomersRefused')).toBe(0);
 });
 
 it("a missed update is fetched as soon as the successor's heartbeat shows it", () => {

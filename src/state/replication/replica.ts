@@ -162,6 +162,7 @@ export class Replica {
     this.spreader = new Spreader(nowMs, store, this.#replicaPeers, options, prng, {
       send: (to, kind, packet) => this.#say(to, kind, packet, false, 0),
       overflowed: () => this.#exchangeSoon(),
+      compare: (atMs, peer) => this.exchange(atMs, peer),
     });
     this.#exchanges = new Exchanges({
       store,

@@ -27,6 +27,8 @@ const BURST_RECORDS = 128;
 const BURST_TIMES = 3;
 /** How often a new record is sent to each other zone, to another member each time. */
 const REMOTE_COPIES = 2;
+/** Until these copies have spread, ms. */
+const REMOTE_MS = 600;
 
 export interface SpreaderOptions {
   /** Pause between exchanges, ms; 0 = this node opens none. */
@@ -49,6 +51,8 @@ interface SpreaderPort {
   send(to: readonly string[], kind: number, packet: Uint8Array): void;
   /** Records were left to anti-entropy. */
   overflowed(): void;
+  /** Begins an exchange. */
+  compare(nowMs: number, peer: string): void;
 }
 
 /**
@@ -69,6 +73,8 @@ export class Spreader {
   /** Nothing is sent before these times. */
   #onceMs: number;
   #gossipMs: number;
+  /** When we compare the map with the other zones. undefined: at the next tick it has to be planned. */
+  #compareMs: number | undefined = Number.POSITIVE_INFINITY;
 
   constructor(
     nowMs: number,
@@ -111,6 +117,7 @@ export class Spreader {
     // The writer of a record sends it to the other zones. It then crosses each zone link once, and again if that copy
     // is lost.
     if (isOurs) for (const rumors of this.#remoteZones.values()) rumors.add(slot, REMOTE_COPIES);
+    if (this.#compareMs === Number.POSITIVE_INFINITY && this.#checksZones(writer)) this.#compareMs = undefined;
     if (this.#peers.near.size === 0) return;
     if (!this.isRepaired) this.#addGossip(slot, isOurs);
     else if (isLocal || (arrival && this.#isFromOutside(arrival, writer))) {
@@ -149,12 +156,18 @@ export class Spreader {
   /** When tick() is due. */
   get dueMs(): number {
     const onceMs = this.#once.waiting > 0 ? this.#onceMs : Number.POSITIVE_INFINITY;
-    return this.#hasGossip() ? Math.min(onceMs, this.#gossipMs) : onceMs;
+    return Math.min(onceMs, this.#hasGossip() ? this.#gossipMs : onceMs, this.#compareMs ?? 0);
   }
 
   tick(nowMs: number): void {
     const { fanout, gossipMs } = this.#options;
     const { near, remoteZones } = this.#peers;
+    this.#compareMs ??= nowMs + REMOTE_MS;
+    if (nowMs >= this.#compareMs) {
+      this.#compareMs = Number.POSITIVE_INFINITY;
+      for (const zone of remoteZones.values())
+        for (const peer of zone.draw(this.#prng, 1)) this.#port.compare(nowMs, peer);
+    }
     if (nowMs >= this.#onceMs && this.#once.waiting > 0) {
       this.#onceMs = nowMs + gossipMs;
       const to = near.size > DIRECT_MAX ? SLICES : near.names;
@@ -168,6 +181,13 @@ export class Spreader {
       if (rumors.waiting > 0) this.#sendRumors(rumors, remoteZones.get(zone)?.draw(this.#prng, 1) ?? []);
     if (this.#gossip.waiting > BURST_RECORDS && this.#gossip.shorten()) this.#port.overflowed();
     if (this.#gossip.waiting > 0) this.#sendRumors(this.#gossip, near.draw(this.#prng, fanout));
+  }
+
+  /** No ring joins the zones. So one member of a writer's zone checks that the others have got its record. */
+  #checksZones(writer: string): boolean {
+    const { near, remoteZones } = this.#peers;
+    if (remoteZones.size === 0 || !this.isRepaired || this.#peers.isRemote(writer)) return false;
+    return near.names.every((name) => name > this.#store.node);
   }
 
   /** A writer's first record can overtake its announcement of maps, and then its zone is not known here. */
