@@ -44,8 +44,8 @@ interface Change {
 
 /** Packets per member and update. */
 const PACKETS_MAX = { plain: 2, lossy: 3 } as const;
-/** Packets per update and zone at any cluster size: the origin's own gossip, probes, and the second relay. */
-const ORIGIN_PACKETS = 80;
+/** Packets per update and zone at any cluster size: the origin's own gossip and the second relay, and probes. */
+const ORIGIN_PACKETS = { updates: 50, probes: 30 } as const;
 /** A majority poll asks up to 64 members, and each costs four packets. */
 const POLL_PACKETS = 256;
 /** Until all have an update, ms, without the time between zones. */
@@ -145,22 +145,21 @@ class ChangeTrial {
       if (this.#setting.zones === 0 || zoneOf(from) === zoneOf(to)) return undefined;
       return kind === 'packet' && random.unit() < simulation.network.options.loss ? 'drop' : { delayMs: ZONE_DELAY_MS };
     });
+    simulation.check({
+      name: 'packets',
+      packet: (_, bytes) => {
+        if (!isBareProbe(bytes)) this.#others++;
+      },
+    });
     for (let i = 0; i < members; i++) simulation.addNode(this.#name(i), { zone: this.#zoneOf(i) });
     simulation.acquaint();
     simulation.run(3000);
     await this.#openRegistries();
     simulation.network.options = { ...simulation.network.options, loss };
+    // A member probes more often once it has had a late ack, so the idle traffic rises for some seconds.
     if (loss > 0) {
-      // A member probes more often once it has had a late ack, so the idle traffic rises for some seconds.
       await simulation.runAsync(WINDOW_MS);
-      simulation.check({
-        name: 'packets',
-        packet: (_, bytes) => {
-          if (!isBareProbe(bytes)) this.#others++;
-        },
-      });
-      this.idlePackets = await this.#rateIn(WINDOW_MS);
-      this.#idleOthers = this.#others / members / (WINDOW_MS / 1000);
+      await this.#measureIdle();
     }
     const bystanders = Array.from({ length: members - FIRST_BYSTANDER }, (_, i) => this.#cluster(FIRST_BYSTANDER + i));
     for (const [kind, change] of Object.entries(this.#changes())) await this.#measure(kind, change, bystanders);
@@ -172,7 +171,7 @@ class ChangeTrial {
     for (let i = 0; i < members; i++) this.#cluster(i).registry();
     const rates: number[] = [];
     while (rates.length * 1000 <= SETTLE_MS) rates.push(await this.#rateIn(1000));
-    this.idlePackets = await this.#rateIn(WINDOW_MS);
+    await this.#measureIdle();
     this.settleMs = 1000 * (1 + rates.findLastIndex((rate) => rate > this.idlePackets + IDLE_PACKETS.variation));
     if (this.settleMs > SETTLE_MS) this.#problems.push(`the registries settled after ${this.settleMs} ms`);
     // The relays of zones send heartbeats of their own.
@@ -258,16 +257,22 @@ class ChangeTrial {
     const zonesMs = zones > 0 ? ARRIVAL_MS.plain + 4 * ZONE_DELAY_MS : 0;
     const limitMs = change.lastsMs + zonesMs + (hasGap || loss > 0 ? ARRIVAL_MS.repaired : ARRIVAL_MS.plain);
     if (ms > limitMs) this.#problems.push(`${kind} took ${ms} ms, limit ${limitMs}`);
-    // The probes that loss causes come in clusters, and vary by more than a change costs. So only runs without loss
-    // count probes.
-    const counted = loss > 0 ? beyond(this.#others - others, this.#idleOthers) : packets;
-    const fixed = (ORIGIN_PACKETS * Math.max(1, zones)) / members;
+    // The probes that lost packets cause are not the change's, and vary by more than it costs. So only runs that lose
+    // nothing count probes, and only they have an allowance for them.
+    const countsProbes = loss === 0 && !hasGap;
+    const counted = countsProbes ? packets : beyond(this.#others - others, this.#idleOthers);
+    const fixed = (ORIGIN_PACKETS.updates + (countsProbes ? ORIGIN_PACKETS.probes : 0)) * Math.max(1, zones);
     const limit =
-      loss > 0
-        ? change.updates * (PACKETS_MAX.lossy + fixed)
-        : change.updates * (PACKETS_MAX.plain + fixed) + (change.hasPoll ? POLL_PACKETS / members : 0);
+      change.updates * ((loss > 0 ? PACKETS_MAX.lossy : PACKETS_MAX.plain) + fixed / members) +
+      (countsProbes && change.hasPoll ? POLL_PACKETS / members : 0);
     if (counted > limit)
       this.#problems.push(`${kind} took ${counted.toFixed(1)} packets each, limit ${limit.toFixed(1)}`);
+  }
+
+  async #measureIdle(): Promise<void> {
+    const before = this.#others;
+    this.idlePackets = await this.#rateIn(WINDOW_MS);
+    this.#idleOthers = (this.#others - before) / this.#setting.members / (WINDOW_MS / 1000);
   }
 
   /** Packets per member and second. */
